@@ -94,8 +94,12 @@ impl Maintenance {
         let status = self.status.as_ref()?;
         let derived = explain_run(self.name(), &self.spec, status, &Circumstances::default())?;
         let cause = status.held_because().unwrap_or(&status.message);
-        let mut explanation =
-            status.explanation.clone().unwrap_or_else(|| Explanation { cause: cause.into(), ..derived });
+        let mut explanation = match (status.explanation.clone(), later_cause(status)) {
+            // The stored explanation is as old as the last notification.
+            (Some(stored), Some(_)) => Explanation { effect: stored.effect, ..derived },
+            (Some(stored), None) => stored,
+            (None, later) => Explanation { cause: later.unwrap_or_else(|| cause.into()), ..derived },
+        };
         if cause != status.message {
             // A halt or a command has changed the message since.
             explanation.effect = format!("{}. Latest status: {}", explanation.effect, status.message);
@@ -159,7 +163,7 @@ pub(crate) fn explain_run(
     let of_step = |step: &NextStep| format!("{}: {}", lowercase_first(&step.advice), step.command.code());
     let explanation = Explanation {
         headline,
-        cause: if is_held { cause_of_hold(status) } else { status.message.clone() },
+        cause: later_cause(status).unwrap_or_else(|| status.message.clone()),
         effect: effect(node, status, is_held, circumstances),
         remedy: remedy.or_else(|| step.as_ref().map(of_step)).unwrap_or_default(),
         evidence: finding.map(|finding| finding.evidence).unwrap_or_default(),
@@ -167,17 +171,19 @@ pub(crate) fn explain_run(
     Some(explanation.bounded())
 }
 
-/// The message of a hold names the workload that was down then. Another one can keep the run held after that.
-fn cause_of_hold(status: &MaintenanceStatus) -> String {
+/// The cause of a hold whose message is out of date. The message names the workload that was down then, and another one
+/// can keep the run held after that.
+fn later_cause(status: &MaintenanceStatus) -> Option<String> {
     let is_of_workloads = |gate: &str| gate == GateId::Workloads.as_str();
-    if !status.stopped_by.as_ref().is_some_and(|by| is_of_workloads(&by.gate)) {
-        return status.message.clone();
+    if status.phase != Phase::Held || !status.stopped_by.as_ref().is_some_and(|by| is_of_workloads(&by.gate)) {
+        return None;
     }
 
+    let first = status.held_because().unwrap_or(&status.message);
     match status.findings.iter().find(|finding| finding.blocks() && is_of_workloads(&finding.gate)) {
-        Some(current) if status.message.contains(current.cause()) => status.message.clone(),
-        Some(current) => current.cause().to_owned(),
-        None => format!("when the run was held: {}", status.message),
+        Some(current) if first.contains(current.cause()) => None,
+        Some(current) => Some(current.cause().to_owned()),
+        None => Some(format!("when the run was held: {first}")),
     }
 }
 
