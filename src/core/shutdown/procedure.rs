@@ -1,7 +1,7 @@
 //! The steps of `maint shutdown`: record, end the runs, block the scheduler, delete wave by wave, and wait for the volumes.
 //!
 //! Each step follows from fresh facts. Only the time limits and the count of replacements are in memory, so a second
-//! command starts them anew.
+//! command resets them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -344,7 +344,10 @@ async fn superseded(sim: &KuredSimulation) {
 /// Stores a shutdown that the service has ended.
 fn end_shutdown(inner: &mut Inner, now: Timestamp) {
     let shutdown = json!({"by": "person", "since": now, "boots": {}, "hasPolicy": true}).to_string();
-    let map = |name: &str, key: &str, text: String| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "maint"}, "data": {key: text}});
+    let map = |name: &str, key: &str, text: String| {
+        let metadata = json!({"name": name, "namespace": "maint"});
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {key: text}})
+    };
     seed(
         inner,
         vec![map("maint-control", "shutdown", shutdown), map("maint-state", "shutdown-ended", now.to_string())],
