@@ -22,6 +22,7 @@ const DAYTIME: std::ops::Range<i8> = 6..18;
 enum Fate {
     Running,
     Reboots,
+    Delayed,
     RepeatsSurge,
     Maintained,
     Held,
@@ -36,13 +37,15 @@ enum Fate {
 }
 
 impl Fate {
-    fn of(input: &Input<'_>, node: &NodeForecast) -> Option<Self> {
+    /// `is_due` says that a node without a blocker would start now.
+    fn of(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
         let reboots = |scope: &str| Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots);
         Some(match node.expected {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
+            Expectation::Starts if is_due && !node.blockers.is_empty() => Self::Delayed,
             Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
@@ -64,6 +67,7 @@ impl Fate {
         match self {
             Self::Running => (Status::Pass, "is being maintained", "are being maintained"),
             Self::Reboots => (Status::Pass, "reboots", "reboot"),
+            Self::Delayed => (Status::Pass, "is expected to start after a wait", "are expected to start after a wait"),
             Self::RepeatsSurge => {
                 (Status::Warn, "retries a failed surge, and may fail again", "retry failed surges, and may fail again")
             }
@@ -92,9 +96,13 @@ pub(super) fn of(
     if let Some(why) = unknown {
         return (Status::Unknown, format!("{when}: it is unknown which nodes reboot: {why}."));
     }
+
+    // A run in flight is the first thing that the headline names, and explains why the others wait.
+    let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
+    let is_due = !is_ahead && nodes.iter().all(|node| node.expected != Expectation::InFlight);
     let mut groups: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
     for node in nodes {
-        if let Some(fate) = Fate::of(input, node) {
+        if let Some(fate) = Fate::of(input, node, is_due) {
             groups.entry(fate).or_default().push(&node.node);
         }
     }
@@ -104,7 +112,6 @@ pub(super) fn of(
     };
 
     // A run in flight does not belong to a window that has yet to open.
-    let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
     let running = is_ahead.then(|| groups.remove(&Fate::Running)).flatten();
     let before = running.map(|names| sentence(Fate::Running, &names) + " ").unwrap_or_default();
     let no_node = if before.is_empty() { "no node" } else { "no other node" };

@@ -413,3 +413,19 @@ fn a_run_in_flight_is_not_part_of_a_later_window() {
         "worker2 is being maintained. Tonight 22:00-23:30 UTC: no other node needs a reboot."
     );
 }
+
+#[test]
+fn in_an_open_window_a_node_that_must_wait_is_not_said_to_reboot_now() {
+    let open = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", "00:30")));
+    let headline = |change: fn(&mut World)| {
+        let mut world = world();
+        change(&mut world);
+        forecast(&mut world.case().facts, &open, None, now()).headline
+    };
+
+    assert_eq!(headline(|_| {}), "Now, until Mon 23:30 UTC: worker2, worker3 reboot.");
+    assert_eq!(
+        headline(|world| hold(world, Some("2026-11-30T02:00:00Z"))),
+        "Now, until Mon 23:30 UTC: worker3 reboots. worker2 is expected to start after a wait."
+    );
+}
