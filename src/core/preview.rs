@@ -245,29 +245,12 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Optio
         clock::replace(&mut findings, &clock::findings_at(&batch, facts, &[name.to_owned()], at), 0);
     }
 
-    let query = gate_input(input, name, scope, intended.strategy, trigger);
-    let workloads = findings.iter_mut().find(|finding| finding.gate == GateId::Workloads && !finding.blocks());
-    if let Some((workloads, failed)) =
-        workloads.zip(intended.request.as_deref().and_then(|name| failed_pull(&query, name)))
-    {
-        *workloads = failed;
+    if let Some(request) = &intended.request {
+        gates::pulls::add_recorded(&gate_input(input, name, scope, intended.strategy, trigger), request, &mut findings);
     }
 
     let active = active_maintenances(input, name);
     finish(input, name, intended, findings, &active, &FindingTimes::of(facts, settings), held_back)
-}
-
-/// The failed pull for which this request waits. Only the leader pulls images.
-fn failed_pull(query: &GateInput<'_>, request: &str) -> Option<Finding> {
-    let message = query.facts.maintenances.valid().find(|run| run.metadata.name == request)?.pull_failure.clone()?;
-    let reason = Reason::ImagePullFailed;
-    let mut draft = gates::Draft::new(GateId::Workloads, query);
-    draft.block(
-        reason,
-        message,
-        Evidence::new(format!("Maintenance {request}"), "status.findings", reason.as_str(), "none"),
-    );
-    Some(draft.finish(""))
 }
 
 fn gate_input<'a>(

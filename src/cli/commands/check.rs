@@ -71,6 +71,7 @@ pub fn evaluate(
     let waiting = facts.maintenances.valid().filter(|request| !request.waits_since.is_empty());
     let requests: BTreeMap<_, _> = waiting.map(|request| (request.node_name.as_str(), request)).collect();
     for (node, findings) in &mut results {
+        survey.add_failed_pull(facts, node, findings);
         since.fill(findings);
         if let Some(request) = requests.get(node.as_str()) {
             fill_since_from_request(request, findings);

@@ -38,3 +38,22 @@ pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], sto
     }
     GATE.apply_policy(input.settings, draft.finish("no pull has failed"))
 }
+
+/// The failed pull for which this request waits, as the leader has recorded it.
+pub(crate) fn recorded(input: &GateInput<'_>, request: &str) -> Option<Finding> {
+    let message = input.facts.maintenances.valid().find(|run| run.metadata.name == request)?.pull_failure.clone()?;
+    let reason = Reason::ImagePullFailed;
+    let evidence = Evidence::new(format!("Maintenance {request}"), "status.findings", reason.as_str(), "none");
+
+    let mut draft = Draft::new(GateId::Workloads, input);
+    draft.block(reason, message, evidence);
+    Some(draft.finish(""))
+}
+
+/// Replaces the gate's finding with the [`recorded`] one, unless it blocks already.
+pub(crate) fn add_recorded(input: &GateInput<'_>, request: &str, findings: &mut [Finding]) {
+    let own = findings.iter_mut().find(|finding| finding.gate == GateId::Workloads && !finding.blocks());
+    if let Some((own, failed)) = own.zip(recorded(input, request)) {
+        *own = failed;
+    }
+}

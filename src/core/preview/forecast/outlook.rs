@@ -79,7 +79,7 @@ impl Evaluator {
         findings.extend(leader_finding(input, &query));
         findings.extend(need.and_then(|need| recorded_matrix_finding(&query, need)));
         findings.extend(need.and_then(|need| recorded_host_finding(&query, need)));
-        let pull = need.and_then(|need| crate::preview::failed_pull(&query, need.maintenance.as_deref()?));
+        let pull = need.and_then(|need| gates::pulls::recorded(&query, need.maintenance.as_deref()?));
         findings.extend(pull.filter(|pull| findings.iter().all(|known| known.reason != pull.reason)));
         findings.extend(mode_finding(&query, begins.by_itself));
         for finding in findings {

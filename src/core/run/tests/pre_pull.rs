@@ -8,8 +8,10 @@ use super::table::*;
 use super::world::{Scene, TARGET};
 use crate::api::Phase::{Cancelled, Cordoning, Pending, Succeeded};
 use crate::api::v1alpha1::PullStatus;
-use crate::api::{GateId, Policy, Reason, SourceId, after, names};
+use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId, Trigger, after, names};
+use crate::config::Scope;
 use crate::drain::{DrainInput, DrainView, needed_pulls};
+use crate::gates::BatchEvaluation;
 
 const IMAGE: &str = "registry.example/notes:1";
 
@@ -286,7 +288,7 @@ fn a_pod_that_admission_rejects_is_a_failed_pull() {
 }
 
 #[test]
-fn the_plan_of_a_node_names_the_pull_for_which_its_request_waits() {
+fn the_plan_and_the_check_of_a_node_name_the_pull_for_which_its_request_waits() {
     let mut sim = failed("not found");
     let mut facts = sim.scene.facts();
     facts.maintenances = crate::testing::valid(&[json!(sim.scene.maintenance)]);
@@ -296,4 +298,13 @@ fn the_plan_of_a_node_names_the_pull_for_which_its_request_waits() {
         crate::preview::Input { facts: &facts, settings, leader: None, scope: None, manual: true, now, at: None };
     let findings = crate::preview::node(&input, TARGET).unwrap().findings;
     assert!(findings.iter().any(|finding| finding.blocks() && finding.message.contains(IMAGE)), "{findings:?}");
+
+    let scope = Scope::find(settings, Scope::DEFAULT).unwrap();
+    let check = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Manual, now };
+    for (node, is_named) in [(TARGET, true), ("worker3", false)] {
+        let mut findings = check.findings(&mut facts, &[node.to_owned()]).remove(0);
+        check.add_failed_pull(&facts, node, &mut findings);
+        let names_it = |finding: &Finding| finding.blocks() && finding.reason == Reason::ImagePullFailed;
+        assert_eq!(findings.iter().any(names_it), is_named, "{node}");
+    }
 }
