@@ -144,7 +144,8 @@ pub fn require_images(run: &mut Run<'_>) -> Flow {
     }
     let Some(Assessment { pulls, .. }) = assess(run) else { return Continue(()) };
 
-    let is_open = |pull: &&PullStatus| pull.ended_at.is_none() || pull.attempt.is_some();
+    // A failure that does not block is not waited for, even while it is being repeated.
+    let is_open = |pull: &&PullStatus| !pull.has_failed() && (pull.ended_at.is_none() || pull.attempt.is_some());
     let open: Vec<PullStatus> = pulls.iter().filter(is_open).cloned().collect();
     start(run, &pulls, &open);
     if open.is_empty() {

@@ -214,6 +214,21 @@ fn each_remedy_lets_the_request_start() {
 }
 
 #[test]
+fn an_exemption_does_not_wait_for_a_repeated_pull_that_hangs() {
+    let mut sim = failed("not found");
+    sim.scene.cluster.pull_status = waiting("ContainerCreating", "");
+    advance_for(&mut sim, 100);
+    assert!(pulls(&sim).iter().any(|pull| pull.attempt.is_some()), "{}", sim.describe());
+
+    notes(&mut sim.scene)["metadata"]["annotations"] = json!({names::ANNOTATION_EXEMPT: "a toy"});
+    advance_for(&mut sim, 30);
+    assert_ne!(sim.phase(), Pending, "{}", sim.describe());
+
+    sim.run();
+    assert_eq!((sim.phase(), sim.scene.world.of(SourceId::CanaryPods).len()), (Succeeded, 0));
+}
+
+#[test]
 fn a_cancel_ends_the_pulls() {
     let mut sim = pulling();
     sim.scene.cluster.pull_status = waiting("ContainerCreating", "");
