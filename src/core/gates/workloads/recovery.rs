@@ -45,6 +45,11 @@ impl Workload<'_> {
         self.pods.iter().map(|pod| i64::from(counts(pod))).sum()
     }
 
+    /// The pods that a workload of this kind should have. It is 0 for a deleted one, and `None` if maint cannot know.
+    pub fn wanted(&self, kind: &str) -> Option<i64> {
+        self.desired.or_else(|| SCALED_KINDS.contains(&kind).then_some(0))
+    }
+
     /// Why too few pods pass the test.
     pub fn shortfall_cause(&self, works: impl Fn(&Pod) -> bool) -> String {
         let failing = self.pods.iter().filter(|pod| !works(pod));
@@ -248,8 +253,7 @@ fn unmet_count(
     workload: &Workload<'_>,
     ready: i64,
 ) -> Option<i64> {
-    let desired =
-        workload.desired.unwrap_or(if SCALED_KINDS.contains(&recorded.kind.as_str()) { 0 } else { recorded.ready });
+    let desired = workload.wanted(&recorded.kind).unwrap_or(recorded.ready);
     // A pod that was unready at the cordon does not stand in for an evicted one.
     let healed = workload.count(|pod| has_recovered(input, pod) && recorded.unready.contains(&pod.metadata.uid));
     let expected = desired.min(recorded.ready.saturating_add(healed));

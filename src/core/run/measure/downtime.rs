@@ -18,6 +18,7 @@ use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_o
 use crate::facts::cnpg::{Cluster, Database};
 use crate::facts::{Facts, Item, Listed, Pod, Source as _};
 use crate::gates::follow_up::selections;
+use crate::gates::recovery;
 
 /// Maximum number of workloads that a run measures. It is the kubelet's default limit of pods.
 pub const MAX_MEASURED: usize = 110;
@@ -50,6 +51,8 @@ pub struct DowntimeTracker {
     owners: Option<BTreeMap<Key, Key>>,
     /// When the pods of the workloads were last listed, and whether that is [`RECHECK_SECONDS`] ago.
     listed: Option<(Timestamp, bool)>,
+    /// The workloads that were scaled to zero or deleted when their controllers were last read.
+    unwanted: BTreeSet<Key>,
 }
 
 impl DowntimeTracker {
@@ -114,6 +117,9 @@ impl DowntimeTracker {
             });
             self.owners = Some(owned.filter(|(_, owner)| accounts.contains_key(owner)).collect());
         }
+        if let Some(unwanted) = unwanted(accounts.keys(), facts) {
+            self.unwanted = unwanted;
+        }
         let accepted = evictions.last().into_iter().filter(|result| result.response == EvictionResponse::Accepted);
         let evicted: BTreeMap<&str, Timestamp> =
             accepted.map(|result| (result.eviction.uid.as_str(), result.at)).collect();
@@ -165,7 +171,10 @@ impl DowntimeTracker {
 
     /// The figures of a run that ends in this step.
     pub fn result(&self, now: Timestamp) -> Option<DowntimeStatus> {
-        let all = self.accounts.as_ref()?.iter().map(|(key, account)| named(key, account.result(now)));
+        let all = self.accounts.as_ref()?.iter().map(|(key, account)| {
+            let figures = named(key, account.result(now));
+            WorkloadDowntime { still_down: figures.still_down && !self.unwanted.contains(key), ..figures }
+        });
         let workloads = all.filter(WorkloadDowntime::is_affected).collect();
         Some(DowntimeStatus { complete: true, workloads, workloads_left_out: self.left_out }.truncated(MAX_LISTED))
     }
@@ -181,6 +190,20 @@ pub fn measured(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &Downt
 fn named(key: &Key, figures: WorkloadDowntime) -> WorkloadDowntime {
     let (namespace, kind, name) = key.clone();
     WorkloadDowntime { kind, namespace, name, ..figures }
+}
+
+/// Those of the workloads that should have no pod. `None` if their controllers were not read.
+fn unwanted<'a>(keys: impl Iterator<Item = &'a Key>, facts: &Facts) -> Option<BTreeSet<Key>> {
+    if !facts.replica_sets.is_complete() || !facts.stateful_sets.is_complete() {
+        return None;
+    }
+
+    let all = recovery::group(Vec::new(), facts.replica_sets.valid().collect(), facts.stateful_sets.valid().collect());
+    let wants_none = |(namespace, kind, name): &&Key| {
+        let found = all.get(&(namespace.as_str(), kind.as_str(), name.as_str()));
+        found.unwrap_or(&recovery::Workload::default()).wanted(kind) == Some(0)
+    };
+    Some(keys.filter(wants_none).cloned().collect())
 }
 
 fn by_workload<'a>(list: &'a Listed<Pod>, owners: Option<&BTreeMap<Key, Key>>) -> BTreeMap<Key, Vec<&'a Pod>> {

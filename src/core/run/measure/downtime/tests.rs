@@ -380,3 +380,21 @@ fn the_figures_are_bounded_and_count_what_they_omit() {
     assert_eq!(measurement.tracker.record().map(size), Some((110, 190)));
     assert_eq!(measurement.tracker.result(at(5)).map(size), Some((50, 250)));
 }
+
+#[test]
+fn a_workload_that_was_scaled_to_zero_is_not_still_down() {
+    for (replicas, is_down) in [(Some(1), true), (Some(0), false), (None, false)] {
+        let set = replicas.map(|replicas| {
+            let owner = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "controller": true});
+            let metadata = json!({"name": "web-7d", "namespace": "shop", "ownerReferences": [owner]});
+            json!({"metadata": metadata, "spec": {"replicas": replicas}, "status": {}})
+        });
+        let mut measurement = Measurement::new(&["web"], &facts(0, &[old("a")]));
+        measurement.apply(Read(1, vec![old("a")]));
+        measurement.apply(Evicted(2, "a"));
+
+        let last = Facts { replica_sets: known(set.as_slice(), 9), stateful_sets: known(&[], 9), ..facts(9, &[]) };
+        measurement.step(9, &last);
+        assert_eq!(measurement.summary().contains("still down"), is_down, "{replicas:?}: {}", measurement.summary());
+    }
+}
