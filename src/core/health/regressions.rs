@@ -12,10 +12,12 @@ use jiff::Timestamp;
 
 use super::{DAY, HealthInput, Level, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, Regression};
-use crate::api::{Finding, GateId, Moment, SourceId, Status};
-use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
+use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status};
+use crate::gates::other_pods::is_small_cluster;
+use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE, recovery};
 use crate::notification::started_at;
 use crate::post_check::{PostCheckInput, evaluate_at_settle};
+use crate::working::is_stable;
 
 /// A regression that no later run has shown to be over.
 struct Open<'a> {
@@ -54,8 +56,33 @@ fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
 
 /// The further sources that show whether the problems that runs left behind still exist. Usually there are none.
 pub fn regression_sources(maintenances: &[Maintenance]) -> BTreeSet<SourceId> {
-    let gates = open(maintenances).into_iter().filter_map(|entry| gate_of(entry.regression));
-    gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
+    let mut sources = BTreeSet::new();
+    for Open { regression, .. } in open(maintenances) {
+        sources.extend(gate_of(regression).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
+        sources.extend(recovery::READS.into_iter().filter(|_| is_about_workload(regression)));
+    }
+    sources
+}
+
+fn is_about_workload(regression: &Regression) -> bool {
+    regression.reason == Reason::WorkloadNotRecovered.as_str()
+}
+
+/// Whether the workload of a regression has all its pods. `None` if that is unknown.
+fn has_recovered(input: &HealthInput<'_>, regression: &Regression) -> Option<bool> {
+    let HealthInput { facts, settings, now, .. } = *input;
+    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
+    let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
+    if !is_about_workload(regression) || !is_read || !is_small_cluster(facts, settings) {
+        return None;
+    }
+
+    let (kind, name) = regression.object.split_once(' ')?;
+    let (namespace, name) = name.split_once('/')?;
+    let mut all =
+        recovery::group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect());
+    let workload = all.remove(&(namespace, kind, name)).unwrap_or_default();
+    Some(workload.count(|pod| is_stable(pod, now)) >= workload.wanted(kind)?)
 }
 
 /// One problem for each run that has a lasting regression.
@@ -88,6 +115,11 @@ fn current(input: &HealthInput<'_>, open: &Open<'_>, finding: Option<&Finding>) 
         let (reason, message, needs) = (part.reason.to_string(), part.message.clone(), part.outlook.needs.clone());
         return Some(Regression { reason, message, needs, ..stored });
     }
+    if let Some(has_recovered) = has_recovered(input, &stored) {
+        let message = format!("{} has not recovered", stored.object);
+        return (!has_recovered).then_some(Regression { message, ..stored });
+    }
+
     let is_checked = finding.is_some_and(|finding| finding.status != Status::NotApplicable)
         && parts().all(|part| !COMMON_REASONS.contains(&part.reason));
     let message = format!("{} (not checked again)", stored.message);

@@ -70,3 +70,29 @@ fn a_later_run_that_starts_without_the_problem_ends_it() {
     let without_it = [lost_a_replica(DAY), run(60, &json!({}))];
     assert!(regression_sources(&without_it).is_empty() && details(&without_it, true, true).is_empty());
 }
+
+#[test]
+fn a_workload_counts_until_it_has_its_pods_or_needs_none() {
+    let regression = json!({
+        "gate": "workloads", "reason": "WorkloadNotRecovered", "object": "ReplicaSet shop/web-1", "message": "stored",
+    });
+    let maintenances = [run(60, &json!({"regressions": [regression]}))];
+    assert!(regression_sources(&maintenances).contains(&SourceId::WorkloadPods));
+
+    for (replicas, has_pod, expected) in [(1, false, 1), (1, true, 0), (0, false, 0)] {
+        let mut world = World::healthy();
+        let metadata = json!({"name": "web-1", "namespace": "shop", "uid": "uid-web-1"});
+        world
+            .of(SourceId::ReplicaSets)
+            .push(json!({"metadata": metadata, "spec": {"replicas": replicas}, "status": {}}));
+        world.of(SourceId::WorkloadPods).extend(has_pod.then(|| crate::testing::pod("web")));
+
+        let case = world.case();
+        let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
+        let input =
+            HealthInput { facts, lease, maintenances: &maintenances, reports: &[], errors: &[], settings, now: now() };
+        let found = problems(&input);
+        assert_eq!(found.len(), expected, "{replicas} {has_pod}");
+        assert!(found.iter().flat_map(|problem| &problem.details).all(|line| line.contains("web-1 has not recovered")));
+    }
+}
