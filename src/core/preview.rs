@@ -24,9 +24,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::MaintenanceSpec;
-use crate::api::{
-    Action, Evidence, Finding, GateId, Moment, Phase, Reason, SourceId, Status, Strategy, Trigger, UnknownName, Verdict,
-};
+use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::command;
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Expectation, NodeForecast};
-use crate::api::{Phase, Reason, Status};
+use super::{Expectation, NodeForecast, SAME_TIME_SECONDS};
+use crate::api::{Phase, Reason, Status, after};
 use crate::config::{Scope, Zone};
 use crate::preview::need::kured_silent_until;
 use crate::preview::{Input, NightWindow, Obstacle};
@@ -40,12 +40,13 @@ impl Fate {
     /// `is_due` says that a node without a blocker would start now.
     fn of(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
         let reboots = |scope: &str| Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots);
+        let must_wait = !node.blockers.is_empty() || node.not_before > Some(after(input.now, SAME_TIME_SECONDS));
         Some(match node.expected {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
-            Expectation::Starts if is_due && !node.blockers.is_empty() => Self::Delayed,
+            Expectation::Starts if is_due && must_wait => Self::Delayed,
             Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
