@@ -237,9 +237,15 @@ impl Cluster {
             client.create("/api/v1/namespaces", &body).await.map(Some)
         })
         .await?;
-        let account = format!("/api/v1/namespaces/{name}/serviceaccounts/default");
+
+        // The controller does not retry if its API server still has an earlier namespace of this name as terminating.
+        let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
+        let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "default" } });
         wait::until(wait::CONTROLLERS, format!("service account {name}/default"), || async {
-            client.find(&account).await
+            match client.find(&format!("{accounts}/default")).await? {
+                None => client.create(&accounts, &account).await.map(Some),
+                found => Ok(found),
+            }
         })
         .await?;
         Ok(())
