@@ -4,8 +4,9 @@
 //! post-check. So the removal of the policy by a user has the same effect, and a new leader can continue anywhere.
 
 use super::Input;
+use super::boots::{Boots, MAX_BOOTS, digest};
 use super::reports::{self, Update};
-use crate::api::{MessageKind, NextStep, Reason, ReportKind, Shutdown, Time, Verdict, after};
+use crate::api::{CheckStatus, MessageKind, NextStep, Reason, ReportKind, Shutdown, Time, Verdict, after};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
@@ -13,9 +14,13 @@ use crate::notification::{self, Notification};
 use crate::shutdown::{policy, release};
 use crate::text::{duration, list};
 
-/// How long after the first new boot pods start even if a node or the storage is missing.
+/// How long after a leader has seen the first new boot pods start even if a node or the storage is missing.
 const RELEASE_SECONDS: i64 = 600;
-/// How long after that the policy must be gone.
+/// How often a further outage restarts that time. A node that keeps rebooting must not keep the applications stopped.
+const MAX_RESTARTS: i64 = 3;
+/// The end of the report's message while the service tries to remove the policy.
+const RELEASING: &str = "letting the applications start";
+/// How long after the deadline the policy must be gone.
 const LIFT_SECONDS: i64 = 60;
 /// How long after the shutdown the user is told that no node has rebooted.
 const REMINDER_SECONDS: i64 = 1_800;
@@ -65,8 +70,9 @@ fn active(input: &Input<'_>, shutdown: &Shutdown) -> Effects {
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
     reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
     let is_new = update.1.check.is_none();
+    let has_tried = update.1.message.ends_with(RELEASING);
     let check = update.1.check.get_or_insert_default();
-    let deadline = check.deadline.as_ref().and_then(Time::instant).unwrap_or_else(|| after(now, RELEASE_SECONDS));
+    let deadline = release_deadline(input, shutdown, check);
     check.deadline = is_starting.then(|| Time::from(deadline));
 
     let is_due = is_starting && (awaited.is_none() || now >= deadline);
@@ -79,13 +85,14 @@ fn active(input: &Input<'_>, shutdown: &Shutdown) -> Effects {
     check.cause = awaited.clone().filter(|_| is_due).unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
     update.1.message = match awaited.filter(|_| is_starting) {
+        _ if is_due => format!("shut down by {}; {RELEASING}", shutdown.author()),
         Some(awaited) => {
             format!("shut down by {}; waiting for {awaited}, at most until {deadline:.0}", shutdown.author())
         }
         None => format!("shut down by {}", shutdown.author()),
     };
 
-    if is_starting && now >= after(deadline, LIFT_SECONDS) {
+    if has_tried && now >= after(deadline, LIFT_SECONDS) {
         let cause = "the nodes have booted, but the service cannot remove the policy; check its permissions".to_owned();
         alert(input, &mut update, "applications cannot start", cause);
     } else if !is_starting && now >= after(shutdown.since, REMINDER_SECONDS) {
@@ -103,6 +110,18 @@ fn active(input: &Input<'_>, shutdown: &Shutdown) -> Effects {
     // A later shutdown may have taken the policy over since the facts were read.
     let lift = facts.shutdown_policy.known().filter(|policy| is_due && policy.since <= Some(shutdown.since)).cloned();
     Effects { report: Some(update), lift, ended: None, is_starting }
+}
+
+/// When pods start whatever is missing. After a further outage, the nodes get the whole time again.
+fn release_deadline(input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckStatus) -> jiff::Timestamp {
+    let booted = || input.facts.nodes.valid().filter(|node| release::has_booted(shutdown, node));
+    let seen = Boots::of(&check.boots);
+    if check.round < MAX_RESTARTS && booted().any(|node| seen.has_node(node) && !seen.has_boot(node)) {
+        (check.deadline, check.round) = (None, check.round + 1);
+    }
+
+    check.boots = booted().take(MAX_BOOTS).map(digest).collect();
+    check.deadline.as_ref().and_then(Time::instant).unwrap_or_else(|| after(input.now, RELEASE_SECONDS))
 }
 
 /// Tells the user once, and then reminds.
@@ -125,7 +144,7 @@ fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
     let check = update.1.check.get_or_insert_default();
     let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
-    check.deadline = None;
+    (check.deadline, check.boots) = (None, Vec::new());
     update.1.verdict = Verdict::Clear.to_string();
     update.1.message = "the shutdown has ended, and applications may start".to_owned();
 
@@ -139,9 +158,10 @@ fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
                 Severity::Warning,
                 "applications start, but the cluster is incomplete",
             )
+            .needs_action(true)
             .line(waited)
             .lines(shutdown.and_then(|shutdown| stranded_databases(input, shutdown)))
-            .next_step(NextStep::optional("Details", command!("maint post-check --timeout 0s")))
+            .next_step(NextStep::required("To see what is missing", command!("maint post-check --timeout 0s")))
         }
         None if is_expected => Notification::new(MessageKind::Shutdown, Severity::Info, "the shutdown has ended"),
         None => return update,

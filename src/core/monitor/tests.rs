@@ -4,6 +4,7 @@ mod breaker;
 mod conditions;
 mod dns;
 mod reboots;
+mod shutdown;
 mod warnings;
 
 use jiff::SignedDuration;

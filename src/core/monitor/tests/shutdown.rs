@@ -1,0 +1,58 @@
+//! The release of the pods after a power-on that one node misses.
+
+use super::*;
+
+/// A leader that has seen `worker1` and `worker2` boot after a shutdown.
+fn starting() -> Leader {
+    let mut leader = Leader::new();
+    let boots: serde_json::Map<String, Value> =
+        NODES.iter().map(|name| ((*name).to_owned(), json!(format!("boot-{name}")))).collect();
+    let shutdown = json!({"by": "anna", "since": ago(100), "boots": boots, "hasPolicy": true}).to_string();
+    let metadata = json!({"name": "maint-control", "namespace": "maint"});
+    leader.world.of(SourceId::ConfigMaps).push(json!({"metadata": metadata, "data": {"shutdown": shutdown}}));
+    leader.mutate = |case| {
+        let value = ShutdownPolicy { resource_version: "1".to_owned(), since: None };
+        case.facts.shutdown_policy = Observation::Known { value, at: now() };
+    };
+
+    leader.boots("worker1");
+    leader.boots("worker2");
+    assert_eq!(leader.poll().lift, None);
+    leader
+}
+
+fn lifts_after(leader: &mut Leader, seconds: i64) -> bool {
+    leader.seconds += seconds;
+    leader.poll().lift.is_some()
+}
+
+#[test]
+fn a_further_outage_restarts_the_wait_a_few_times() {
+    let mut leader = starting();
+    for expected in [false, false, false, true] {
+        leader.boots("worker1");
+        assert_eq!(lifts_after(&mut leader, 3_600), expected);
+    }
+}
+
+#[test]
+fn the_service_says_that_it_cannot_remove_the_policy_only_after_it_has_tried() {
+    let mut leader = starting();
+    assert!(!lifts_after(&mut leader, 590));
+    assert!(lifts_after(&mut leader, 3_600));
+    assert_eq!(leader.notifications(), [""; 0]);
+
+    assert!(lifts_after(&mut leader, 5));
+    assert!(leader.notifications().concat().contains("cannot remove the policy"), "{:?}", leader.notifications());
+}
+
+#[test]
+fn a_start_without_a_node_needs_the_user() {
+    let mut leader = starting();
+    assert!(lifts_after(&mut leader, 600));
+    leader.world.of(SourceId::ConfigMaps).pop();
+    leader.poll();
+
+    let text = leader.notifications().concat();
+    assert!(text.contains("needs you") && text.contains("a new boot of worker3"), "{text}");
+}
