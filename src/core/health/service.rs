@@ -41,9 +41,23 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let Restriction::Active(shutdown) = input.facts.shutdown(input.settings) else { return None };
     let summary = format!("SHUT DOWN by {}: applications may not start", shutdown.author());
-    let next = NextStep::required("To start them now", command!("maint start"));
+
+    // The service stores a deadline when it has seen a new boot.
+    let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
+    let mut statuses = reports.filter_map(|report| report.status.as_ref());
+    let starting = statuses.find(|status| status.check.as_ref().is_some_and(|check| check.deadline.is_some()));
+    let next = match starting {
+        Some(_) => {
+            NextStep::optional("To start them before the nodes and the storage are back", command!("maint start"))
+        }
+        None => NextStep::required(
+            "Unless you switch the nodes off and on, start the applications",
+            command!("maint start"),
+        ),
+    };
 
     let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
+    let problem = problem.detail(starting.map(|status| status.message.clone()).unwrap_or_default());
     Some(problem.detail(format!("without maint: {}", crate::shutdown::policy::lift_command())))
 }
 
@@ -114,7 +128,7 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
     let kubectl = |verb: &str| command!("kubectl -n {} {verb} {}", quoted(&pod.metadata.namespace), quoted(name));
     let diagnosis = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     let is_backing_off = diagnosis.waiting.as_ref().is_some_and(|cause| cause.reason == "CrashLoopBackOff");
-    let last_exit = diagnosis.exit.as_ref().and_then(|exit| exit.at);
+    let last_exit = diagnosis.exit.as_ref().filter(|exit| !exit.is_by_node()).and_then(|exit| exit.at);
     let restarts_often =
         pod.restarts >= CRASH_RESTARTS && last_exit.is_some() && !input.is_older(last_exit, RECENT_EXIT_SECONDS);
     if is_backing_off || restarts_often {

@@ -140,6 +140,10 @@ impl Cluster {
         self.pods[0]["status"]["conditions"][0]["status"] = json!(ready);
     }
 
+    fn power_cycle(&mut self) {
+        self.pods[0]["status"]["containerStatuses"][0]["lastState"]["terminated"]["reason"] = json!("Unknown");
+    }
+
     fn halt(&mut self, text: &str) {
         self.config_maps = vec![json!({"metadata": {"name": "maint-control"}, "data": {"halt": text}})];
     }
@@ -357,6 +361,7 @@ fn the_service_needs_a_leader_and_working_replicas() {
         ("crash loop", |c| c.replica("False", 2, "CrashLoopBackOff", 5), "broken replica-unhealthy: kubectl -n maint logs --previous maint-0"),
         ("between two crashes", |c| c.replica("True", 3, "", 60), "warning replica-unhealthy: kubectl -n maint logs --previous maint-0"),
         ("one restart", |c| c.replica("True", 1, "", 60), ""),
+        ("restarts by power cycles", |c| { c.replica("True", 3, "", 60); c.power_cycle(); }, ""),
         ("old restarts", |c| c.replica("True", 9, "", HOUR), ""),
         ("no image", |c| c.replica("False", 0, "ImagePullBackOff", DAY), "broken replica-unhealthy: kubectl -n maint describe pod maint-0"),
         ("not Ready", |c| c.replica("False", 0, "", DAY), "warning replica-unhealthy: kubectl -n maint describe pod maint-0"),
