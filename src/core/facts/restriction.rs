@@ -87,6 +87,11 @@ impl Facts {
         }
     }
 
+    /// Whether a shutdown is known to be active.
+    pub fn is_shut_down(&self, settings: &Settings) -> bool {
+        matches!(self.shutdown(settings), Restriction::Active(_))
+    }
+
     /// The command that ends the halt that applies.
     pub fn unhalt_command(&self, settings: &Settings) -> Command {
         if self.shutdown(settings).is_set() { command!("maint start") } else { command!("maint unhalt") }

@@ -21,8 +21,8 @@ use crate::api::names::{
     ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY, CONTROL_SHUTDOWN_KEY,
 };
 use crate::api::{
-    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, ReportKind, SourceId, Status, Trigger, Verdict,
-    VerifiedBoot,
+    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, Remediation, ReportKind, SourceId, Status, Trigger,
+    Verdict, VerifiedBoot,
 };
 use crate::code;
 use crate::config::Mode;
@@ -124,7 +124,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
     let problem = Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until);
     draft.push(match key {
-        CONTROL_SHUTDOWN_KEY => problem.needs(concat!("the shutdown to end (", crate::const_code!("maint start"), ")")),
+        CONTROL_SHUTDOWN_KEY => problem.with_outlook(Remediation::of(Reason::ClusterShutDown)),
         _ => problem,
     });
 }

@@ -115,6 +115,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         node_services::check(&mut draft, input, &services, Pods::Evicted(&evicted));
         failing.check(&mut draft, input, &evicted);
     }
+
+    if input.facts.is_shut_down(input.settings) {
+        return draft.finish("only the shutdown prevents new pods from starting");
+    }
     draft.finish("no control loop, webhook or node service prevents new pods from starting")
 }
 

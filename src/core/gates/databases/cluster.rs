@@ -63,6 +63,8 @@ impl<'a> ClusterCheck<'a> {
             // Without reconciliation the status outlasts the pods. Only a block can be exempted.
             if self.cluster.reconciliation_disabled {
                 draft.block(Reason::DatabaseIncomplete, format!("{message}; its reconciliation is disabled"), evidence);
+            } else if self.input.facts.is_shut_down(self.input.settings) {
+                draft.block(Reason::DatabaseIncomplete, format!("{message}; the applications are shut down"), evidence);
             } else {
                 draft.unknown(Reason::ObservationMalformed, message, evidence);
             }
