@@ -56,6 +56,11 @@ pub(crate) struct Controller {
 }
 
 impl Controller {
+    /// One whose pods have only the usual labels.
+    pub const fn named(name: &'static str) -> Self {
+        Self { name, label: None }
+    }
+
     /// Each of these labels identifies its pods.
     pub fn labels(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         ["app", "name", "app.kubernetes.io/name"].map(|key| (key, self.name)).into_iter().chain(self.label)

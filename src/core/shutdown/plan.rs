@@ -7,21 +7,19 @@ use super::unread::Unread;
 use super::{spared, warnings};
 use crate::api::Verdict;
 use crate::config::Settings;
-use crate::drain::{Treatment, Wave, WaveKind, precedes, volume_clients};
+use crate::drain::{Controller, Operator, Treatment, Wave, WaveKind, precedes, volume_clients};
 use crate::facts::cnpg::{self, Database};
 use crate::facts::{Facts, Job, Metadata, Pod};
-use crate::meta::selector::Labels;
 
-/// The label `app` or `app.kubernetes.io/name` of the controllers that would react to the stop: those of Flux and Argo CD
-/// with a rollback, and the operators of databases with a failover.
-const CONTROLLERS: [&str; 6] = [
-    "helm-controller",
-    "kustomize-controller",
-    "argocd-application-controller",
-    cnpg::OPERATOR,
-    "postgres-operator",
-    "strimzi-cluster-operator",
+/// The controllers that would react to the stop: those of Flux and Argo CD with a rollback, and the operators of databases
+/// with a failover.
+const CONTROLLERS: [Controller; 4] = [
+    Controller::named("helm-controller"),
+    Controller::named("kustomize-controller"),
+    Controller::named("argocd-application-controller"),
+    Controller::named(cnpg::OPERATOR),
 ];
+const DATABASE_OPERATORS: [Operator; 2] = [Operator::Strimzi, Operator::Zalando];
 
 crate::api::names! {
     /// The kind of pods in a wave of a shutdown.
@@ -194,7 +192,7 @@ fn names_its_node(pod: &Pod, facts: &Facts) -> bool {
 }
 
 fn position(pod: &Pod, facts: &Facts, settings: &Settings) -> Position {
-    if is_controller(&pod.metadata.labels) {
+    if is_controller(pod) {
         return Position { order: None, stage: Stage::Controllers, depth: 0 };
     }
 
@@ -213,9 +211,9 @@ fn position(pod: &Pod, facts: &Facts, settings: &Settings) -> Position {
     Position { order: Some(wave.order), stage, depth: 0 }
 }
 
-fn is_controller(labels: &Labels) -> bool {
-    let mut names = ["app", "name", "app.kubernetes.io/name"].into_iter().filter_map(|key| labels.get(key));
-    names.any(|name| CONTROLLERS.contains(&name.as_str()))
+fn is_controller(pod: &Pod) -> bool {
+    let operators = DATABASE_OPERATORS.into_iter().flat_map(Operator::controllers);
+    CONTROLLERS.iter().chain(operators).any(|controller| controller.runs_in(pod))
 }
 
 /// During a switchover, both instances count.

@@ -6,9 +6,6 @@ use crate::drain::Operator;
 use crate::facts::longhorn::AttachState;
 use crate::facts::{Access, Facts, Pod, Storage};
 
-/// The tickets of Longhorn that end when the pods have stopped.
-const TICKETS_OF_PODS: [&str; 2] = ["csi-attacher", "share-manager-controller"];
-
 crate::api::names! {
     /// Why a shutdown does not stop something.
     Stays, "reason to stay", {
@@ -90,8 +87,7 @@ impl Remaining {
     /// The volumes of Longhorn that stay attached when their pods have stopped.
     pub(super) fn volumes(facts: &Facts) -> impl Iterator<Item = Self> {
         let attachments = facts.longhorn_attachments.valid();
-        let others =
-            attachments.filter(|one| one.tickets.iter().any(|ticket| !TICKETS_OF_PODS.contains(&ticket.kind.as_str())));
+        let others = attachments.filter(|one| one.tickets.iter().any(|ticket| !ticket.is_for_pod()));
         others.map(|one| Self {
             object: format!("Volume {}", one.volume),
             reason: Stays::AttachedWithoutPod,

@@ -33,6 +33,7 @@ impl Unread {
             Self::required(SourceId::MutatingWebhooks, &facts.mutating_webhooks),
             Self::required(SourceId::VolumeAttachments, &facts.volume_attachments),
             Self::required(SourceId::LonghornVolumes, &facts.longhorn_volumes),
+            Self::optional(SourceId::LonghornAttachments, &facts.longhorn_attachments),
             Self::optional(SourceId::CnpgClusters, &facts.cnpg_clusters),
             Self::optional(SourceId::PersistentVolumes, &facts.persistent_volumes),
             Self::optional(SourceId::VolumeServices, &facts.volume_services),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::Settings;
 use crate::drain::workload_of;
-use crate::facts::{Facts, Pod, cnpg};
+use crate::facts::{Facts, ImageName, Pod, cnpg};
 use crate::text::{duration, list};
 
 /// The most names in one warning.
@@ -77,7 +77,7 @@ pub(super) fn of(
 
 fn may_cut_off(pod: &Pod, settings: &Settings) -> bool {
     let is_on_the_way = |image: &String| {
-        let last = image.split('@').next().and_then(|name| name.rsplit('/').next()?.split(':').next());
+        let last = ImageName::of(image).repository.rsplit('/').next();
         last.is_some_and(|name| ON_THE_WAY.contains(&name))
     };
     let mut providers = settings.workloads.identity_providers.iter();

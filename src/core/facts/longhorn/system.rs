@@ -247,6 +247,13 @@ pub struct Ticket {
     pub node: SharedString,
 }
 
+impl Ticket {
+    /// Whether it serves a pod, and so ends when the pods have stopped.
+    pub fn is_for_pod(&self) -> bool {
+        matches!(self.kind.as_str(), "csi-attacher" | "share-manager-controller")
+    }
+}
+
 impl Source for Attachment {
     const SPEC: SourceSpec = spec(SourceId::LonghornAttachments, "VolumeAttachment", "volumeattachments");
 

@@ -28,8 +28,7 @@ fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence
 fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
     let wanted = || {
         let of = system.attachments_of(volume).iter();
-        let serves = |kind: &str| matches!(kind, "share-manager-controller" | "csi-attacher");
-        of.flat_map(|attachment| &attachment.tickets).any(|ticket| serves(&ticket.kind))
+        of.flat_map(|attachment| &attachment.tickets).any(crate::facts::longhorn::Ticket::is_for_pod)
     };
     let state = match volume.share_state.as_str() {
         "running" => return None,
