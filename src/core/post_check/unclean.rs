@@ -72,7 +72,7 @@ impl Damage {
         };
         let parts = [part(&self.volumes, "volume", "faulted"), part(&self.databases, "database", "failed over")];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
-        (!parts.is_empty()).then(|| format!("the last writes may be missing: {}", parts.join(", and ")))
+        (!parts.is_empty()).then(|| format!("writes may be missing: {}", parts.join(", and ")))
     }
 
     /// [`Self::describe`] with the usual limit.

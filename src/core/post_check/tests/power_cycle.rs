@@ -153,7 +153,7 @@ fn a_failover_is_named_and_a_switchover_is_not() {
             "status": {"currentPrimary": "db-1", "targetPrimary": "db-1", "currentPrimaryTimestamp": ago(promoted),
                 "targetPrimaryTimestamp": ago(promoted + 5)}}));
 
-        let expected = is_named.then(|| "the last writes may be missing: database shop/db failed over".to_owned());
+        let expected = is_named.then(|| "writes may be missing: database shop/db failed over".to_owned());
         assert_eq!(check(&world.case(), &[], false).damage.headline(), expected, "{row}");
     }
 }

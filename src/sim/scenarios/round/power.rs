@@ -97,7 +97,8 @@ fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
             assert_eq!(sim.mail.kinds().iter().filter(|kind| *kind == "halt").count(), 2);
         });
         assert_nothing_was_touched(&round);
-        let passed = "post-check passed; the last writes may be missing: volumes default/data0, default/data1, default/data2 faulted";
+        let passed =
+            "post-check passed; writes may be missing: volumes default/data0, default/data1, default/data2 faulted";
         let texts = &round.history.notifications;
         assert!(texts.iter().any(|(_, text)| text.starts_with(passed)), "{texts:?}");
     }
