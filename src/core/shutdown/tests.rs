@@ -314,6 +314,8 @@ fn a_malformed_pod_prevents_only_the_success_and_a_missing_permission_everything
     assert_eq!(command.deleted(), ["web"]);
     let forbidden = command.step_with(|case| case.facts.shutdown_policy = failed(FailureKind::Forbidden));
     assert!(matches!(forbidden, Step::End(Ending::Unknown(_))), "{forbidden:?}");
+    let tickets = command.step_with(|case| case.facts.longhorn_attachments = failed(FailureKind::Forbidden));
+    assert!(matches!(tickets, Step::End(Ending::Unknown(_))), "{tickets:?}");
 
     command.world.of(TargetPods).remove(0);
     assert!(matches!(command.step(), Step::End(Ending::Unknown(unread)) if unread.to_string().contains("odd")));

@@ -1,6 +1,8 @@
 //! The release of the pods after a power-on that one node misses.
 
 use super::*;
+use crate::api::{GateId, SelfResolving};
+use crate::health::{HealthInput, ProblemKind, assess};
 
 /// A leader that has seen `worker1` and `worker2` boot after a shutdown.
 fn starting() -> Leader {
@@ -54,5 +56,21 @@ fn a_start_without_a_node_needs_the_user() {
     leader.poll();
 
     let text = leader.notifications().concat();
-    assert!(text.contains("needs you") && text.contains("a new boot of worker3"), "{text}");
+    assert!(text.contains("Action needed") && text.contains("a new boot of worker3"), "{text}");
+}
+
+#[test]
+fn the_status_and_the_gates_say_that_the_shutdown_ends_by_itself() {
+    let mut leader = starting();
+    let case = leader.world.case();
+    let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
+    let input =
+        HealthInput { facts, lease, maintenances: &[], reports: &leader.reports, errors: &[], settings, now: now() };
+
+    let problem = assess(&input).problems.into_iter().find(|one| one.kind == ProblemKind::ShutDown).unwrap();
+    assert!(problem.details[0].contains("waiting for a new boot of worker3"), "{problem:?}");
+
+    let finding = |gate| case.evaluate(spec_of(gate).unwrap());
+    assert_eq!(finding(GateId::Control).outlook.unwrap().heals, SelfResolving::Perhaps);
+    assert_eq!(finding(GateId::Replacements).message, "only the shutdown prevents new pods from starting");
 }
