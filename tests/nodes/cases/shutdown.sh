@@ -1,4 +1,5 @@
-# The applications stop, stay stopped through a power cycle, and return without a command. kubectl alone ends a shutdown too.
+# The applications stop, stay stopped through a power cycle, and return without a command. kubectl alone ends a shutdown too,
+# and so does the uninstallation.
 specs() { kubectl get deployments,poddisruptionbudgets,nodes -A -o json | jq -S '.items | map({name: .metadata.name, spec})'; }
 running_pods() { kubectl -n shop get pods --field-selector=status.phase=Running -o name; }
 is_explained() { kubectl -n shop get pods -o json | jq -e '[.items[].status.conditions[]?.message] | any(. // "" | test("run maint start, or kubectl delete"))'; }
@@ -28,3 +29,10 @@ expect 0 '"safeToPowerOff": true' maint shutdown --yes -o json
 kubectl delete validatingadmissionpolicybinding maint-shutdown
 wait_until 300 is_clear
 expect 0 "not shut down" maint start
+
+expect 0 "STOPPED" maint shutdown --yes
+run_documented README.md "helm uninstall"
+expect 1 "NotFound" has_policy
+kubectl -n shop wait deployments --all --for=condition=Available --timeout=120s
+install_maint
+wait_until 300 is_clear

@@ -1,6 +1,6 @@
 # Installs the CloudNativePG that the caller supplies, with the host's PostgreSQL, and arranges two databases.
 
-readonly DATABASES=(pinned movable)
+DATABASES=(pinned movable)
 readonly OPERATOR=deployment/cnpg-controller-manager
 
 has_cnpg() { [[ -d $STATE/cnpg ]]; }

@@ -93,5 +93,5 @@ replica_nodes() {
     jq -r '[.items[].spec | select(.healthyAt != "" and .failedAt == "").nodeID] | sort | join(" ")'
 }
 
-# volume_data NAME fill MEBIBYTES | hash MEBIBYTES | verify: see longhorn/standin/volume.go.
+# volume_data NAME fill MEBIBYTES | hash MEBIBYTES | verify | lost: see longhorn/standin/volume.go.
 volume_data() { kubectl -n shop exec -i "deployment/$1" -- standin "${@:2}"; }

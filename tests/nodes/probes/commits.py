@@ -1,10 +1,12 @@
 """commits.py NAME=ADDRESS[:PORT]...: inserts rows into each PostgreSQL database until it is ended.
 
 Twice a second, `NAME.open` commits on a connection that stays open, and `NAME.new` on a new one. Each attempt prints
-`TIME NAME.CLIENT 0|1 ROW [ERROR]` when it ends. The server must trust user `app`.
+`TIME NAME.CLIENT 0|1 ROW [ERROR]` when it ends. The server must trust user `app`. While the node has the
+file /run/no-open-connections, no connection stays open.
 """
 
 import asyncio
+import os
 import socket
 import struct
 import sys
@@ -65,7 +67,10 @@ async def commit(client: str, connection: Connection) -> None:
 async def keep_open(name: str, address: str) -> None:
     connection = Connection(address)
     while True:
-        await commit(f"{name}.open", connection)
+        if os.path.exists("/run/no-open-connections"):
+            connection.close()
+        else:
+            await commit(f"{name}.open", connection)
         await asyncio.sleep(INTERVAL_SECONDS)
 
 

@@ -24,6 +24,9 @@ func main() {
 	case args == "verify":
 		verifyWrites()
 		return
+	case args == "lost":
+		countLostWrites()
+		return
 	case strings.Contains(args, "--kubelet-registration-path"):
 		go register(pod)
 	case strings.HasPrefix(pod, "longhorn-csi-plugin"):

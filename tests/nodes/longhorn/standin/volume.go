@@ -115,18 +115,36 @@ func serveWrites() {
 	check(http.ListenAndServe(":8080", nil))
 }
 
-// verifyWrites reads the blocks whose numbers are on stdin, and prints their count. It fails if one was lost.
-func verifyWrites() {
+// readWrites reads the blocks whose numbers are on stdin, and returns their count and the numbers of the lost ones.
+func readWrites() (count int, lost []string) {
 	v, err := open()
 	check(err)
-	count, stored := 0, make([]byte, blockSize)
+	stored := make([]byte, blockSize)
 	for numbers := bufio.NewScanner(os.Stdin); numbers.Scan(); count++ {
 		offset, content, err := block(numbers.Text())
 		check(err)
 		check(v.request(readRequest, offset, stored))
 		if !bytes.Equal(stored, content) {
-			log.Fatalf("block %s was acknowledged and is lost", numbers.Text())
+			lost = append(lost, numbers.Text())
 		}
 	}
+	return count, lost
+}
+
+// verifyWrites prints the count of the blocks. It fails if one was lost.
+func verifyWrites() {
+	count, lost := readWrites()
+	if len(lost) > 0 {
+		log.Fatalf("blocks %v were acknowledged and are lost", lost)
+	}
 	fmt.Println(count)
+}
+
+// countLostWrites prints how many of the blocks were lost. It fails if there were none to read.
+func countLostWrites() {
+	count, lost := readWrites()
+	if count == 0 {
+		log.Fatal("no block was acknowledged")
+	}
+	fmt.Println(len(lost))
 }
