@@ -59,16 +59,23 @@ reported_downtime() {
   latest_run "$1" | jq --arg name "$2" '.status.downtime.workloads // [] | map(select(.namespace == "data" and .name == $name))[0]'
 }
 
-# reported_error NODE...: the largest difference between a database's downtime in a run and a client's outages during it.
+# longest_outage NAME FROM UNTIL: the seconds of outage of the client that had the most. An open connection can have
+# fewer than new ones, because it commits on the former primary for a while after the Service has dropped that.
+longest_outage() {
+  local client
+  for client in "${CLIENTS[@]}"; do
+    gaps "$1.$client" "$2" "$3" | jq -s "map(select(. > $OUTAGE_SECONDS)) | add // 0"
+  done | jq -s max
+}
+
+# reported_error NODE...: the largest difference, in either direction, between a database's downtime in a run and its longest outage.
 reported_error() {
-  local node name client from until reported
+  local node name from until reported
   for node; do
     read -r from until < <(latest_run "$node" | jq -r '.status.timeline | map(select(.phase != "Pending").at | fromdate) | "\(first) \(last)"')
     for name in "${DATABASES[@]}"; do
       reported=$(reported_downtime "$node" "$name" | jq '.seconds // 0')
-      for client in "${CLIENTS[@]}"; do
-        gaps "$name.$client" "$from" "$until" | jq -s "map(select(. > $OUTAGE_SECONDS)) | (add // 0) - $reported | fabs * 10 | round / 10"
-      done
+      longest_outage "$name" "$from" "$until" | jq ". - $reported | fabs * 10 | round / 10"
     done
   done | jq -s max
 }
