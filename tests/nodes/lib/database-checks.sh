@@ -19,12 +19,15 @@ record_databases() {
   done
 }
 
-# gaps NAME.CLIENT FROM UNTIL: the seconds between the commits that any node got acknowledged, one on each line.
-gaps() {
+# intervals NAME.CLIENT FROM UNTIL: the times between the commits that any node got acknowledged, as `[START, END]` on each line.
+intervals() {
   sort -n "$RECORDING"/*.probes | awk -v name="$1" -v last="$2" -v until="$3" '
-    $2 == name && $3 == 1 && $1 > last && $1 < until { printf "%.1f\n", $1 - last; last = $1 }
-    END { printf "%.1f\n", until - last }'
+    $2 == name && $3 == 1 && $1 > last && $1 < until { print "[" last "," $1 "]"; last = $1 }
+    END { print "[" last "," until "]" }'
 }
+
+# gaps NAME.CLIENT FROM UNTIL: their lengths in seconds.
+gaps() { intervals "$@" | jq '(last - first) * 10 | round / 10'; }
 
 # longest_gap FROM UNTIL: of any database and kind of client.
 longest_gap() {
@@ -61,11 +64,14 @@ reported_downtime() {
 
 # longest_outage NAME FROM UNTIL: the seconds of outage of the client that had the most. An open connection can have
 # fewer than new ones, because it commits on the former primary for a while after the Service has dropped that.
+# A gap of one client is no outage if the other commits throughout: on saturated cores, new connections time out.
 longest_outage() {
   local client
   for client in "${CLIENTS[@]}"; do
-    gaps "$1.$client" "$2" "$3" | jq -s "map(select(. > $OUTAGE_SECONDS)) | add // 0"
-  done | jq -s max
+    intervals "$1.$client" "$2" "$3" | jq -s "map(select(last - first > $OUTAGE_SECONDS))"
+  done | jq -s '
+    def overlaps($others): . as [$from, $to] | any($others[]; first < $to and last > $from);
+    [., reverse] | map(.[1] as $others | .[0] | map(select(overlaps($others)) | last - first) | add // 0) | max'
 }
 
 # reported_error NODE...: the largest difference, in either direction, between a database's downtime in a run and its longest outage.
