@@ -21,6 +21,7 @@ mod interrupt;
 mod live;
 mod logging;
 mod output;
+mod own_pod;
 mod page;
 mod request;
 mod sim;

@@ -18,6 +18,7 @@ use crate::cli::confirmation::leader;
 use crate::cli::input::Input;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, ShutdownPlanReport};
+use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
 use crate::cli::{Common, Exit, Failure, terminal, time};
 
@@ -138,12 +139,6 @@ impl Shutdown {
         let plan = Plan::of(&gathered.facts, &settings, own_pod.as_deref());
         Ok(ShutdownPlanReport::new(&plan, &gathered.facts, &settings, gathered.origin, gathered.now))
     }
-}
-
-/// `namespace/name` of the pod in which the command runs, if any.
-fn own_pod() -> Option<String> {
-    let namespace = std::fs::read_to_string("/var/run/secrets/kubernetes.io/serviceaccount/namespace").ok()?;
-    Some(format!("{}/{}", namespace.trim(), std::env::var("HOSTNAME").ok()?))
 }
 
 /// The exit code, the result for JSON and the lines of text. There is no outcome after an interruption.
