@@ -118,8 +118,12 @@ rebuilt_replicas() {
     (.[] | select(.kind == "Engine").state.modes // {} | with_entries(select(.value == "WO")) | keys[])] | unique | length' "$RECORDING/storage.jsonl"
 }
 
-has_new_primary() { [[ $(primary_of pinned) != "$PRIMARY" ]]; }
-cycle_failovers() { jq -n "[$(failovers), $(has_new_primary && echo 1 || echo 0)] | max"; }
+# A new primary counts even if the recording missed the failover.
+cycle_failovers() {
+  local primary
+  primary=$(primary_of pinned) || return
+  failovers | jq --arg before "$PRIMARY" --arg now "$primary" '[., if $before == $now then 0 else 1 end] | max'
+}
 
 # When an API server received the service's request to remove the policy in this cycle. A cut can break off a line.
 released_at() {
