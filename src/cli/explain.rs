@@ -2,6 +2,7 @@
 
 mod custom;
 mod runbooks;
+mod search;
 mod topics;
 
 use std::fmt::Write as _;
@@ -20,7 +21,8 @@ use super::{Common, Exit, Failure, terminal};
 /// Arguments of `explain`.
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes
+    /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes; any other word
+    /// lists the pages that contain it
     name: Option<String>,
 }
 
@@ -79,7 +81,10 @@ fn find(name: &str) -> Result<Subject, Failure> {
     }
     let unknown = UnknownName::new("name", name, known);
     let nearest = unknown.nearest.map(|nearest| format!(", did you mean `{nearest}`?")).unwrap_or_default();
-    Err(Failure::usage(format!("unknown name `{name}`{nearest}\n  help: `maint explain` lists them all")))
+    let pages = search::pages_with(name);
+    let found =
+        if pages.is_empty() { String::new() } else { format!("\n  pages that contain it: {}", pages.join(", ")) };
+    Err(Failure::usage(format!("unknown name `{name}`{nearest}{found}\n  help: `maint explain` lists all names")))
 }
 
 fn gates_of(reason: Reason) -> Vec<GateId> {

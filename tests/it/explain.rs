@@ -63,6 +63,28 @@ fn ignores_case_and_suggests_the_nearest_name() {
 }
 
 #[test]
+fn an_unknown_word_lists_the_pages_that_contain_it() {
+    let pages = |word: &str| -> Vec<String> {
+        let run = maint(&["explain", word]);
+        assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");
+        let list = run.stderr.lines().find_map(|line| line.strip_prefix("  pages that contain it: "));
+        list.map_or_else(Vec::new, |list| list.split(", ").map(str::to_owned).collect())
+    };
+    let rows =
+        [("longhorn", "longhorn-volumes"), ("LONGHORN", "LonghornVolumeRebuilding"), ("power-off", "UncleanStop")];
+    for (word, page) in rows {
+        assert!(pages(word).iter().any(|name| name == page), "{word}: {:?}", pages(word));
+    }
+    assert_eq!((pages("xylophone"), pages(" ")), (vec![], vec![]));
+
+    let found = pages("surge");
+    assert!(!found.is_empty());
+    for name in found {
+        assert!(maint(&["explain", &name]).stdout.to_lowercase().contains("surge"), "{name}");
+    }
+}
+
+#[test]
 fn json() {
     let run = maint(&["explain", "longhorn-volumes", "-o", "json"]);
     let document: serde_json::Value = serde_json::from_str(&run.stdout).expect("one document");

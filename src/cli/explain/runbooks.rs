@@ -13,7 +13,7 @@ const RISK: &str = "Risk of [overriding ";
 macro_rules! runbooks {
     ($($(#[$doc:meta])* $reason:ident: $($column:expr),+;)*) => {
         /// The page of a reason, as it is in the repository.
-        const fn page_of(reason: Reason) -> &'static str {
+        pub(super) const fn page_of(reason: Reason) -> &'static str {
             match reason {
                 $(Reason::$reason => include_str!(concat!("../../../runbooks/reasons/", stringify!($reason), ".md")),)*
             }
