@@ -1751,6 +1751,12 @@ spec:
                     default: ""
                     description: Kernel version at the start.
                     type: string
+                  kubeletAfter:
+                    description: Kubelet version after the node returned.
+                    type: string
+                  kubeletBefore:
+                    description: Kubelet version at the start.
+                    type: string
                   members:
                     additionalProperties:
                       format: int64

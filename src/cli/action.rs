@@ -1,13 +1,14 @@
 //! Chooses the action for `maint reboot`: the one that the user named, otherwise the first that can succeed.
 
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Action, SourceId};
+use maint_core::api::{Action, POWER_OFF_SCOPE, SourceId, reboot_command};
 use maint_core::code;
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
 use maint_core::preview::{ActionChoice, Reboot, Routes};
 use maint_core::run::Preflight;
 use maint_core::setup::doctor::DryRun;
+use maint_core::text::quoted;
 
 use super::cluster::{Permission, Session, forbidden};
 use super::request::is_kured_request;
@@ -21,6 +22,7 @@ use super::{Exit, Failure};
 pub async fn choose_action(
     session: &Session,
     facts: Option<&Facts>,
+    scope: &str,
     named: Option<Action>,
     node: &Node,
     pending: &[Maintenance],
@@ -45,7 +47,7 @@ pub async fn choose_action(
         is_queried: pending.iter().any(|maintenance| is_kured_request(maintenance, node)),
         insists_on_kured: named == Some(Action::Kured),
     };
-    let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(facts, &why, name))?;
+    let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(facts, &why, name, scope))?;
     let is_allowed = |action: Action| named.is_none_or(|named| named == action);
     for route in usable.into_iter().filter(|route| is_allowed(route.action)) {
         let rejected = match &route.pod {
@@ -65,7 +67,7 @@ pub async fn choose_action(
     }
     lines.push(format!(
         "hint: maint's privileged pods need the chart's actions.enabled, or deploy/actions; {}",
-        alternatives(name)
+        alternatives(name, scope)
     ));
     Err(Failure::usage(lines.join("\n  ")).into())
 }
@@ -79,22 +81,25 @@ async fn rejection(session: &Session, settings: &Settings, pod: &Preflight, node
 }
 
 /// The ways to reboot that need no pod.
-fn alternatives(node: &str) -> String {
+fn alternatives(node: &str, scope: &str) -> String {
+    let by_hand = reboot_command(node, scope, Some(Action::External)).code();
+    if scope == POWER_OFF_SCOPE {
+        return format!("to switch the node off yourself, use {by_hand}");
+    }
     format!(
-        "to reboot the node yourself, use {} or {}",
-        code!("maint run {node} --scope reboot -- ssh {node} sudo reboot"),
-        code!("maint reboot {node} --action external")
+        "to reboot the node yourself, use {} or {by_hand}",
+        code!("maint run {node} --scope {} -- ssh {node} sudo reboot", quoted(scope))
     )
 }
 
-fn read_error(facts: &Facts, why: &str, node: &str) -> anyhow::Error {
+fn read_error(facts: &Facts, why: &str, node: &str, scope: &str) -> anyhow::Error {
     if let Observation::Failed { kind: FailureKind::Forbidden, detail, .. } = &facts.daemon_sets {
         return forbidden(Permission::DAEMON_SETS, detail);
     }
     let text = format!(
         "cannot determine whether kured queries maint: {why}\n  hint: run {}; {}",
         code!("maint doctor"),
-        alternatives(node)
+        alternatives(node, scope)
     );
     Failure { exit: Exit::Unknown, text }.into()
 }

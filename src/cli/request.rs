@@ -6,7 +6,7 @@ use std::io::IsTerminal as _;
 use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
-use maint_core::api::{Action, Document as _, GateId, LastQuery, Phase, Strategy, Trigger, names};
+use maint_core::api::{Action, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, names};
 use maint_core::command::Command;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
@@ -312,7 +312,11 @@ pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<(
 
 fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], summary: &str) -> String {
     let strategy = spec.strategy.clone().unwrap_or(scope.strategy.into());
-    let reboot_note = if scope.reboots { "its boot ID must change" } else { "no reboot" };
+    let reboot_note = match (scope.name.as_str(), scope.reboots) {
+        (POWER_OFF_SCOPE, true) => "maint switches nothing off; the boot ID must change",
+        (_, true) => "its boot ID must change",
+        (_, false) => "no reboot",
+    };
     let mut lines = vec![
         format!("cluster   {cluster}"),
         format!("node      {}", spec.node_name),

@@ -253,6 +253,13 @@ pub(crate) fn kernel_change(status: &MaintenanceStatus) -> Option<String> {
     Some(if before == after { format!("kernel {after} (unchanged)") } else { format!("kernel {before} -> {after}") })
 }
 
+/// `kubelet v1.34.3+k3s1 -> v1.34.4+k3s1`, if the run observed both and they differ.
+pub(crate) fn kubelet_change(status: &MaintenanceStatus) -> Option<String> {
+    let node = status.node.as_ref()?;
+    let (before, after) = (&node.kubelet_before, &node.kubelet_after);
+    (!before.is_empty() && !after.is_empty() && before != after).then(|| format!("kubelet {before} -> {after}"))
+}
+
 /// `held (NodeNotBack)`, if the run was ever held.
 pub(crate) fn earlier_hold(status: &MaintenanceStatus) -> Option<String> {
     let was_held = status.held_at.is_some() || status.timeline.iter().any(|entry| entry.phase == Phase::Held);

@@ -26,6 +26,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::api::POWER_OFF_SCOPE;
 use crate::api::{
     Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, WorkingPods,
 };
@@ -285,7 +286,7 @@ pub(crate) fn evaluate_at_settle(request: &PostCheckInput<'_>, gate: GateId, tar
 }
 
 fn power_off() -> Scope {
-    Scope { name: "power-off".to_owned(), strategy: Strategy::Drain, reboots: true }
+    Scope { name: POWER_OFF_SCOPE.to_owned(), strategy: Strategy::Drain, reboots: true }
 }
 
 fn gate_input<'a>(request: &PostCheckInput<'a>, settings: &'a Settings, scope: &'a Scope) -> GateInput<'a> {

@@ -23,6 +23,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::api::POWER_OFF_SCOPE;
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::command;
@@ -351,6 +352,10 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
     if !scope.reboots {
         let reason =
             format!("this scope does not reboot; use {}", command!("maint run NODE --scope {} -- COMMAND", scope.name));
+        return ActionChoice { action: Some(Action::External), reason };
+    }
+    if scope.name == POWER_OFF_SCOPE {
+        let reason = "you switch the node off and on yourself".to_owned();
         return ActionChoice { action: Some(Action::External), reason };
     }
     let Input { facts, settings, .. } = *input;

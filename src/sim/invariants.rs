@@ -375,7 +375,7 @@ pub const INVARIANTS: &[Invariant] = &[
         "a released pod is evicted only while a replacement is Ready elsewhere, and never past a budget that forbids evictions",
         surge::no_outage_by_surge),
     always("S38", "stop-is-final",
-        "no action begins on a node while a stop lasts that a command has confirmed, and never by a run that was said to end",
+        "no action begins on a node while a stop lasts that a command has confirmed, and never by a run whose end a command has confirmed",
         stops::stop_is_final),
     always("S39", "result-is-true",
         "an evicted workload is back, or is named and keeps the next node waiting; reported downtime is true or unknown",

@@ -10,13 +10,20 @@ fn says(run: &Run, part: &str, kubeconfig: &str) -> bool {
     format!("{}{}", run.stdout, run.stderr).contains(&expected)
 }
 
+const BY_HAND: &str = "to create one: maint reboot n1 --scope power-off --action external\n";
+
 /// Queues requests, finds their cause in the output, and cancels one. A roll then replaces the others.
 pub fn assert_requests_are_queued(kubeconfig: &str) {
-    let run = |arguments: &[&str]| maint(&[arguments, &["--kubeconfig", kubeconfig]].concat());
+    let run = |arguments: &[&str]| maint(&[&["--kubeconfig", kubeconfig], arguments].concat());
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
         (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1\n"),
+        (&["run", "n1", "--scope", "power-off", "--dry-run", "--", "true"], 0, BY_HAND),
+        (&["plan", "n1", "--scope", "power-off", "--manual"], 0, BY_HAND),
+        (&["plan", "n1", "--scope", "power-off", "--manual"], 0, "external: you switch the node off and on yourself"),
+        (&["reboot", "n1", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),
+        (&["reboot", "--all", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "no node needs a reboot."),

@@ -6,8 +6,8 @@ mod target;
 mod tonight;
 
 use clap::{ArgGroup, Args};
-use maint_core::api::Action;
 use maint_core::api::v1alpha1::MaintenanceSpec;
+use maint_core::api::{Action, POWER_OFF_SCOPE};
 use maint_core::command;
 use maint_core::config::{PodSelection, Scope, Settings};
 
@@ -95,11 +95,17 @@ impl Reboot {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         self.request.set_author(session, &mut spec).await?;
+        if scope.name == POWER_OFF_SCOPE && self.action != Some(Action::External) {
+            terminal::stderr(
+                "warning: maint switches nothing off: this run reboots the node, and then uncordons it\n  \
+                 hint: to switch the node off yourself, pass --action external, without --tonight\n",
+            )?;
+        }
         if self.tonight || self.only_node().is_none() {
             return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
         }
         let (node, pending) = load_target(session, &spec.node_name).await?;
-        let action = Box::pin(choose_action(session, None, self.action, &node, &pending)).await?;
+        let action = Box::pin(choose_action(session, None, &scope.name, self.action, &node, &pending)).await?;
         spec.action = action.action.map(Into::into).unwrap_or_default();
         if let Some(exit) =
             Box::pin(self.request.confirm_request(session, common, &spec, scope, action, &pending)).await?

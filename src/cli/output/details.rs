@@ -173,6 +173,9 @@ fn node(text: &mut String, status: &MaintenanceStatus) {
         vec!["boot ID".to_owned(), change(&node.boot_id_before, &node.boot_id_after)],
         vec!["kernel".to_owned(), change(&node.kernel_before, &node.kernel_after)],
     ];
+    if !node.kubelet_before.is_empty() {
+        rows.push(vec!["kubelet".to_owned(), change(&node.kubelet_before, &node.kubelet_after)]);
+    }
     if node.was_unschedulable {
         rows.push(vec!["cordon".to_owned(), "set before the run; left in place".to_owned()]);
     }
@@ -416,7 +419,10 @@ mod tests {
         };
         let when_broken = vec!["maint explain KubeletUnreachable", resume[0], "maint matrix", resume[1], resume[2]];
         let when_not_back = [&["maint explain NodeNotBack"][..], &resume].concat();
+        let mut power_off = maintenance("Failed", |s| (s.outcome, s.reboots) = ("DrainDeadline".into(), true));
+        power_off.spec.scope = "power-off".into();
         let rows: Vec<(&str, Maintenance, Vec<&str>)> = vec![
+            ("a power-off failed", power_off, vec!["maint reboot worker2 --scope power-off --action external"]),
             ("held by a broken path", maintenance("Held", broken), when_broken),
             ("not back", maintenance("Held", |s| s.outcome = "NodeNotBack".into()), when_not_back),
             (

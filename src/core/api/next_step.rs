@@ -12,6 +12,8 @@ use crate::{code, command, const_code};
 
 /// The scope of `maint reboot` without `--scope`.
 const DEFAULT_SCOPE: &str = "reboot";
+/// The scope in which the user switches the node off. maint's own actions would reboot it.
+pub const POWER_OFF_SCOPE: &str = "power-off";
 
 /// A command, and when to run it. It is displayed as `advice: command`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -103,6 +105,17 @@ pub fn approve_command(nodes: &[String]) -> Command {
     }
 }
 
+/// The `maint reboot` that requests a run in this scope. `nodes` are shell words. It names `action` unless that is
+/// kured, which is the first choice anyway.
+pub fn reboot_command(nodes: &str, scope: &str, action: Option<Action>) -> Command {
+    let action = match if scope == POWER_OFF_SCOPE { Some(Action::External) } else { action } {
+        Some(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
+        Some(Action::Kured) | None => String::new(),
+    };
+    let scope = if scope == DEFAULT_SCOPE { String::new() } else { format!(" --scope {}", quoted(scope)) };
+    command!("maint reboot {nodes}{scope}{action}")
+}
+
 /// The command that accepts the workloads that the run `name` has left down.
 pub fn accept_command(name: &str) -> Command {
     command!("maint resume {} --accept", quoted(name))
@@ -127,6 +140,12 @@ impl Subject<'_> {
         self.status.node.as_ref().is_some_and(|node| node.was_unschedulable)
     }
 
+    /// What gives the node a new boot with action `external`, as the start of a sentence.
+    fn manual_action(&self) -> String {
+        let node = &self.node;
+        if self.spec.scope == POWER_OFF_SCOPE { format!("Switch {node} off and on") } else { format!("Reboot {node}") }
+    }
+
     fn pending(&self) -> Option<NextStep> {
         if self.cause() == Some(Reason::ApprovalRequired) {
             return Some(NextStep::required("To approve it", command!("maint approve {}", self.name)));
@@ -138,7 +157,7 @@ impl Subject<'_> {
     }
 
     fn returning(&self) -> Vec<NextStep> {
-        let Self { name, node, spec, status } = self;
+        let Self { name, spec, status, .. } = self;
         let (done, abort) = (command!("maint done {name}"), command!("maint cancel {name} --accept"));
         let by_user = spec.action == Action::External && !spec.command_waits;
         match (&spec.action_done, &spec.cancel) {
@@ -151,7 +170,10 @@ impl Subject<'_> {
                 NextStep::optional("If you have acted", done),
             ],
             _ if by_user && status.outcome == Outcome::NodeDidNotReboot => {
-                vec![NextStep::required(format!("Reboot {node}, or else uncordon it and end the run"), abort)]
+                vec![NextStep::required(
+                    format!("{}, or else uncordon it and end the run", self.manual_action()),
+                    abort,
+                )]
             }
             _ if spec.action == Action::External
                 || (status.action_failure.is_some() && spec.action != Action::Kured) =>
@@ -200,10 +222,8 @@ impl Subject<'_> {
                     vec![NextStep::required(advice, resume.clone())]
                 }
                 Ok(Action::External) | Err(_) => {
-                    vec![
-                        NextStep::required(format!("Reboot {node} manually; see"), Command::explain(outcome)),
-                        if_still_held,
-                    ]
+                    let advice = format!("{} manually; see", self.manual_action());
+                    vec![NextStep::required(advice, Command::explain(outcome)), if_still_held]
                 }
             },
             _ => match self.cause() {
@@ -291,15 +311,9 @@ impl Subject<'_> {
     /// The command that requests the same maintenance again.
     fn request(&self) -> Command {
         let Self { node, spec, status, .. } = self;
-        let is_default = spec.scope == DEFAULT_SCOPE;
-        let scope = format!(" --scope {}", quoted(&spec.scope));
-        if spec.command_waits || !(status.reboots || is_default) {
-            return command!("maint run {node}{scope} -- COMMAND");
+        if spec.command_waits || !(status.reboots || spec.scope == DEFAULT_SCOPE) {
+            return command!("maint run {node} --scope {} -- COMMAND", quoted(&spec.scope));
         }
-        let action = match spec.action.get() {
-            Ok(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
-            Ok(Action::Kured) | Err(_) => String::new(),
-        };
-        command!("maint reboot {node}{}{action}", if is_default { "" } else { &scope })
+        reboot_command(node, &spec.scope, spec.action.known())
     }
 }

@@ -429,6 +429,12 @@ pub struct NodeStatus {
     /// Kernel version after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kernel_after: String,
+    /// Kubelet version at the start.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub kubelet_before: String,
+    /// Kubelet version after the node returned.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub kubelet_after: String,
     /// Internal and external IP addresses at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses_before: Vec<String>,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Settings;
-use crate::api::{Strategy, UnknownName};
+use crate::api::{POWER_OFF_SCOPE, Strategy, UnknownName};
 
 /// A scope as written in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl Scope {
     pub const BUILT_IN: &'static [(&'static str, Strategy, bool)] = &[
         ("service-restart", Strategy::CordonOnly, false),
         ("reboot", Strategy::Drain, true),
-        ("power-off", Strategy::Drain, true),
+        (POWER_OFF_SCOPE, Strategy::Drain, true),
     ];
     /// The default scope of `check` and `plan`.
     pub const DEFAULT: &'static str = "reboot";

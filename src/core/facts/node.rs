@@ -34,7 +34,9 @@ pub struct Node {
     pub boot_id: String,
     /// `status.nodeInfo.kernelVersion`
     pub kernel_version: String,
-    /// The minor version in `status.nodeInfo.kubeletVersion`.
+    /// `status.nodeInfo.kubeletVersion`. Empty if it is not set.
+    pub kubelet_version: super::SharedString,
+    /// Its minor version.
     pub minor_version: Option<u16>,
     /// Its patch version.
     pub patch_version: Option<u16>,
@@ -277,6 +279,7 @@ impl Source for Node {
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
+            kubelet_version: info.optional_str("kubeletVersion")?.unwrap_or_default().into(),
             minor_version: info.optional_str("kubeletVersion")?.and_then(minor_version),
             patch_version: info.optional_str("kubeletVersion")?.and_then(patch_version),
             os_image: info.optional_str("osImage")?.unwrap_or_default().into(),

@@ -8,8 +8,8 @@ use super::steps::workloads::MAX_IN_HEADLINE;
 use super::steps::{hooks, host, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
-    Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, Phase, Reason, Strategy, Time, Trigger,
-    explain_run, next_steps,
+    Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason, Strategy, Time,
+    Trigger, explain_run, next_steps,
 };
 use crate::command;
 use crate::command::Command;
@@ -79,7 +79,7 @@ impl Run<'_> {
         let (spec, node) = (&self.input.maintenance.spec, self.node_name());
         let action = match (spec.scope.as_str(), self.status.reboots) {
             ("reboot", true) => "reboot it".to_owned(),
-            ("power-off", true) => "power it off".to_owned(),
+            (POWER_OFF_SCOPE, true) => "power it off".to_owned(),
             ("service-restart", false) => "restart its service".to_owned(),
             (scope, true) => format!("perform {scope} and reboot it"),
             (scope, false) => format!("perform {scope}"),
@@ -252,6 +252,7 @@ impl Run<'_> {
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))
+            .lines(notification::kubelet_change(status))
             .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
             .line(host::summary(status))

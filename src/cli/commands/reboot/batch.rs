@@ -51,7 +51,7 @@ pub(super) async fn run(
         if let Some(running) = pending.iter().find(|maintenance| maintenance.phase() != Phase::Pending) {
             return Err(in_progress(running));
         }
-        let action = Box::pin(choose_action(session, Some(&facts), named, node, &pending)).await?;
+        let action = Box::pin(choose_action(session, Some(&facts), &scope.name, named, node, &pending)).await?;
         let chosen = action.action.map(Into::into).unwrap_or_default();
         let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, ..spec.clone() };
         let mut target = Target { node: node.clone(), pending, spec, action, begins: None };

@@ -4,7 +4,7 @@
 //! process requests each run after the previous one has succeeded.
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
-use maint_core::api::{CRD_REMEDY, Outcome, Phase};
+use maint_core::api::{CRD_REMEDY, Outcome, Phase, reboot_command};
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::text::{count, quoted, sanitize};
 use maint_core::{code, command};
@@ -85,8 +85,9 @@ pub(super) async fn run(
     let left: Vec<String> =
         rows.iter().filter(|row| row.result == RebootResult::NotRequested).map(|row| quoted(&row.node)).collect();
     let printed = common.print(&RebootReport::new(rows, session.now()), output::reboot);
-    if !left.is_empty() {
-        let hint = format!("to continue later, with the same options: {}", command!("maint reboot {}", left.join(" ")));
+    if let Some(first) = targets.first().filter(|_| !left.is_empty()) {
+        let command = reboot_command(&left.join(" "), &first.spec.scope, None);
+        let hint = format!("to continue later, with your other options: {command}");
         // The result matters more than a failure to print it.
         let _ = terminal::stderr(&format!("{}\n", sanitize(&hint)));
     }

@@ -3,7 +3,7 @@
 use super::attached::{check_drain_policy, pending_eviction, remediation_for};
 use super::view::{ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
-use crate::api::{Moment, Reason, Remediation, SelfResolving, Status, Strategy};
+use crate::api::{Moment, POWER_OFF_SCOPE, Reason, Remediation, SelfResolving, Status, Strategy};
 use crate::config::SingleReplica;
 use crate::facts::longhorn::Robustness;
 use crate::gates::Problem;
@@ -120,7 +120,7 @@ pub(super) fn only_on_target(view: &VolumeState<'_, '_>, reason: Reason, what: &
     // A power-off can last long, so the data may stay offline.
     let status = match input.settings.longhorn.single_replica {
         SingleReplica::Allow => return None,
-        SingleReplica::Warn if input.scope.name != "power-off" => Status::Warn,
+        SingleReplica::Warn if input.scope.name != POWER_OFF_SCOPE => Status::Warn,
         SingleReplica::Warn | SingleReplica::Block => Status::Block,
     };
     let evidence = view.evidence(format!("healthy replicas outside {}", view.target()), "0", ">= 1");

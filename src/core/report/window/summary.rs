@@ -9,7 +9,7 @@ use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, approve_comm
 use crate::command;
 use crate::command::Command;
 use crate::config::Severity;
-use crate::notification::{Notification, earlier_hold, kernel_change};
+use crate::notification::{Notification, earlier_hold, kernel_change, kubelet_change};
 use crate::text::{count, duration, list, sanitize};
 use crate::windows::{self, Occurrence};
 
@@ -164,6 +164,7 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
     parts.extend(earlier_hold(&status).filter(|_| run.was_held).map(|held| format!("was {held}")));
     if result == NodeResult::Verified {
         parts.extend(kernel_change(&status));
+        parts.extend(kubelet_change(&status));
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
     parts.extend(maintenance.spec.own_cause().and(maintenance.spec.requester()).map(|by| format!("requested by {by}")));

@@ -1,6 +1,6 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
-use crate::api::{MessageKind, NextStep, Outcome, Phase};
+use crate::api::{MessageKind, NextStep, Outcome, Phase, reboot_command};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::MaintenanceSummary;
@@ -52,7 +52,8 @@ impl<'a> Run<'a> {
         let step = if nodes.len() > MAX_NODES {
             NextStep::required("To see the nodes that are left", command!("maint history"))
         } else {
-            NextStep::required("To continue, with the same options", command!("maint reboot {}", nodes.join(" ")))
+            let command = reboot_command(&nodes.join(" "), &self.input.maintenance.spec.scope, None);
+            NextStep::required("To continue, with your other options", command)
         };
         let stopped = Notification::new(MessageKind::BackedOut, Severity::Warning, headline)
             .line(why)

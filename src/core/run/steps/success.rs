@@ -6,6 +6,7 @@ use super::{cordon, hooks, host, workloads};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
+use crate::notification::kubelet_change;
 use crate::run::effect::Effect;
 use crate::run::ownership;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
@@ -54,6 +55,7 @@ fn summary(run: &Run<'_>) -> String {
             parts.push(format!("kernel {} -> {}", node.kernel_before, node.kernel_after));
         }
     }
+    parts.extend(kubelet_change(&run.status));
     if let Some(matrix) = &run.status.matrix {
         parts.push(format!("matrix {} -> {}", matrix.before, matrix.after));
     }

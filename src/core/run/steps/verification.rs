@@ -16,6 +16,15 @@ pub fn record_return(run: &mut Run<'_>, node: &Node) {
         stored.boot_id_after.clone_from(&node.boot_id);
         stored.kernel_after.clone_from(&node.kernel_version);
     }
+    record_kubelet(run, node);
+}
+
+/// Records the kubelet's version. A restarted kubelet can report it later than the return, because without a reboot
+/// the node stays Ready throughout.
+pub fn record_kubelet(run: &mut Run<'_>, node: &Node) {
+    if let Some(stored) = &mut run.status.node {
+        stored.kubelet_after = node.kubelet_version.to_string();
+    }
 }
 
 /// Whether the node is Ready after the reboot or action that the scope requires.

@@ -2,13 +2,27 @@
 
 use super::simulation::Simulation;
 use super::table::*;
-use super::world::{Pods, later};
-use crate::api::Phase;
+use super::world::{Pods, Scene, later};
+use crate::api::{Phase, SourceId};
 use crate::facts::Observation;
 use crate::matrix::Probe;
 
 const EXTERNAL: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
+const CORDON_ONLY: &str = "add-finalizer cordon uncordon mark-proven remove-finalizer";
 const RESTART: &str = "add-finalizer cordon create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
+
+fn report_kubelet(scene: &mut Scene, version: &str) {
+    scene.world.named(SourceId::Nodes, "worker2")["status"]["nodeInfo"]["kubeletVersion"] = version.into();
+}
+
+fn has_old_kubelet(scene: &mut Scene) {
+    no_reboot_needed(scene);
+    report_kubelet(scene, "v1.34.3");
+}
+
+fn new_kubelet(sim: &mut Simulation) {
+    report_kubelet(&mut sim.scene, "v1.34.4");
+}
 
 pub(super) const ROWS: &[Row] = &[
     case("drain, action pod")
@@ -35,8 +49,28 @@ pub(super) const ROWS: &[Row] = &[
         .spec(program_restart)
         .setup(no_reboot_needed)
         .succeeds()
-        .effects("add-finalizer cordon uncordon mark-proven remove-finalizer")
+        .effects(CORDON_ONLY)
         .says(" and verified"),
+    case("a new kubelet reports its version after the command has ended")
+        .spec(program_restart)
+        .setup(has_old_kubelet)
+        .events(&[(Phase::Verifying, 1, new_kubelet)])
+        .succeeds()
+        .effects(CORDON_ONLY)
+        .says("kubelet v1.34.3 -> v1.34.4, matrix"),
+    case("a new kubelet reports its version after the uncordon")
+        .spec(program_restart)
+        .setup(has_old_kubelet)
+        .events(&[(Phase::Settling, 1, new_kubelet)])
+        .succeeds()
+        .effects(CORDON_ONLY)
+        .says("- kubelet v1.34.3 -> v1.34.4\n"),
+    case("an unchanged kubelet is not mentioned")
+        .spec(program_restart)
+        .setup(has_old_kubelet)
+        .succeeds()
+        .effects(CORDON_ONLY)
+        .says("(unchanged)\n- matrix"),
     case("power-off by an operator")
         .spec(|| {
             let mut spec = operator();
