@@ -90,7 +90,7 @@ impl ControlPlane {
             frozen: Default::default(),
             stopping: AtomicBool::new(false),
         };
-        plane.lock().etcd = Some(plane.spawn("etcd", plane.binaries.etcd(), plane.etcd_arguments(), None)?);
+        plane.lock().etcd = Some(plane.start_datastore()?);
         for i in 1..=NODES {
             plane.start_server(i)?;
         }
@@ -307,6 +307,14 @@ impl ControlPlane {
         self.run.path().join(name).display().to_string()
     }
 
+    /// Starts etcd, or with `MAINT_TEST_KINE` what a single k3s server has in its place: kine on SQLite.
+    fn start_datastore(&self) -> Result<Process> {
+        if std::env::var_os("MAINT_TEST_KINE").is_some() {
+            return self.spawn("kine", Binaries::tool("kine")?, self.kine_arguments(), None);
+        }
+        self.spawn("etcd", self.binaries.etcd(), self.etcd_arguments(), None)
+    }
+
     fn etcd_arguments(&self) -> Vec<String> {
         let client = format!("http://{HUB}:2379");
         vec![
@@ -315,6 +323,17 @@ impl ControlPlane {
             format!("--advertise-client-urls={client}"),
             "--listen-peer-urls=http://127.0.0.1:2380".to_string(),
             "--unsafe-no-fsync".to_string(),
+        ]
+    }
+
+    /// By default, kine listens on all addresses, for clients and for metrics.
+    fn kine_arguments(&self) -> Vec<String> {
+        // kine applies these parameters only to its default path.
+        let parameters = "_journal_mode=WAL&_busy_timeout=30000&_synchronous=NORMAL&_txlock=immediate&cache=shared";
+        vec![
+            format!("--endpoint=sqlite://{}?{parameters}", self.file("state.db")),
+            format!("--listen-address={HUB}:2379"),
+            "--metrics-bind-address=0".to_string(),
         ]
     }
 
