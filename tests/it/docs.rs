@@ -109,12 +109,13 @@ fn the_runbook_index_is_up_to_date() {
         "# Reasons\n\nThere is one runbook for each reason that maint reports, grouped by gate. `maint explain \
          REASON` prints it.\nGenerated from the gate table by `MAINT_BLESS=1 cargo test --test it docs`.\n",
     );
+    let entry = |reason: Reason| format!("- [{reason}]({reason}.md): {}\n", reason.headline());
     let mut listed = BTreeSet::new();
     let mut section = |title: &str, reasons: &[Reason]| {
         text.push_str(&format!("\n## {title}\n\n"));
         for reason in reasons {
             listed.insert(*reason);
-            text.push_str(&format!("- [{reason}]({reason}.md)\n"));
+            text.push_str(&entry(*reason));
         }
     };
     section("Any gate", COMMON_REASONS);
@@ -127,7 +128,7 @@ fn the_runbook_index_is_up_to_date() {
     if !rest.is_empty() {
         text.push_str("\n## Runs\n\n");
         for reason in rest {
-            text.push_str(&format!("- [{reason}]({reason}.md)\n"));
+            text.push_str(&entry(reason));
         }
     }
     assert_or_bless(&root().join("runbooks/reasons/README.md"), &text);

@@ -1,4 +1,4 @@
-//! Follows the manual's edits of `values.yaml`, and pastes its upgrade into a terminal.
+//! Follows the manual's edits of `values.yaml`, and pastes its upgrades into a terminal.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -128,5 +128,71 @@ fn the_upgrade_changes_only_the_tag_and_stops_at_the_first_failure() {
         // Helm would keep the old image.
         let (code, calls, _) = upgrade(shell, "image: {repository: maint.invalid/maint, tag: old}\n", "nothing");
         assert_eq!((code, calls.len()), (Some(1), 8), "{shell}");
+    }
+}
+
+/// Stands for each program of the update of k3s, like [`PROGRAM`]. The servers come last by name, and `c` is up to date.
+const K3S_PROGRAM: &str = r#"#!/bin/bash
+call="${0##*/} $*"
+echo "$call" >>"$TMPDIR/calls"
+[[ $call != $FAILING ]] || exit 7
+case $call in
+  "curl -fLO"*) echo "$DOWNLOAD" >k3s ;;
+  curl*) echo "$(echo program | sha256sum | cut -c-64)  k3s" && echo "$(sha256sum </dev/null | cut -c-64)  k3s-arm64" ;;
+  "kubectl get"*) jq -n 'def node(name; role; version): {metadata: {name: name, labels: {(role): "true"}},
+      status: {nodeInfo: {kubeletVersion: version}}};
+    {items: [node("a"; "agent"; "old"), node("c"; "agent"; "vX.Y.Z+k3s1"),
+      node("y"; "node-role.kubernetes.io/etcd"; "old"), node("z"; "node-role.kubernetes.io/control-plane"; "old")]}' ;;
+esac
+"#;
+
+/// Pastes the update of k3s. Returns its exit code, and the node and the unit of each `maint run`.
+fn update_k3s(shell: &str, download: &str, failing: &str) -> (Option<i32>, Vec<String>) {
+    let (folder, path) = folder(&[("calls", "")]);
+    for name in ["curl", "kubectl", "maint", "scp"] {
+        let program = folder.path().join(name);
+        fs::write(&program, K3S_PROGRAM).expect("written");
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("executable");
+    }
+
+    let output = Command::new("python3")
+        .arg(root().join("tests/nodes/terminal.py"))
+        .args([
+            "--shell",
+            shell,
+            "--timeout",
+            "60",
+            &block("runbooks/guide/updates.md", "--scope service-restart --yes"),
+        ])
+        .env("PATH", format!("{path}:{}", std::env::var("PATH").expect("a PATH")))
+        .envs([("TMPDIR", path.as_str()), ("DOWNLOAD", download), ("FAILING", failing)])
+        .output()
+        .expect("Python runs");
+
+    let calls = read_text(&folder.path().join("calls"));
+    let runs = calls.lines().filter_map(|call| {
+        let (node, rest) = call.strip_prefix("maint run ")?.split_once(' ')?;
+        Some(format!("{node} {}", rest.rsplit(' ').next()?))
+    });
+    (output.status.code(), runs.collect())
+}
+
+#[test]
+#[ignore = "needs python3, jq and zsh"]
+fn the_update_of_k3s_begins_with_the_servers_and_ends_at_a_failure() {
+    let all = ["y k3s", "z k3s", "a k3s-agent"];
+    let rows = [
+        ("program", "nothing", 0, 3),
+        ("damaged", "nothing", 1, 0),
+        ("program", "kubectl get*", 7, 0),
+        ("program", "maint run z*", 7, 2),
+        ("program", "kubectl wait node/y*", 7, 1),
+    ];
+    for shell in ["bash", "zsh"] {
+        for (download, failing, code, runs) in rows {
+            let (actual_code, actual_runs) = update_k3s(shell, download, failing);
+            assert_eq!(actual_code, Some(code), "{shell}: {download}, {failing}");
+            assert_eq!(actual_runs, all[..runs], "{shell}: {download}, {failing}");
+        }
     }
 }
