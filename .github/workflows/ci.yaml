@@ -1,23 +1,26 @@
 # Runs .ci/run without its stage `nodes`: real nodes need cgroup v1, and hosted runners have only v2.
+# Each commit has one control-plane case per feature. The weekly run adds all the others.
 name: ci
 
 on:
   push:
     branches: ["**"]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 6"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   run:
     name: .ci/run, without real nodes
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.event_name == 'schedule' && 340 || 90 }}
     container:
       # .ci/run installs Debian's packages. The version is that of deploy/image/Dockerfile.
       image: rust:1.95-bookworm
@@ -37,6 +40,8 @@ jobs:
       # The checkout has another owner than the container's user, and the tests ask Git for the tracked files.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run --skip nodes
+      - if: github.event_name == 'schedule'
+        run: .ci/run all-control-plane
 
   macos:
     name: cargo test on macOS, for which the release has a binary

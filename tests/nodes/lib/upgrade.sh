@@ -1,0 +1,44 @@
+# Upgrades a release that was installed with the values of its own `maint init`.
+
+# install_with_values CHART [HELM_FLAG...]
+install_with_values() { in_hub timeout 600 helm upgrade --install maint "$1" -n "$NAMESPACE" --create-namespace -f "$VALUES" --wait "${@:2}"; }
+
+previous_maint() { in_hub timeout 900 maint-previous "$@"; }
+
+# install_release COMMIT VERSION BINARY: replaces the installation. Its image has the tag x, and the current one the tag y.
+install_release() {
+  local chart=$STATE/user/release-$2
+  VALUES=$ROOT/tests/fixtures/released/$2/values.yaml
+  [[ -x $3 ]] || fail "this case needs a build of $1, as in .ci/run upgrade: see tests/nodes/README.md"
+  strip -o "$STATE/bin/maint-previous" "$3"
+  load_image maint.invalid/maint:x "$(<"$ROOT/deploy/image/config.json")" "maint=$STATE/bin/maint-previous" \
+    "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
+  load_image maint.invalid/maint:y "$(<"$ROOT/deploy/image/config.json")" "maint=$STATE/bin/maint" \
+    "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
+
+  remove_history
+  mkdir -p "$chart"
+  git -C "$ROOT" archive "$1" deploy/chart | tar -x -C "$chart"
+  install_with_values "$chart/deploy/chart"
+  wait_until 300 previous_maint check --manual
+}
+
+# The run on worker2 is still draining afterward.
+upgrade_during_run() {
+  install_with_values "$ROOT/deploy/chart" --set image.tag=y
+  kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s
+  run_has worker2 '.phase == "Draining"'
+}
+
+# finish_upgraded_run BOOT_ID RECORDS: the run succeeds, no record is lost, and the released command line works with the new service.
+finish_upgraded_run() {
+  end_slow_pod
+  wait_for_phase worker2 Succeeded
+  run_has worker2 '.outcome == "Proven" and .matrix.after == "9/9"'
+  has_rebooted worker2 "$1"
+  has_records "$2"
+
+  previous_maint halt --reason upgrade
+  previous_maint unhalt
+  expect 0 "worker2.*Succeeded" previous_maint history
+}
