@@ -19,7 +19,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
         (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1\n"),
-        (&["run", "n1", "--scope", "power-off", "--dry-run", "--", "true"], 0, BY_HAND),
+        (&["run", "n1", "--scope", "power-off", "--dry-run", "--", "/bin/sh"], 0, BY_HAND),
         (&["plan", "n1", "--scope", "power-off", "--manual"], 0, BY_HAND),
         (&["plan", "n1", "--scope", "power-off", "--manual"], 0, "external: you switch the node off and on yourself"),
         (&["reboot", "n1", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),

@@ -19,7 +19,7 @@ fn commands(page: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (index, part) in page.split("```").enumerate() {
         if index % 2 == 1 && part.starts_with("sh\n") {
-            found.extend(part.lines().map(|line| line.trim().to_owned()));
+            found.extend(part.replace("\\\n", "").lines().map(|line| line.trim().to_owned()));
         } else if index % 2 == 0 {
             let spans = part.split('`').skip(1).step_by(2).map(|span| span.split_whitespace().collect::<Vec<_>>());
             found.extend(spans.filter(|words| words.len() > 2).map(|words| words.join(" ")));
@@ -39,7 +39,7 @@ fn arguments(line: &str, server: &str, config: &str) -> Vec<String> {
     for word in words.take_while(|word| !["--watch", "-w"].contains(word)) {
         let value = match (arguments.last().map(String::as_str), word) {
             (Some("--sweeps"), _) => "1",
-            (Some("--nodes" | "--holder"), _) | (_, "NODE" | "worker1" | "worker2") => node,
+            (Some("--nodes" | "--holder"), _) | (_, "NODE" | "$node" | "worker1" | "worker2") => node,
             (Some("--from"), _) => DUMP,
             (Some("--context"), _) => "maint-demo",
             (_, "NAME") if arguments[0] == "explain" => "Held",
