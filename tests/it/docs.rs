@@ -60,8 +60,8 @@ fn explain_says_what_happens_meanwhile_and_how_to_override() {
 
         let page = read_text(&root().join(format!("runbooks/reasons/{reason}.md")));
         if let Some((gate, _)) = page.split_once("Risk of [overriding `").and_then(|(_, rest)| rest.split_once('`')) {
-            let command = format!("For one run: `maint reboot NODE --override {gate}=WHY`.\nRisk: ");
-            assert!(how.starts_with(&command), "{run}");
+            let advice = format!("For one run, add `--override {gate}=WHY` to its command.\nRisk: ");
+            assert!(how.starts_with(&advice), "{run}");
         }
         for gate in GATES.iter().filter(|gate| !gate.id.can_override(reason)) {
             assert!(!how.contains(&format!("--override {}=", gate.id)), "{run}");

@@ -38,11 +38,11 @@ pub(super) fn of(reason: Reason, gates: &[GateId]) -> String {
     };
     let how = match own_override {
         Some(text) => match text.strip_prefix(RISK).and_then(|link| link.split_once("):")) {
-            Some((_, risk)) => format!("{}\nRisk: {}", override_command(reason, gates), risk.trim_start()),
+            Some((_, risk)) => format!("{}\nRisk: {}", override_flags(reason, gates), risk.trim_start()),
             None => text.to_owned(),
         },
         None if only_warns => "Not needed.".to_owned(),
-        None => override_command(reason, gates),
+        None => override_flags(reason, gates),
     };
     format!("{page}\n{MEANWHILE}{meanwhile}\n{OVERRIDE}{how}\n")
 }
@@ -81,11 +81,11 @@ fn while_blocked(gates: &[GateId]) -> String {
     lines.join("\n")
 }
 
-/// The command that passes the reason in one run, or that there is none.
-fn override_command(reason: Reason, gates: &[GateId]) -> String {
+/// The flags that pass the reason in one run, or that there are none. The command depends on the run's scope.
+fn override_flags(reason: Reason, gates: &[GateId]) -> String {
     if !gates.iter().all(|gate| gate.can_override(reason)) {
         return "None. `--override` does not apply to this reason.".to_owned();
     }
     let flags: Vec<String> = gates.iter().map(|gate| format!("--override {gate}=WHY")).collect();
-    format!("For one run: `maint reboot NODE {}`.", flags.join(" "))
+    format!("For one run, add `{}` to its command.", flags.join(" "))
 }
