@@ -1,7 +1,7 @@
 //! Chooses the action for `maint reboot`: the one that the user named, otherwise the first that can succeed.
 
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Action, POWER_OFF_SCOPE, SourceId, reboot_command};
+use maint_core::api::{Action, SourceId, action_of_scope, reboot_command};
 use maint_core::code;
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
@@ -83,7 +83,7 @@ async fn rejection(session: &Session, settings: &Settings, pod: &Preflight, node
 /// The ways to reboot that need no pod.
 fn alternatives(node: &str, scope: &str) -> String {
     let by_hand = reboot_command(node, scope, Some(Action::External)).code();
-    if scope == POWER_OFF_SCOPE {
+    if action_of_scope(scope).is_some() {
         return format!("to switch the node off yourself, use {by_hand}");
     }
     format!(
@@ -102,4 +102,18 @@ fn read_error(facts: &Facts, why: &str, node: &str, scope: &str) -> anyhow::Erro
         alternatives(node, scope)
     );
     Failure { exit: Exit::Unknown, text }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use maint_core::command::plain;
+
+    use super::alternatives;
+
+    #[test]
+    fn no_alternative_reboots_a_node_that_is_to_be_switched_off() {
+        let expected = "to switch the node off yourself, use `maint reboot n1 --scope power-off --action external`";
+        assert_eq!(plain(&alternatives("n1", "power-off")), expected);
+        assert!(plain(&alternatives("n1", "reboot")).contains("ssh n1 sudo reboot"));
+    }
 }

@@ -414,5 +414,8 @@ worker2 CLEAR
 
 Type the node name to confirm: ";
         assert_eq!(prompt("home", &spec, &scope, &[old], "worker2 CLEAR\n"), expected);
+
+        let power_off = Scope { name: POWER_OFF_SCOPE.into(), ..scope };
+        assert!(prompt("home", &spec, &power_off, &[], "").contains("(maint switches nothing off; "));
     }
 }

@@ -26,9 +26,9 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::POWER_OFF_SCOPE;
 use crate::api::{
-    Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, WorkingPods,
+    Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger, Verdict,
+    WorkingPods,
 };
 use crate::command::Command;
 use crate::config::custom::CustomGate;

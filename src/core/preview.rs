@@ -23,9 +23,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::POWER_OFF_SCOPE;
 use crate::api::v1alpha1::MaintenanceSpec;
-use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
+use crate::api::{
+    Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict, action_of_scope,
+};
 use crate::command;
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
@@ -354,9 +355,9 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
             format!("this scope does not reboot; use {}", command!("maint run NODE --scope {} -- COMMAND", scope.name));
         return ActionChoice { action: Some(Action::External), reason };
     }
-    if scope.name == POWER_OFF_SCOPE {
+    if let Some(action) = action_of_scope(&scope.name) {
         let reason = "you switch the node off and on yourself".to_owned();
-        return ActionChoice { action: Some(Action::External), reason };
+        return ActionChoice { action: Some(action), reason };
     }
     let Input { facts, settings, .. } = *input;
     let reboot = Reboot { facts, settings, node, is_queried: false, insists_on_kured: false };

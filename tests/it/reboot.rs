@@ -24,6 +24,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["plan", "n1", "--scope", "power-off", "--manual"], 0, "external: you switch the node off and on yourself"),
         (&["reboot", "n1", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),
         (&["reboot", "--all", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),
+        (&["reboot", "--all", "--scope", "power-off", "--action", "external", "--dry-run"], 0, "CLEAR: 3 nodes"),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
         (&["status"], 0, "no node needs a reboot."),

@@ -7,7 +7,7 @@ mod tonight;
 
 use clap::{ArgGroup, Args};
 use maint_core::api::v1alpha1::MaintenanceSpec;
-use maint_core::api::{Action, POWER_OFF_SCOPE};
+use maint_core::api::{Action, action_of_scope};
 use maint_core::command;
 use maint_core::config::{PodSelection, Scope, Settings};
 
@@ -95,9 +95,10 @@ impl Reboot {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         self.request.set_author(session, &mut spec).await?;
-        if scope.name == POWER_OFF_SCOPE && self.action != Some(Action::External) {
+        if action_of_scope(&scope.name).is_some_and(|action| self.action != Some(action)) {
             terminal::stderr(
-                "warning: maint switches nothing off: this run reboots the node, and then uncordons it\n  \
+                "warning: maint switches nothing off: this run reboots the node with the configured command, and then \
+                 uncordons it\n  \
                  hint: to switch the node off yourself, pass --action external, without --tonight\n",
             )?;
         }

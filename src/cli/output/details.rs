@@ -456,6 +456,13 @@ mod tests {
     }
 
     #[test]
+    fn a_power_off_without_a_new_boot_is_not_told_to_reboot() {
+        let mut run = maintenance("Held", |s| (s.outcome, s.reboots) = ("NodeDidNotReboot".into(), true));
+        (run.spec.scope, run.spec.action) = ("power-off".into(), "external".into());
+        assert_eq!(run.next_steps()[0].advice, "Switch worker2 off and on manually; see");
+    }
+
+    #[test]
     fn held_run_shows_all_sections() {
         let mut run = maintenance("Held", |status| {
             status.outcome = "KubeletUnreachable".into();

@@ -105,10 +105,15 @@ pub fn approve_command(nodes: &[String]) -> Command {
     }
 }
 
+/// The only action that suits a scope, if the others would do something else to the node.
+pub fn action_of_scope(scope: &str) -> Option<Action> {
+    (scope == POWER_OFF_SCOPE).then_some(Action::External)
+}
+
 /// The `maint reboot` that requests a run in this scope. `nodes` are shell words. It names `action` unless that is
 /// kured, which is the first choice anyway.
 pub fn reboot_command(nodes: &str, scope: &str, action: Option<Action>) -> Command {
-    let action = match if scope == POWER_OFF_SCOPE { Some(Action::External) } else { action } {
+    let action = match action_of_scope(scope).or(action) {
         Some(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
         Some(Action::Kured) | None => String::new(),
     };

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{POWER_OFF_SCOPE, Status, reboot_command};
+use maint_core::api::{Status, action_of_scope, reboot_command};
 use maint_core::command;
 use maint_core::drain::DownUntil;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
@@ -260,7 +260,7 @@ fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
     let run = command!("maint run {node} --scope {scope} -- COMMAND");
     match (report.reboots, report.readiness.can_request) {
-        (true, can_request) if can_request || scope == POWER_OFF_SCOPE => {
+        (true, can_request) if can_request || action_of_scope(scope).is_some() => {
             format!("to create one: {}", reboot_command(node, scope, None))
         }
         (true, _) => format!("to reboot it with your own command: {run}"),

@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow::Continue;
 
-use crate::api::v1alpha1::ActionFailure;
-use crate::api::{Outcome, Phase, after};
+use crate::api::v1alpha1::{ActionFailure, MaintenanceSpec};
+use crate::api::{Action, Outcome, Phase, after, reboot_command};
 use crate::facts::{Cause, Diagnosis, Pod, PodPhase};
 use crate::run::effect::Preflight;
 use crate::run::state::{OwnPod, Run};
@@ -65,12 +65,12 @@ pub fn before_commit(run: &Run<'_>, pod: OwnPod<'_>, name: &str) -> Option<Actio
 
 /// What to do if a pod of this kind was admitted, but failed on the node. `maint doctor` tries only the admission, so
 /// it would find nothing.
-pub fn remedy(of: &Preflight, failure: &ActionFailure, node: &str) -> Option<String> {
+pub fn remedy(of: &Preflight, failure: &ActionFailure, spec: &MaintenanceSpec) -> Option<String> {
     match of {
         _ if failure.reason == REJECTED => None,
         Preflight::Sentinel(_) => Some(format!(
-            "reboot without the sentinel: run {}, and for maint's triggers set [requests] action = \"pod\"",
-            code!("maint reboot {} --action pod", quoted(node))
+            "to do without the sentinel, run {}, and for maint's triggers set [requests] action = \"pod\"",
+            reboot_command(&quoted(&spec.node_name), &spec.scope, Some(Action::Pod)).code()
         )),
         Preflight::ActionPod if failure.exit_code.is_some() => {
             Some("if this node needs another reboot command, set [action.pod] command, such as [\"reboot\"]".to_owned())

@@ -75,7 +75,7 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
     if let Some(failure) = failure::before_commit(run, found, &name) {
         let image = PodImage::of(&of, settings).filter(|_| Cause::is_about_image(&failure.reason));
         let remedy = image.map(|image| image.remedy(node));
-        let remedy = remedy.or_else(|| failure::remedy(&of, &failure, &node.metadata.name));
+        let remedy = remedy.or_else(|| failure::remedy(&of, &failure, &run.input.maintenance.spec));
         let summary = format!("the preflight check of the {subject} failed before the cordon");
         return failure::back_out_for(run, failure, &summary, remedy.as_deref());
     }

@@ -106,6 +106,25 @@ fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy(
 }
 
 #[test]
+fn the_remedy_for_a_failed_sentinel_keeps_the_scope() {
+    let rows = [
+        ("reboot", "`maint reboot worker2 --action pod`"),
+        ("power-off", "`maint reboot worker2 --scope power-off --action external`"),
+    ];
+    for (scope, remedy) in rows {
+        let mut spec = manual_by_kured();
+        spec.scope = scope.into();
+        let mut sim = Simulation::new(spec);
+        quiet_kured(&mut sim.scene);
+        sim.scene.cluster.preflight_status = serde_json::json!({"phase": "Failed"});
+
+        assert_ends(&mut sim, "Failed ActionNotStarted");
+        let why = crate::command::plain(&sim.status().ends_because).into_owned();
+        assert!(why.contains(remedy), "{why}");
+    }
+}
+
+#[test]
 fn the_canary_is_checked_after_the_action_and_both_pods_are_deleted() {
     let mut sim = Simulation::new(reboot());
     sim.scene.settings.canary.enabled = true;

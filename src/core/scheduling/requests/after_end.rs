@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::{triggers_of, unserved};
 use crate::api::names::ANNOTATION_LAST_QUERY;
-use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger};
+use crate::api::{Action, Document as _, LastQuery, Outcome, Phase, Trigger, action_of_scope, reboot_command};
 use crate::command;
 use crate::config::{Mode, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Node, Restriction};
@@ -33,8 +33,26 @@ pub struct AfterEnd {
     requesters: Vec<Requester>,
     /// When the next run can start.
     next_attempt: String,
-    /// A user's earlier request that ends with the run.
-    ended: Option<String>,
+    ended: Option<EndedRequest>,
+}
+
+/// A user's earlier request that ends with the run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct EndedRequest {
+    name: String,
+    scope: String,
+}
+
+impl EndedRequest {
+    /// Says how to make the request again. `node` is a shell word.
+    fn sentence(&self, node: &str) -> String {
+        let Self { name, scope } = self;
+        let request = reboot_command(node, scope, None);
+        // A scope that leaves the action to the user cannot run unattended.
+        let (verb, command) =
+            if action_of_scope(scope).is_some() { ("request", request) } else { ("queue", request.with(" --tonight")) };
+        format!("the earlier request {name} has ended too; to {verb} it again: {command}")
+    }
 }
 
 impl AfterEnd {
@@ -67,29 +85,25 @@ impl AfterEnd {
         let by_kured = is_requested_by_kured(node, &runs).then_some(Requester::Kured);
         let by_trigger = triggers_of(node, settings, now).into_iter().next().map(|trigger| trigger.name);
         let others = [stands.map(|name| Requester::User(name.to_owned())), by_trigger.map(Requester::Trigger)];
+        let ended = runs.iter().find(|run| stands.is_none() && stood == Some(run.metadata.name.as_str()));
         Some(Self {
             node: own.node_name.clone(),
             is_cancelled: own.request.is_cancelled,
             requesters: by_kured.into_iter().chain(others.into_iter().flatten()).collect(),
             next_attempt: describe_next_attempt(&Starts { facts, settings, ending: Some(&own), now }, node),
-            ended: stood.filter(|_| stands.is_none()).map(str::to_owned),
+            ended: ended.map(|run| EndedRequest { name: run.metadata.name.clone(), scope: run.scope.clone() }),
         })
     }
 
     /// The name of a user's earlier request that ends with the run.
     pub fn ended_request(&self) -> Option<&str> {
-        self.ended.as_deref()
+        self.ended.as_ref().map(|request| request.name.as_str())
     }
 
     /// One sentence for each request that ends or returns. After a cancel, the last says how to keep the node up.
     pub fn sentences(&self) -> Vec<String> {
         let (node, word) = (&self.node, quoted(&self.node));
-        let ended = self.ended.iter().map(|name| {
-            format!(
-                "the earlier request {name} has ended too; to queue it again: {}",
-                command!("maint reboot {word} --tonight")
-            )
-        });
+        let ended = self.ended.iter().map(|request| request.sentence(&word));
         let returns = self.requesters.iter().map(|requester| match requester {
             Requester::Kured => format!("kured will ask again if {node} still needs a reboot"),
             Requester::Trigger(name) => format!("the request returns while its trigger applies ({name})"),

@@ -167,8 +167,15 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
     let replaced = |cause| run(cause, "Cancelled", "Superseded", 9);
     let (kured, skip) = ("kured will ask again if worker2 still needs a reboot", "maint skip worker2");
     let next = "no run starts automatically in mode observe";
+    let in_scope = |scope: &str| {
+        let mut runs = vec![replaced(Some("user")), manual()];
+        for run in &mut runs {
+            run["spec"]["scope"] = json!(scope);
+        }
+        runs
+    };
     // The node's runs, of which the last ends; whether a user cancelled it; and a part of each sentence.
-    let rows: [(Vec<Value>, bool, &[&str]); 8] = [
+    let rows: [(Vec<Value>, bool, &[&str]); 10] = [
         (vec![run(None, "Pending", "", 1)], true, &[kured, next, skip]),
         (vec![run(None, "BackingOut", "DrainDeadline", 1)], false, &[kured, next]),
         (vec![replaced(None), manual()], true, &[kured, next, skip]),
@@ -181,6 +188,12 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
         ),
         (vec![replaced(Some("user")), manual()], false, &["the request run-9 returns", next]),
         (vec![manual()], true, &[]),
+        (in_scope("firmware"), true, &["to queue it again: maint reboot worker2 --scope firmware --tonight"]),
+        (
+            in_scope("power-off"),
+            true,
+            &["to request it again: maint reboot worker2 --scope power-off --action external"],
+        ),
     ];
     let settings = settings(TRIGGERS);
     let sentences = |node: &Value, runs: &[Value], is_cancelled| {
