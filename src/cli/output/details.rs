@@ -472,6 +472,8 @@ mod tests {
                 boot_id_after: "b2".into(),
                 kernel_before: "6.8".into(),
                 kernel_after: "6.8".into(),
+                kubelet_before: "v1.34.3".into(),
+                kubelet_after: "v1.34.4".into(),
                 ..NodeStatus::default()
             });
             status.timeline =
@@ -530,6 +532,7 @@ action required
 node
   boot ID  b1 -> b2
   kernel   6.8 (unchanged)
+  kubelet  v1.34.3 -> v1.34.4
 
 timeline
   2026-11-30T01:20:00Z  +20m  Held  red

@@ -36,10 +36,6 @@ pub struct Node {
     pub kernel_version: String,
     /// `status.nodeInfo.kubeletVersion`. Empty if it is not set.
     pub kubelet_version: super::SharedString,
-    /// Its minor version.
-    pub minor_version: Option<u16>,
-    /// Its patch version.
-    pub patch_version: Option<u16>,
     /// `status.nodeInfo.osImage`, such as `Ubuntu 24.04.2 LTS`. Empty if it is not set.
     pub os_image: super::SharedString,
     /// The CSI drivers that have registered with the kubelet, from [`Node::CSI_ANNOTATION`].
@@ -229,6 +225,11 @@ impl Node {
     pub fn is_ignored(&self, settings: &Settings) -> bool {
         is_in_ignore_nodes(&self.metadata.name, settings) && !self.is_server(settings)
     }
+
+    /// The kubelet's minor version.
+    pub fn minor_version(&self) -> Option<u16> {
+        minor_version(&self.kubelet_version)
+    }
 }
 
 impl Listed<Node> {
@@ -280,8 +281,6 @@ impl Source for Node {
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
             kubelet_version: info.optional_str("kubeletVersion")?.unwrap_or_default().into(),
-            minor_version: info.optional_str("kubeletVersion")?.and_then(minor_version),
-            patch_version: info.optional_str("kubeletVersion")?.and_then(patch_version),
             os_image: info.optional_str("osImage")?.unwrap_or_default().into(),
             csi_drivers: csi_drivers(&annotations).into(),
             distribution: distribution(&info)?,

@@ -1,6 +1,6 @@
 //! The command that loads maint's image on a node. Every hint about it comes from here.
 
-use super::{DataDirectory, Distribution, Node};
+use super::{DataDirectory, Distribution, Node, patch_version};
 use crate::command::Command;
 use crate::facts::ImageName;
 use crate::text::{quoted, sanitize};
@@ -12,7 +12,10 @@ impl Node {
     /// Whether the service of k3s or RKE2 must restart after [`Self::load_command`].
     pub fn imports_only_at_start(&self) -> bool {
         matches!(self.distribution, Distribution::K3s | Distribution::Rke2)
-            && self.minor_version.zip(self.patch_version).is_some_and(|version| version < WATCHES_IMAGES)
+            && self
+                .minor_version()
+                .zip(patch_version(&self.kubelet_version))
+                .is_some_and(|version| version < WATCHES_IMAGES)
     }
 
     /// Copies the default output of `deploy/image/archive` to this node, and loads it. `None` for Talos, which cannot.

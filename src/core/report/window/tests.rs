@@ -178,6 +178,14 @@ fn each_node_counts_once_with_its_last_run() {
 }
 
 #[test]
+fn a_changed_kubelet_is_named() {
+    let mut run = started_run("n1", "01:10:00", "Succeeded", "Proven");
+    let node = run.status.get_or_insert_default().node.get_or_insert_default();
+    (node.kubelet_before, node.kubelet_after) = ("v1.34.3".into(), "v1.34.4".into());
+    assert_eq!(summary("auto", &[run])[2], "n1 verified in 10m, kernel 6.1 -> 6.2, kubelet v1.34.3 -> v1.34.4");
+}
+
+#[test]
 fn only_a_verified_node_counts_as_done() {
     for (phase, outcome, expected) in [
         ("Succeeded", "AcceptedUnproven", "attention warning: 1 node not verified (n1)"),

@@ -22,7 +22,8 @@ pub fn record_return(run: &mut Run<'_>, node: &Node) {
 /// Records the kubelet's version. A restarted kubelet can report it later than the return, because without a reboot
 /// the node stays Ready throughout.
 pub fn record_kubelet(run: &mut Run<'_>, node: &Node) {
-    if let Some(stored) = &mut run.status.node {
+    // An older CRD drops both versions, so each step would write the status again.
+    if let Some(stored) = run.status.node.as_mut().filter(|stored| !stored.kubelet_before.is_empty()) {
         stored.kubelet_after = node.kubelet_version.to_string();
     }
 }
