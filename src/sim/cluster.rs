@@ -36,7 +36,7 @@ pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub use hosts::HostFault;
 pub use images::LARGE_IMAGE;
 pub(crate) use images::has_large_image;
-pub(crate) use nodes::next_kernel;
+pub(crate) use nodes::next_version;
 pub use settings::{Outage, Settings};
 
 use self::longhorn::Longhorn;

@@ -28,7 +28,7 @@ pub use story::StoryLine;
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::cluster::next_kernel;
+use crate::cluster::next_version;
 use crate::scenarios::Baseline;
 use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
 use crate::scenarios::{Plan, Transport};
@@ -135,7 +135,7 @@ impl<'a> Demo<'a> {
     /// The first line of the story.
     pub fn opening(&self) -> String {
         let node = self.sim.base.object(&ObjectKey::node(NODES[0]));
-        let kernel = node.and_then(|node| next_kernel(object::text(&node, "/status/nodeInfo/kernelVersion")));
+        let kernel = node.and_then(|node| next_version(object::text(&node, "/status/nodeInfo/kernelVersion")));
         let cause = kernel.map_or_else(String::new, |kernel| format!(" for kernel {kernel}"));
         format!("Three k3s nodes need a reboot{cause}. The night is simulated.")
     }

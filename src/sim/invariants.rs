@@ -378,7 +378,7 @@ pub const INVARIANTS: &[Invariant] = &[
         "no action begins on a node while a stop lasts that a command has confirmed, and never by a run whose end a command has confirmed",
         stops::stop_is_final),
     always("S39", "result-is-true",
-        "an evicted workload is back, or is named and keeps the next node waiting; reported downtime is true or unknown",
+        "an evicted workload is back, or is named and keeps the next node waiting; reported downtime is true or unknown; a changed kubelet is named",
         results::result_is_true),
     always("S40", "no-harm-by-surge",
         "a released pod gets no second writer and no other controller, and no pinned pod is evicted while it waits",

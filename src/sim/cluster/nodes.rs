@@ -127,8 +127,8 @@ pub fn server_slice(state: &State, store: &Store) -> Vec<Write> {
     }
 }
 
-/// The kernel that a node runs after its next boot: four patch releases later.
-pub fn next_kernel(running: &str) -> Option<String> {
+/// The version of a kernel or a kubelet after an update: four patch releases later.
+pub fn next_version(running: &str) -> Option<String> {
     let (series, patch) = running.rsplit_once('.')?;
     Some(format!("{series}.{}", patch.parse::<u32>().ok()?.checked_add(4)?))
 }
@@ -151,8 +151,11 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
         let info = object::map(&mut new, "status").entry("nodeInfo").or_insert_with(|| json!({}));
         if let Some(info) = info.as_object_mut() {
             info.insert("bootID".to_owned(), json!(boot_id));
-            if let Some(kernel) = next_kernel(object::text(found, "/status/nodeInfo/kernelVersion")) {
-                info.insert("kernelVersion".to_owned(), json!(kernel));
+            let has_new_kubelet = state.settings.updates_kubelets && boot_id.ends_with(|digit| digit < '8');
+            for field in std::iter::once("kernelVersion").chain(has_new_kubelet.then_some("kubeletVersion")) {
+                if let Some(version) = info.get(field).and_then(Value::as_str).and_then(next_version) {
+                    info.insert(field.to_owned(), json!(version));
+                }
             }
         }
         object::set_condition(&mut new, "Ready", "True", "KubeletReady", "kubelet is posting ready status", now);

@@ -59,6 +59,8 @@ pub struct Settings {
     pub operator_period: Duration,
     /// Each start of a k3s server scales CoreDNS to one replica, as a manifest with an explicit replica count does.
     pub resets_coredns: bool,
+    /// About every other boot starts a newer kubelet.
+    pub updates_kubelets: bool,
     /// The action pod's command succeeds, but the node does not reboot.
     pub reboot_does_nothing: bool,
     /// The component that is down, if any.
@@ -94,6 +96,7 @@ impl Default for Settings {
             toleration: Duration::from_secs(300),
             operator_period: Duration::from_secs(3),
             resets_coredns: false,
+            updates_kubelets: false,
             reboot_does_nothing: false,
             outage: None,
             broken_application: None,

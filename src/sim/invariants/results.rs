@@ -1,6 +1,7 @@
 //! The invariant that compares what a run says about its workloads with what their pods did.
 
 mod availability;
+mod kubelet;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -21,6 +22,7 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
 use crate::trace::Step;
 use availability::{Availability, Workload};
+use kubelet::Kubelets;
 
 /// The age of the pod list behind an eviction or a result, when responses are slow.
 const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
@@ -29,9 +31,9 @@ const ROUNDING: i64 = 2;
 
 /// `result-is-true`: a workload that a run evicted works when the run ends, or else the result, the headline and the
 /// health verdict name it, and no other run starts. The headline also names any other workload that has stopped working.
-/// The time without a Ready pod is within the reported range.
+/// The time without a Ready pod is within the reported range, and a changed kubelet is named.
 pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
-    let pods = Availability::of(history);
+    let (pods, kubelets) = (Availability::of(history), Kubelets::of(history));
     let (mut runs, mut found) = (BTreeMap::<String, Run<'_>>::new(), Vec::new());
     history.replay(|objects, step| {
         if rules.is_by_maint(step) && views::is_eviction(step) {
@@ -43,7 +45,10 @@ pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
             }
         }
         for change in changes(step, "maint.dev", "maintenances") {
-            let wrong = follow(&mut runs, &pods, (rules, objects, step), change);
+            let mut wrong = follow(&mut runs, &pods, (rules, objects, step), change);
+            if change.before.as_deref().is_some_and(in_flight) {
+                wrong.extend(change.after.as_deref().and_then(|maintenance| kubelets.false_version(maintenance)));
+            }
             let describe = |what| format!("{} {what}", change.key.name);
             let violation = |what| Violation { invariant: "result-is-true", step: step.number, what };
             found.extend(wrong.into_iter().map(describe).map(violation));

@@ -105,7 +105,25 @@ fn break_elsewhere(history: &mut HistoryBuilder, notification: &str) {
     end(history, ["", notification, ""]);
 }
 
+/// A run succeeds with this result, after a reboot from kubelet v1.34.3 to `version`.
+fn reboot_into(history: &mut HistoryBuilder, version: &str, result: &str) {
+    let boot = |history: &mut HistoryBuilder, boot_id: &str, version: &str| {
+        let info = json!({"bootID": boot_id, "kubeletVersion": version});
+        history.edit("world", "n1", |node| node["status"]["nodeInfo"] = info);
+    };
+    boot(history, "before", "v1.34.3");
+    start_drain(history);
+    boot(history, "after", version);
+    history.record("n1", |status| {
+        *status = json!({"phase": "Succeeded", "message": result, "node": {"bootIdBefore": "before", "bootIdAfter": "after"}});
+    });
+}
+
 pub const RESULT_IS_TRUE: &[Row] = &[
+    ("a new kubelet is named", false, |history| reboot_into(history, "v1.34.4", "kubelet v1.34.3 -> v1.34.4")),
+    ("a new kubelet is omitted", true, |history| reboot_into(history, "v1.34.4", "")),
+    ("the same kubelet", false, |history| reboot_into(history, "v1.34.3", "")),
+    ("the same kubelet is called new", true, |history| reboot_into(history, "v1.34.3", "kubelet v1.34.3 -> v1.34.4")),
     ("named everywhere", false, |history| leave_down(history, [NAMED; 3])),
     ("not in the result", true, |history| leave_down(history, ["", NAMED, NAMED])),
     ("not in the notification", true, |history| leave_down(history, [NAMED, "", NAMED])),

@@ -184,8 +184,12 @@ impl Shape {
             (format!("data{index}"), Volume::on(&nodes, now))
         });
         let longhorn = Longhorn::new(self.longhorn, volumes.collect());
-        let timing =
-            cluster::Settings { reboot: self.reboot, resets_coredns: self.resets_coredns, ..defaults::timing() };
+        let timing = cluster::Settings {
+            reboot: self.reboot,
+            resets_coredns: self.resets_coredns,
+            updates_kubelets: true,
+            ..defaults::timing()
+        };
         let mut world = World::new(!seed.rotate_left(17), timing, &inner.store, now);
         world.install(longhorn, now);
         world
