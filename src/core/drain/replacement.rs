@@ -100,7 +100,7 @@ fn pod_security(view: &DrainView<'_>, pod: &Pod, stays: bool) -> Option<Obstacle
         return None;
     }
     let controls =
-        pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(crate::facts::Node::minor_version));
+        pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(Node::minor_version));
     (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 
