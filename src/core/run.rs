@@ -82,7 +82,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, outages, pre_pull, workloads};
+use steps::{canary, denial, hooks, host, outages, pre_pull, verification, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -169,6 +169,11 @@ fn observe(run: &mut Run<'_>, phase: Phase) {
     run.store_downtime();
     incidents::record(run, phase);
     labels::store(run, phase);
+    if phase.is_in_flight()
+        && let Target::Found(node) = run.target()
+    {
+        verification::record_kubelet(run, node);
+    }
     canary::evaluate(run);
     host::observe(run);
     pre_pull::observe(run);

@@ -99,8 +99,7 @@ fn pod_security(view: &DrainView<'_>, pod: &Pod, stays: bool) -> Option<Obstacle
     if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
         return None;
     }
-    let controls =
-        pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(Node::minor_version));
+    let controls = pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(Node::minor_version));
     (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 

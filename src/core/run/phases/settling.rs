@@ -9,7 +9,6 @@ use crate::run::transition::{Next, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
-    verification::record_kubelet(run, node);
     run.return_to_hold_if_accepted()?;
     // The results of a canary and of the host's examination are valid for one boot, and only Verifying gets them.
     if run.status.canary.is_some() || host::is_enabled(&run.status) {

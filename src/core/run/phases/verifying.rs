@@ -17,7 +17,6 @@ use crate::run::transition::{Flow, Next, enter, hold, stay};
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
     verification::restart_if_rebooted(run, node)?;
-    verification::record_kubelet(run, node);
     run.return_to_hold_if_accepted()?;
     cordon::update_owner_term(run, node)?;
     uncordon_only_node(run, node)?;

@@ -19,12 +19,14 @@ pub fn record_return(run: &mut Run<'_>, node: &Node) {
     record_kubelet(run, node);
 }
 
-/// Records the kubelet's version. A restarted kubelet can report it later than the return, because without a reboot
-/// the node stays Ready throughout.
+/// Records the kubelet's version, which can change in any phase: a restarted kubelet can report it after the return,
+/// and a user can replace it while the run is held. Before the return, only a change is recorded.
 pub fn record_kubelet(run: &mut Run<'_>, node: &Node) {
+    let has_returned = run.status.returned_at.is_some();
     // An older CRD drops both versions, so each step would write the status again.
     if let Some(stored) = run.status.node.as_mut().filter(|stored| !stored.kubelet_before.is_empty()) {
-        stored.kubelet_after = node.kubelet_version.to_string();
+        let version = node.kubelet_version.to_string();
+        stored.kubelet_after = if has_returned || version != stored.kubelet_before { version } else { String::new() };
     }
 }
 

@@ -190,3 +190,24 @@ fn pod_log_result_counts_for_only_one_sweep() {
         maintenance.status = Some(status);
     }
 }
+
+#[test]
+fn a_kubelet_that_changes_while_the_run_is_held_is_recorded() {
+    for has_returned in [false, true] {
+        let mut sim = Simulation::new(program_restart());
+        has_old_kubelet(&mut sim.scene);
+        sim.scene.cluster.action_fails = !has_returned;
+        if has_returned {
+            sim.run_until(Phase::Verifying, 0);
+            hold(&mut sim);
+        }
+        sim.run_until(Phase::Held, 0);
+
+        new_kubelet(&mut sim);
+        cancel_accept(&mut sim);
+        sim.run();
+
+        let change = crate::notification::kubelet_change(&sim.status());
+        assert_eq!((sim.phase(), change.as_deref()), (Phase::Cancelled, Some("kubelet v1.34.3 -> v1.34.4")));
+    }
+}
