@@ -463,6 +463,14 @@ mod tests {
     }
 
     #[test]
+    fn the_check_after_a_timeout_is_that_of_the_run() {
+        let mut run = maintenance("Failed", |s| s.outcome = "StartTimeout".into());
+        run.spec.scope = "power-off".into();
+        let advice = maint_core::command::plain(&run.next_steps()[0].advice).into_owned();
+        assert_eq!(advice, "Fix what `maint check worker2 --scope power-off --manual` reports, then retry");
+    }
+
+    #[test]
     fn held_run_shows_all_sections() {
         let mut run = maintenance("Held", |status| {
             status.outcome = "KubeletUnreachable".into();

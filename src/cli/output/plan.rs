@@ -7,12 +7,10 @@ mod text;
 use jiff::Timestamp;
 use maint_core::api::{
     Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict,
-    names,
+    check_command, names,
 };
-use maint_core::command;
 use maint_core::command::Command;
 use maint_core::config::Mode;
-use maint_core::config::Scope;
 use maint_core::drain::ExpectedDowntime;
 use maint_core::preview::{
     ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
@@ -21,7 +19,6 @@ use maint_core::preview::{
 use maint_core::report::FindingReport;
 use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
-use maint_core::text::quoted;
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
@@ -158,19 +155,11 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
     parts.filter(|part| part.reason.has(Property::OutlastsRun)).map(describe).collect()
 }
 
-/// The command that shows all findings of a plan.
-fn check_command(preview: &Preview) -> Command {
-    let name = &preview.scope.name;
-    let scope = if name == Scope::DEFAULT { String::new() } else { format!(" --scope {}", quoted(name)) };
-    let manual = if preview.trigger == Trigger::Manual { " --manual" } else { "" };
-    command!("maint check {}{scope}{manual}", quoted(&preview.node))
-}
-
 impl PlanReport {
     /// Builds the report. `input` has the arguments that name a dump, each with a leading space.
     pub fn new(head: PlanHeader, preview: Preview, input: &str, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
-        let command = check_command(&preview).with(input);
+        let command = check_command(&preview.node, &preview.scope.name, preview.trigger == Trigger::Manual).with(input);
         // No `..`, so that a new field causes a compile error here.
         let Preview {
             node,

@@ -5,10 +5,10 @@ use std::fmt;
 use serde::Serialize;
 
 use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
-use super::{Action, GateId, Outcome, Phase, Reason};
+use super::{Action, GateId, Outcome, Phase, Reason, Trigger};
 use crate::command::Command;
 use crate::text::quoted;
-use crate::{code, command, const_code};
+use crate::{command, const_code};
 
 /// The scope of `maint reboot` without `--scope`.
 const DEFAULT_SCOPE: &str = "reboot";
@@ -117,8 +117,17 @@ pub fn reboot_command(nodes: &str, scope: &str, action: Option<Action>) -> Comma
         Some(action @ (Action::Pod | Action::External)) => format!(" --action {action}"),
         Some(Action::Kured) | None => String::new(),
     };
-    let scope = if scope == DEFAULT_SCOPE { String::new() } else { format!(" --scope {}", quoted(scope)) };
-    command!("maint reboot {nodes}{scope}{action}")
+    command!("maint reboot {nodes}{}{action}", scope_flag(scope))
+}
+
+/// The `maint check` that evaluates the gates as such a run does.
+pub fn check_command(node: &str, scope: &str, is_manual: bool) -> Command {
+    let manual = if is_manual { " --manual" } else { "" };
+    command!("maint check {}{}{manual}", quoted(node), scope_flag(scope))
+}
+
+fn scope_flag(scope: &str) -> String {
+    if scope == DEFAULT_SCOPE { String::new() } else { format!(" --scope {}", quoted(scope)) }
 }
 
 /// The command that accepts the workloads that the run `name` has left down.
@@ -275,7 +284,7 @@ impl Subject<'_> {
             Ok(Outcome::WindowClosed) => {
                 NextStep::optional("maint retries in the next window. To retry now", self.request())
             }
-            Ok(Outcome::RollStopped) => NextStep::optional("To reboot the node now", self.request()),
+            Ok(Outcome::RollStopped) => NextStep::optional("To request it again", self.request()),
             Ok(Outcome::CordonRemoved) => retry("Find out who changed the cordon"),
             Ok(Outcome::DrainDeadline) => retry("Fix the pods that did not leave"),
             Ok(Outcome::EvictionsRefused | Outcome::ActionNotStarted) => {
@@ -290,7 +299,7 @@ impl Subject<'_> {
                 match self.status.findings.iter().filter(|finding| finding.blocks()).find(is_of_run) {
                     Some(finding) => retry(&format!("Follow {}", Command::explain(&finding.reason).code())),
                     None if is_pulling && self.status.node.is_none() => retry("Give the pull a longer --wait"),
-                    None => retry(&format!("Fix what {} reports", code!("maint check {node}"))),
+                    None => retry(&format!("Fix what {} reports", self.check().code())),
                 }
             }
             Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
@@ -311,6 +320,10 @@ impl Subject<'_> {
             },
         };
         vec![step]
+    }
+
+    fn check(&self) -> Command {
+        check_command(&self.spec.node_name, &self.spec.scope, self.spec.trigger == Trigger::Manual)
     }
 
     /// The command that requests the same maintenance again.
