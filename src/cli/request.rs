@@ -125,7 +125,8 @@ impl RequestArgs {
         let origin = Origin { kind: "live", name: session.source(), clock: Clock::Machine };
         let head = PlanHeader::new(now, now, None, origin, &unread_sources(&facts));
         let preview = preview::request(&input, spec, scope, action);
-        let report = PlanReport::new(head, preview, "", settings.expected_duration_seconds);
+        let mut report = PlanReport::new(head, preview, "", settings.expected_duration_seconds);
+        report.is_dry_run = self.dry_run;
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {

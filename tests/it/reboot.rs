@@ -11,6 +11,7 @@ fn says(run: &Run, part: &str, kubeconfig: &str) -> bool {
 }
 
 const BY_HAND: &str = "to create one: maint reboot n1 --scope power-off --action external\n";
+const REPEAT: &str = "to create one, repeat the command without --dry-run\n";
 
 /// Queues requests, finds their cause in the output, and cancels one. A roll then replaces the others.
 pub fn assert_requests_are_queued(kubeconfig: &str) {
@@ -18,8 +19,11 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
     let rows: &[(&[&str], i32, &str)] = &[
         (&["reboot", "--all", "--dry-run"], 0, "CLEAR: 3 nodes would be rebooted"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 0, "when window night opens"),
-        (&["reboot", "n1", "--dry-run"], 0, "to create one: maint reboot n1\n"),
-        (&["run", "n1", "--scope", "power-off", "--dry-run", "--", "/bin/sh"], 0, BY_HAND),
+        (&["reboot", "n1", "--dry-run"], 0, REPEAT),
+        (&["reboot", "n1", "--action", "external", "--dry-run"], 0, REPEAT),
+        (&["reboot", "n1", "--scope", "power-off", "--dry-run"], 0, BY_HAND),
+        (&["plan", "n1", "--manual"], 0, "to create one: maint reboot n1\n"),
+        (&["run", "n1", "--scope", "power-off", "--dry-run", "--", "/bin/sh"], 0, REPEAT),
         (&["plan", "n1", "--scope", "power-off", "--manual"], 0, BY_HAND),
         (&["plan", "n1", "--scope", "power-off", "--manual"], 0, "external: you switch the node off and on yourself"),
         (&["reboot", "n1", "--scope", "power-off", "--dry-run"], 0, "maint switches nothing off: this run reboots"),

@@ -119,6 +119,9 @@ pub struct PlanReport {
     pub steps: Vec<Step>,
     /// The configured expected duration of a run, in seconds.
     pub expected_duration_seconds: i64,
+    /// Whether this is the dry run of a command that would request the run.
+    #[serde(skip)]
+    pub is_dry_run: bool,
     #[serde(skip)]
     status: Status,
 }
@@ -212,6 +215,7 @@ impl PlanReport {
             unread,
             steps,
             expected_duration_seconds,
+            is_dry_run: false,
             status,
         }
     }

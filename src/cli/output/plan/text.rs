@@ -258,6 +258,11 @@ fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
 /// Names the command that requests this run. `maint reboot` needs an action.
 fn how_to_request(report: &PlanReport) -> String {
     let (node, scope) = (&report.node, report.scope.as_str());
+    // Only the user's own command has all of its options.
+    if report.is_dry_run && action_of_scope(scope).is_none_or(|action| report.acts.action == Some(action)) {
+        return "to create one, repeat the command without --dry-run".to_owned();
+    }
+
     let run = command!("maint run {node} --scope {scope} -- COMMAND");
     match (report.reboots, report.readiness.can_request) {
         (true, can_request) if can_request || action_of_scope(scope).is_some() => {
