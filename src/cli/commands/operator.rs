@@ -65,8 +65,12 @@ impl Done {
         let author = session.author(given).await;
         let command = OperatorCommand { failed: self.failed, ..session.command(&author, &maintenance) };
         send(&session, &name, Field::ActionDone, &command).await?;
-        let warning = if self.failed { None } else { Box::pin(no_reboot_warning(&session, &maintenance)).await };
-        let message = warning.map_or_else(|| effect.to_owned(), |warning| format!("{effect}\n  warning: {warning}"));
+        let message = if self.failed {
+            "accepted; the action is recorded as failed".to_owned()
+        } else {
+            let warning = Box::pin(no_reboot_warning(&session, &maintenance)).await;
+            warning.map_or_else(|| effect.to_owned(), |warning| format!("{effect}\n  warning: {warning}"))
+        };
         print_result(common, &name, Field::ActionDone, &command, &message, None)?;
         Ok(Exit::Success)
     }

@@ -253,9 +253,9 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
                 _ => "Held earlier".to_owned(),
             };
             let consequence = if is_of_occurrence && until == open.occurrence.ends_at {
-                format!(" in window {id}; no other run starts in this window")
+                format!(" in window {id}; no unattended run starts in this window")
             } else {
-                format!("; no other run starts before {}", local_and_utc(until, &open.occurrence.zone))
+                format!("; no unattended run starts before {}", local_and_utc(until, &open.occurrence.zone))
             };
             let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");

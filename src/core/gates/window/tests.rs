@@ -229,7 +229,7 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
             .blocks(
                 WindowStopped,
                 "Maintenance run-1 on worker1 was Failed (DrainDeadline) in window nightly-2026-11-29; no \
-                 other run starts in this window",
+                 unattended run starts in this window",
             ),
         when("one is held")
             .cluster(|w| {
@@ -391,7 +391,7 @@ fn a_failure_stops_the_open_period_for_at_most_a_day() {
         let finding = case.evaluate(&GATE);
         let expected = if until.is_some() { (Block, WindowStopped) } else { (Pass, Passed) };
         assert_eq!((finding.status, finding.reason), expected, "{row}: {}", finding.message);
-        assert_eq!(finding.message.split_once("no other run starts before ").map(|(_, at)| at), until, "{row}");
+        assert_eq!(finding.message.split_once("no unattended run starts before ").map(|(_, at)| at), until, "{row}");
         if text != always {
             let pool = "pools = [{ name = 'p', selector = '!none', windows = ['morning'] }]";
             case.settings.pools = settings(&format!("windows = [{text}]\n{pool}")).pools;
