@@ -58,6 +58,6 @@ wait_until 120 nothing_is_left
 assert_equal "$(boot_id "$skipped_node")" "${before[$skipped_node]}"
 
 on "$skipped_node" rm /var/run/reboot-required
-kubectl delete maintenances --field-selector "spec.nodeName=$skipped_node" --timeout=60s
+forget_runs "spec.nodeName=$skipped_node"
 maint release "$skipped_node"
 reconfigure

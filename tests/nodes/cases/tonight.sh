@@ -44,4 +44,4 @@ wait_for_phase "$first" Succeeded
 wait_until 120 nothing_is_left
 assert_equal "$(boot_id "$second")" "$before"
 # Its backoff would hold back kured's request in the next case.
-kubectl delete maintenance "$(run_name "$second")"
+forget_runs "spec.nodeName=$second"

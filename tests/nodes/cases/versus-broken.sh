@@ -15,6 +15,6 @@ end_broken_night maint
 print_figures
 # The held run would stop the window for the next case.
 wait_for_phase "$(<"$STATE/broken")" Succeeded
-kubectl delete maintenances --all
+forget_runs
 remove_workloads
 install_maint

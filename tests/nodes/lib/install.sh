@@ -45,6 +45,16 @@ install_maint() {
   reconfigure
 }
 
+# forget_runs [FIELD_SELECTOR]: deletes runs, and the copies with which maint would keep applying their limits.
+forget_runs() {
+  local name removal selector=--field-selector=${1:-}
+  removal=$(kubectl get maintenances "$selector" -o json | jq -c '{data: (reduce .items[].metadata.uid as $uid ({}; .["run." + $uid] = null))}')
+  kubectl get maintenances "$selector" -o json | jq -r '.items[].metadata.name' | while read -r name; do
+    kubectl delete maintenance "$name" --timeout=60s >/dev/null
+  done
+  kubectl -n "$NAMESPACE" patch configmap maint-state --type merge --patch "$removal" >/dev/null
+}
+
 # Uninstalls the chart together with its CRDs, and deletes the namespace.
 remove_history() {
   reconfigure "" --set uninstall.keepHistory=false

@@ -94,7 +94,7 @@ start_night() {
   local name node kind
   local -a targets=()
   # maint starts at most three runs on a node in a window, and puts a node last that has asked again.
-  [[ $1 == kured ]] || kubectl delete maintenances --all >/dev/null
+  [[ $1 == kured ]] || forget_runs
   place_workloads "$@"
   [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
