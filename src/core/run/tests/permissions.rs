@@ -61,7 +61,7 @@ fn mode_observe_rolls_back_an_unattended_run_at_once() {
 fn a_deleted_run_limits_its_window_like_one_that_is_kept() {
     let rows: [(fn(&mut Simulation), &str); 3] = [
         (cancel, "was cancelled in window"),
-        (|sim| sim.scene.cluster.pods = super::world::Pods::Stay, "no other run starts"),
+        (|sim| sim.scene.cluster.pods = super::world::Pods::Stay, "no unattended run starts"),
         (|sim| sim.scene.settings.max_nodes_per_window = 1, "already started in window"),
     ];
     for (end, says) in rows {
