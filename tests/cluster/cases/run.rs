@@ -330,7 +330,8 @@ async fn service_restart(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "finished"]).await
 }
 
-/// The run continues when the leader's API server, on a node other than the target, is killed.
+/// The run continues when the leader's API server, on a node other than the target, is killed. The loss and
+/// the return of that server are reported.
 async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[], [3, 1]).await?;
     let leader = maint.leader().await?;
@@ -343,12 +344,14 @@ async fn leaders_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_phase("restart-2", "Verifying", wait::CONTROLLERS).await?;
     let log = maint.log_since(&mark)?.by(&Maint::user(REPLICAS[0]));
     ensure!(log.writes().iter().any(|entry| entry.resource == "maintenances/status" && entry.server != 3), "{log:?}");
+    let has_incident = |run: &Value| run["status"]["outbox"][2]["kind"] == "incident";
+    maint.wait_run("restart-2", "the report of the lost server", RUN, has_incident).await?;
     cluster.start_apiserver(3)?;
     let maintenance = maint.wait_phase("restart-2", "Succeeded", RUN).await?;
     ensure!(maintenance["status"]["outcome"] == "Proven", "{}", describe_run(&maintenance));
     ensure!(maint.leader().await? == leader, "the leader or term changed: {:?}, was {leader:?}", maint.leader().await?);
     ensure_released(&cluster, NODE).await?;
-    maint.wait_notified("restart-2", &["started", "go", "finished"]).await
+    maint.wait_notified("restart-2", &["started", "go", "incident", "incident", "finished"]).await
 }
 
 /// One server cannot reach the node after its reboot, so the run is Held and the node stays cordoned. Once the path is
