@@ -13,7 +13,7 @@ use super::run::{
     reboots, workload,
 };
 use super::{Case, case};
-use crate::harness::audit::Log;
+use crate::harness::audit::{Entry, Log};
 use crate::harness::maint::{Maint, describe_run};
 use crate::harness::proxy::Tunnel;
 use crate::harness::{Cluster, wait};
@@ -255,8 +255,15 @@ async fn check_persisted_state(cluster: &Cluster, maint: &Maint, mark: &str) -> 
     ensure!(matrix["line"] == "9/9", "{matrix}");
     let log = maint.log_since(mark)?;
     let writes = log.writes();
-    let times: Vec<&str> =
-        writes.iter().filter(|entry| entry.resource == "configmaps").map(|entry| entry.time.as_str()).collect();
+    // A finished run is stored in the same ConfigMap at once.
+    let is_run = |key: &String| key.starts_with("run.");
+    let (of_runs, of_state): (Vec<&Entry>, Vec<&Entry>) = writes
+        .into_iter()
+        .filter(|entry| entry.resource == "configmaps")
+        .partition(|entry| entry.request["data"].as_object().is_some_and(|data| data.keys().all(is_run)));
+    ensure!(of_runs.len() == 1, "the run was not stored once: {of_runs:?}");
+
+    let times: Vec<&str> = of_state.iter().map(|entry| entry.time.as_str()).collect();
     for pair in times.windows(2) {
         let [first, second] = pair else { continue };
         let (first, second): (jiff::Timestamp, jiff::Timestamp) = (first.parse()?, second.parse()?);
