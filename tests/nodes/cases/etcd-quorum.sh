@@ -17,3 +17,4 @@ assert_equal "$(boot_id worker2)" "$before"
 repair worker3 etcd
 use_etcd https://127.0.0.1:2379
 wait_until 180 expect 0 "servers=https://127.0.0.1" kubectl -n kube-system get pod kube-apiserver-worker3 -o yaml
+forget_runs spec.nodeName=worker2

@@ -5,6 +5,7 @@ wait_for_phase worker2 Returning
 wait_until 30 run_has worker2 '.phase == "Returning" and (.message | test("exit code 255.*waiting"))'
 maint cancel "$(run_name worker2)" --accept
 wait_for_phase worker2 Cancelled
+forget_runs spec.nodeName=worker2
 wait_until 120 is_clear
 
 before=$(boot_id worker2)

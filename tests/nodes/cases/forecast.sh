@@ -1,5 +1,4 @@
 # All nodes are queued for a window, one is skipped and one is cancelled. Exactly what the forecast says happens.
-# The requests that are cancelled here delay unattended runs of worker1 and worker2 for up to ten minutes.
 readonly ROLLOUT_AND_COMMANDS=360 SEVERAL_POLLS_OF_A_REQUEST=70
 opens=$((($(date +%s) + ROLLOUT_AND_COMMANDS) / 60 * 60))
 reconfigure "s/^name = \"always\"/name = \"night\"/; s/^duration = \"24h\"/duration = \"1h\"/
@@ -48,3 +47,4 @@ expect 0 "[Cc]ancelled" maint cancel worker1
 maint release worker1
 forecast_has 'all(.nodes[]; .expected == "not-needed")'
 reconfigure
+forget_runs

@@ -48,3 +48,4 @@ if [[ $kubeadm_exclusion == null ]]; then kubectl label node worker2 "$label-"; 
 kubectl -n maint-hooks delete rolebinding maint
 expect 3 "create jobs" maint doctor
 reconfigure
+forget_runs spec.nodeName=worker2

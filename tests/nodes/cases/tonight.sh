@@ -43,5 +43,4 @@ expect 0 "the run ended Cancelled" maint cancel "$second"
 wait_for_phase "$first" Succeeded
 wait_until 120 nothing_is_left
 assert_equal "$(boot_id "$second")" "$before"
-# Its backoff would hold back kured's request in the next case.
 forget_runs "spec.nodeName=$second"

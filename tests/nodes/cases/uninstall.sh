@@ -8,6 +8,7 @@ expect 0 "is Held, and worker2 is not verified" kubectl -n "$NAMESPACE" logs job
 assert_equal "$(cordoned_nodes)" node/worker2
 maint cancel "$(run_name worker2)" --accept
 wait_for_phase worker2 Cancelled
+forget_runs spec.nodeName=worker2
 wait_until 120 is_clear
 
 before=$(boot_id worker2)
