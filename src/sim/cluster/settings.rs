@@ -17,6 +17,7 @@ pub enum Outage {
 
 /// Timings and behavior options.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Settings {
     /// Renewal of node leases (kubelet: 10 s).
     pub lease_period: Duration,
