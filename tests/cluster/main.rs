@@ -79,7 +79,11 @@ fn run(case: &Case, cluster: &Arc<Cluster>) -> Result<(), Failed> {
     let times = (name, duration, start.elapsed().saturating_sub(duration));
     TIMES.lock().unwrap_or_else(PoisonError::into_inner).push(times);
     for (part, result) in [("", outcome), ("reset: ", reset)] {
-        result.flatten().map_err(|error| Failed::from(format!("{part}{error:#}")))?;
+        if let Err(error) = result.flatten() {
+            // The summary has it too, but can be an hour away.
+            println!("\n{part}{error:#}");
+            return Err(format!("{part}{error:#}").into());
+        }
     }
     Ok(())
 }
