@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{Expectation, NodeForecast, SAME_TIME_SECONDS};
-use crate::api::{Phase, Reason, Status, after};
+use crate::api::{POWER_OFF_SCOPE, Phase, Reason, Status, after};
 use crate::config::{Scope, Zone};
-use crate::preview::need::kured_silent_until;
+use crate::preview::need::{Need, kured_silent_until};
 use crate::preview::{Input, NightWindow, Obstacle};
 use crate::text::{list, plural};
 use crate::windows::local_time;
@@ -39,7 +39,10 @@ enum Fate {
 impl Fate {
     /// `is_due` says that a node without a blocker would start now.
     fn of(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
-        let reboots = |scope: &str| Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots);
+        // A power-off ends with a new boot too, but the node may stay off for hours.
+        let reboots = |scope: &str| {
+            scope != POWER_OFF_SCOPE && Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots)
+        };
         let must_wait = !node.blockers.is_empty() || node.not_before > Some(after(input.now, SAME_TIME_SECONDS));
         Some(match node.expected {
             Expectation::NotNeeded => return None,
@@ -99,22 +102,26 @@ pub(super) fn of(
     }
 
     // A run in flight is the first thing that the headline names, and explains why the others wait.
-    let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
-    let is_due = !is_ahead && nodes.iter().all(|node| node.expected != Expectation::InFlight);
+    let is_idle = nodes.iter().all(|node| node.expected != Expectation::InFlight);
+    let opens_at = window.map(|window| window.starts_at).filter(|at| *at > input.now);
+
+    // Neither that run nor a manual one that starts earlier belongs to a window that has yet to open.
+    let mut earlier: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
     let mut groups: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
     for node in nodes {
-        if let Some(fate) = Fate::of(input, node, is_due) {
-            groups.entry(fate).or_default().push(&node.node);
-        }
+        let manual_start = node.starts_at.filter(|_| node.need.as_ref().is_some_and(Need::is_manual));
+        let starts_earlier = manual_start.zip(opens_at).is_some_and(|(start, opens_at)| start < opens_at);
+        let Some(fate) = Fate::of(input, node, is_idle && (opens_at.is_none() || starts_earlier)) else { continue };
+        let is_earlier = starts_earlier || (opens_at.is_some() && fate == Fate::Running);
+        let part = if is_earlier { &mut earlier } else { &mut groups };
+        part.entry(fate).or_default().push(&node.node);
     }
+
     let sentence = |fate: Fate, names: &[&str]| {
         let (_, one, many) = fate.words();
         format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
     };
-
-    // A run in flight does not belong to a window that has yet to open.
-    let running = is_ahead.then(|| groups.remove(&Fate::Running)).flatten();
-    let before = running.map(|names| sentence(Fate::Running, &names) + " ").unwrap_or_default();
+    let before: String = earlier.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
     let no_node = if before.is_empty() { "no node" } else { "no other node" };
 
     let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
@@ -139,7 +146,7 @@ pub(super) fn of(
         |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
     let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
     let sentences: Vec<String> = lead.into_iter().chain(sentences).chain(order).chain(kured).collect();
-    let status = groups.keys().map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
+    let status = earlier.keys().chain(groups.keys()).map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
     (status, format!("{before}{when}: {}", sentences.join(" ")))
 }
 

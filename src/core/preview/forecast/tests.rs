@@ -105,6 +105,25 @@ fn steering_begins_with_the_node_that_has_the_fewest_outages() {
 }
 
 #[test]
+fn the_headline_names_a_manual_request_before_a_later_window() {
+    for (scope, is_behind_a_run, expected) in [
+        ("reboot", false, "worker2 reboots."),
+        ("power-off", false, "worker2 is maintained."),
+        ("reboot", true, "worker1 is being maintained. worker2 reboots."),
+    ] {
+        let forecast = forecast_of(AUTO, |world| {
+            let mut manual = request("worker2", 59);
+            manual["spec"] = json!({"nodeName": "worker2", "scope": scope, "action": "external", "trigger": "manual"});
+            *world.named(Maintenances, "worker2-1") = manual;
+            if is_behind_a_run {
+                run_on_worker1(world, "Draining");
+            }
+        });
+        assert_eq!(forecast.headline, format!("{expected} Tonight 22:00-23:30 UTC: worker3 reboots."));
+    }
+}
+
+#[test]
 fn without_a_matrix_the_leaders_last_probe_counts() {
     let mut world = world();
     let finding =
