@@ -88,6 +88,16 @@ fn regression_seeds_pass() {
     println!("figure sim.corpus {} nights", corpus.len());
 }
 
+/// In this night, a Node is replaced after a boot has updated its kubelet to v1.34.8. Its next boot updates it again.
+#[test]
+fn a_replaced_node_keeps_the_version_of_its_kubelet() {
+    let outcome = simulate(Transport::Typed, &SimulationCase::of(17), true).expect("a runtime");
+
+    assert_eq!(outcome.failures, Vec::new(), "{}", outcome.details);
+    assert!(outcome.hits.contains_key(&FaultKind::NodeReplaced), "{}", outcome.details);
+    assert!(outcome.details.contains("kubelet v1.34.8 -> v1.34.12"), "{}", outcome.details);
+}
+
 /// An outcome that fails one rule as long as all `needed` fault kinds are enabled.
 fn fake_outcome(case: &SimulationCase, needed: &[FaultKind]) -> Outcome {
     let broken = needed.iter().all(|kind| case.kinds.contains(kind));

@@ -9,6 +9,7 @@ use maint_engine::request::{Field, Outcome};
 use serde_json::Value;
 
 use super::{generator, inject, kill_replicas, seconds};
+use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::fixture::{self, METRICS_SERVER};
@@ -173,15 +174,17 @@ impl Event<'_> {
         Some(())
     }
 
-    /// Recreates the Node with a new UID and the same boot ID, without its cordon and annotations.
+    /// Recreates the Node with a new UID and the same boot ID and versions, without its cordon and annotations.
     fn replace_node(&self, node: &str) -> Option<()> {
         let key = ObjectKey::node(node);
         let old = self.sim.object(&key)?;
         let address = object::text(&old, "/status/addresses/0/address");
+        let info = old.at("/status/nodeInfo")?.clone();
         let server = label(&old, "node-role.kubernetes.io/etcd").is_some();
         self.sim.with(|world, inner, now| {
             (!world.is_down(&key.name) && inner.store.remove(&key)).then_some(())?;
             let mut new = fixture::node(&key.name, address, server, boot_id(&old), now);
+            object::map(&mut new, "status").insert("nodeInfo".to_owned(), info);
             // An API server stores no empty map.
             object::map(&mut new, "metadata").remove("annotations");
             inner.store.seed(new, now).map(drop)
