@@ -3,7 +3,7 @@
 //! A failed run counts until its node has rebooted or a later run on it has started. After a day it counts only while
 //! the node still waits for maintenance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -145,7 +145,9 @@ fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {
 }
 
 fn nodes_of(maintenances: &[&Maintenance]) -> String {
-    list(maintenances.iter().map(|maintenance| &maintenance.spec.node_name), MAX_NAMES)
+    let mut named = BTreeSet::new();
+    let nodes = maintenances.iter().map(|maintenance| &maintenance.spec.node_name);
+    list(nodes.filter(|node| named.insert(*node)), MAX_NAMES)
 }
 
 fn overdue(input: &HealthInput<'_>) -> Option<Problem> {

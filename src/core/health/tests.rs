@@ -606,6 +606,16 @@ fn a_request_that_a_live_leader_leaves_untouched_is_broken() {
 }
 
 #[test]
+fn a_node_with_two_runs_is_named_once() {
+    let mut cluster = Cluster::healthy();
+    for age in [2 * HOUR, HOUR] {
+        cluster.run("Succeeded", "Proven", age)["skippedChecks"] = json!([{"check": "host", "message": "refused"}]);
+    }
+    let summaries: Vec<String> = cluster.assess().problems.into_iter().map(|problem| problem.summary).collect();
+    assert_eq!(summaries, ["NOT CHECKED on worker2: host"]);
+}
+
+#[test]
 fn a_skipped_check_warns_until_a_later_run_has_made_it() {
     let mut cluster = Cluster::healthy();
     let summaries = |cluster: &Cluster| cluster.assess().problems.into_iter().map(|problem| problem.summary).collect();
