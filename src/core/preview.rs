@@ -299,11 +299,16 @@ fn finish(
     let stopped = if in_flight.is_some() || readiness.blocks { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
     let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
+
+    let own = active.iter().find(|maintenance| request.as_ref() == Some(&maintenance.metadata.name));
+    let follows = own.and_then(|own| Need::of_pending(input, own)?.follows);
+    let begins = start::start_time(input, name, trigger, is_approved, &findings, held_back.as_ref());
+
     Preview {
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(stopped),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
-        begins: start::start_time(input, name, trigger, is_approved, &findings, held_back.as_ref()),
+        begins: begins.following(follows.as_deref()),
         held_back,
         strategy,
         strategy_reason,

@@ -15,6 +15,8 @@ pub struct Request {
     pub boot_id: String,
     /// `spec.roll`
     pub roll: Option<Roll>,
+    /// `spec.startTimeoutSeconds`
+    pub start_timeout_seconds: Option<i64>,
     /// Whether `spec.cancel` is set.
     pub is_cancelled: bool,
     /// Whether the run has left Pending for Cordoning, which sets `status.node`.
@@ -43,6 +45,7 @@ impl Request {
             description,
             boot_id: text("bootID")?.to_owned(),
             roll: spec.optional_object("roll")?.as_ref().map(roll).transpose()?,
+            start_timeout_seconds: spec.optional_i64("startTimeoutSeconds")?,
             is_cancelled: spec.optional_object("cancel")?.is_some(),
             has_started: status.optional_object("node")?.is_some(),
         })

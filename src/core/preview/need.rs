@@ -75,6 +75,9 @@ pub struct Need {
     pub applies_at: Option<Timestamp>,
     /// The node that precedes it in a rolling reboot, until that node's run has ended.
     pub follows: Option<String>,
+    /// When a pending manual request is expected to time out.
+    #[serde(skip)]
+    pub times_out_at: Option<Timestamp>,
 }
 
 impl Need {
@@ -97,7 +100,25 @@ impl Need {
             backoff_ends: None,
             applies_at: None,
             follows: None,
+            times_out_at: None,
         }
+    }
+
+    /// The need behind a pending Maintenance, unless its roll has stopped.
+    pub(super) fn of_pending(input: &Input<'_>, run: &MaintenanceSummary) -> Option<Self> {
+        let Input { facts, settings, now, .. } = *input;
+        let (follows, turn_begins) = match run.request.roll.as_ref().map(|roll| turn(facts, roll, now)) {
+            Some(Turn::Stopped(_)) => return None,
+            Some(Turn::After(ahead)) => {
+                (Some(ahead.node_name.clone()), Some(after(now, settings.expected_duration_seconds)))
+            }
+            Some(Turn::Now(since)) => (None, since),
+            Some(Turn::Incomplete) | None => (None, None),
+        };
+
+        let timeout = run.request.start_timeout_seconds.unwrap_or(settings.run.start_timeout_seconds);
+        let waits_from = run.created.max(turn_begins).filter(|_| run.trigger == Trigger::Manual);
+        Some(Self { follows, times_out_at: waits_from.map(|from| after(from, timeout)), ..Self::of(run) })
     }
 
     fn expected(by: Requester, name: &str, held: Option<&HeldBack>) -> Self {
@@ -112,6 +133,7 @@ impl Need {
             backoff_ends: held.map(|held| held.until),
             applies_at: None,
             follows: None,
+            times_out_at: None,
         }
     }
 }
@@ -153,13 +175,7 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
             run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
         };
         // A manual request supersedes an unattended one.
-        let pending = runs.iter().copied().filter(stands).filter_map(|run| {
-            match run.request.roll.as_ref().map(|roll| turn(facts, roll, now)) {
-                Some(Turn::Stopped(_)) => None,
-                Some(Turn::After(ahead)) => Some(Need { follows: Some(ahead.node_name.clone()), ..Need::of(run) }),
-                Some(Turn::Now(_) | Turn::Incomplete) | None => Some(Need::of(run)),
-            }
-        });
+        let pending = runs.iter().copied().filter(stands).filter_map(|run| Need::of_pending(input, run));
         if let Some(need) = pending.max_by_key(Need::is_manual) {
             found.insert(name, need);
         } else if node.zip(silence).is_some_and(|(node, silence)| kured_asks_again(node, &runs, silence, now)) {

@@ -77,6 +77,13 @@ impl StartTime {
         Self { at: Some(at), by_itself: false, ..Self::of(Begin::Now, message) }
     }
 
+    /// The same start, after the node that precedes it in a rolling reboot, if there is one.
+    #[must_use]
+    pub fn following(self, node: Option<&str>) -> Self {
+        let Some(node) = node else { return self };
+        Self { message: format!("after {node} in a rolling reboot, {}", self.message), ..self }
+    }
+
     /// The same start, with what the mode requires.
     #[must_use]
     pub fn in_mode(self, mode: Mode, is_approved: bool) -> Self {

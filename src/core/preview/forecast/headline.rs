@@ -43,13 +43,14 @@ impl Fate {
         let reboots = |scope: &str| {
             scope != POWER_OFF_SCOPE && Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots)
         };
-        let must_wait = !node.blockers.is_empty() || node.not_before > Some(after(input.now, SAME_TIME_SECONDS));
+        let is_later = node.not_before > Some(after(input.at.unwrap_or(input.now), SAME_TIME_SECONDS));
+        let is_delayed = if is_due { is_later || !node.blockers.is_empty() } else { is_later && is_manual(node) };
         Some(match node.expected {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
-            Expectation::Starts if is_due && must_wait => Self::Delayed,
+            Expectation::Starts if is_delayed => Self::Delayed,
             Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
@@ -89,6 +90,10 @@ impl Fate {
     }
 }
 
+fn is_manual(node: &NodeForecast) -> bool {
+    node.need.as_ref().is_some_and(Need::is_manual)
+}
+
 /// The worst status and the headline.
 pub(super) fn of(
     input: &Input<'_>,
@@ -103,17 +108,19 @@ pub(super) fn of(
 
     // A run in flight is the first thing that the headline names, and explains why the others wait.
     let is_idle = nodes.iter().all(|node| node.expected != Expectation::InFlight);
-    let opens_at = window.map(|window| window.starts_at).filter(|at| *at > input.now);
+    let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
+    let has_closed = |at: Timestamp| window.and_then(|window| window.closes_at).is_some_and(|closes| closes <= at);
 
-    // Neither that run nor a manual one that starts earlier belongs to a window that has yet to open.
-    let mut earlier: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
+    // That run and manual ones ignore the windows, so they are named with a window only while it is open.
+    let mut outside: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
     let mut groups: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
     for node in nodes {
-        let manual_start = node.starts_at.filter(|_| node.need.as_ref().is_some_and(Need::is_manual));
-        let starts_earlier = manual_start.zip(opens_at).is_some_and(|(start, opens_at)| start < opens_at);
-        let Some(fate) = Fate::of(input, node, is_idle && (opens_at.is_none() || starts_earlier)) else { continue };
-        let is_earlier = starts_earlier || (opens_at.is_some() && fate == Fate::Running);
-        let part = if is_earlier { &mut earlier } else { &mut groups };
+        let Some(fate) = Fate::of(input, node, is_idle && (!is_ahead || is_manual(node))) else { continue };
+        let is_outside = match node.starts_at {
+            Some(start) => is_manual(node) && (is_ahead || has_closed(start)),
+            None => is_ahead && fate == Fate::Running,
+        };
+        let part = if is_outside { &mut outside } else { &mut groups };
         part.entry(fate).or_default().push(&node.node);
     }
 
@@ -121,7 +128,7 @@ pub(super) fn of(
         let (_, one, many) = fate.words();
         format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
     };
-    let before: String = earlier.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
+    let before: String = outside.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
     let no_node = if before.is_empty() { "no node" } else { "no other node" };
 
     let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
@@ -146,7 +153,7 @@ pub(super) fn of(
         |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
     let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
     let sentences: Vec<String> = lead.into_iter().chain(sentences).chain(order).chain(kured).collect();
-    let status = earlier.keys().chain(groups.keys()).map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
+    let status = outside.keys().chain(groups.keys()).map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
     (status, format!("{before}{when}: {}", sentences.join(" ")))
 }
 

@@ -23,6 +23,8 @@ pub(super) struct Outlook {
     entry: Entry,
     /// The first window that the node's pool can use. `None` for a manual run.
     window: Option<NightWindow>,
+    /// The latest start of a manual request.
+    times_out_at: Option<Timestamp>,
     blockers: Vec<Blocker>,
     /// The pods that surge although that failed in the node's last run.
     pub(super) failed_surges: Vec<String>,
@@ -63,7 +65,8 @@ impl Evaluator {
             block: None,
         };
         let failed_surges = preview.failed_surges();
-        let mut outlook = Outlook { entry, window, blockers: Vec::new(), failed_surges };
+        let times_out_at = need.and_then(|need| need.times_out_at);
+        let mut outlook = Outlook { entry, window, times_out_at, blockers: Vec::new(), failed_surges };
         let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
         let kured = outlook.kured_finding(&query);
         let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
@@ -140,8 +143,10 @@ impl Outlook {
         }
         let heals = if is_of_run { SelfResolving::Yes } else { heals(&finding) };
         let ends = finding.outlook.as_ref().and_then(|outlook| outlook.wait_ends).filter(|_| !is_of_run);
-        // A manual request has no latest start, but it times out.
-        let is_in_time = ends.is_none_or(|ends| self.latest_start().is_some_and(|latest| ends <= latest));
+        // A halt also pauses the run before this one in a roll, and the timeout counts from the end of that run.
+        let delays_turn = finding.reason == Reason::Halted && self.entry.follows.is_some();
+        let latest = self.latest_start().or(self.times_out_at);
+        let is_in_time = delays_turn || ends.is_none_or(|ends| latest.is_some_and(|latest| ends <= latest));
         let ends_in_time = heals == SelfResolving::Yes && finding.status == Status::Block && is_in_time;
         if ends_in_time {
             self.entry.earliest = self.entry.earliest.map(|earliest| ends.map_or(earliest, |ends| ends.max(earliest)));
@@ -211,10 +216,10 @@ impl Outlook {
 fn may_follow_from_run(finding: &Finding, started: Timestamp) -> bool {
     // Longhorn does not rebuild on a cordoned node.
     let may_end = heals(finding) != SelfResolving::No || finding.reason == Reason::LonghornCannotRebuild;
-    may_end
-        && finding.status == Status::Block
-        && !matches!(finding.gate, GateId::Control | GateId::Target)
-        && finding.since.is_none_or(|since| since >= started)
+    // A drain moves maint's standby replica like any other pod.
+    let is_affected =
+        !matches!(finding.gate, GateId::Control | GateId::Target) || finding.reason == Reason::LeaderOnTarget;
+    may_end && finding.status == Status::Block && is_affected && finding.since.is_none_or(|since| since >= started)
 }
 
 fn finding(query: &GateInput<'_>, gate: GateId, add: impl FnOnce(&mut Draft<'_>)) -> Finding {

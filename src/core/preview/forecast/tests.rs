@@ -1,5 +1,7 @@
 //! Forecasts for three nodes. It is Monday 01:00 UTC, and the window opens every day from 22:00 to 23:30.
 
+mod manual;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -102,25 +104,6 @@ fn steering_begins_with_the_node_that_has_the_fewest_outages() {
         world.named(Maintenances, "worker3-1")["status"]["podsWithOutage"] = json!(2);
     };
     assert_eq!(summary(&forecast_of(&config, counted_by_leader)), "worker2 22:00, worker3 22:10");
-}
-
-#[test]
-fn the_headline_names_a_manual_request_before_a_later_window() {
-    for (scope, is_behind_a_run, expected) in [
-        ("reboot", false, "worker2 reboots."),
-        ("power-off", false, "worker2 is maintained."),
-        ("reboot", true, "worker1 is being maintained. worker2 reboots."),
-    ] {
-        let forecast = forecast_of(AUTO, |world| {
-            let mut manual = request("worker2", 59);
-            manual["spec"] = json!({"nodeName": "worker2", "scope": scope, "action": "external", "trigger": "manual"});
-            *world.named(Maintenances, "worker2-1") = manual;
-            if is_behind_a_run {
-                run_on_worker1(world, "Draining");
-            }
-        });
-        assert_eq!(forecast.headline, format!("{expected} Tonight 22:00-23:30 UTC: worker3 reboots."));
-    }
 }
 
 #[test]
@@ -249,13 +232,15 @@ fn a_trigger_without_an_action_never_starts() {
     assert_eq!(summary(&found), "worker2 22:00, worker3 22:10, worker1 NotInstalled!");
 }
 
+/// A Ready pod of maint.
+fn replica(node: &str) -> Value {
+    let (label, value) = names::LABEL_OWN_PODS;
+    json!({"metadata": {"name": node, "namespace": "maint", "labels": {label: value}}, "spec": {"nodeName": node},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
+}
+
 #[test]
 fn the_only_replica_of_maint_blocks_its_node() {
-    let replica = |node: &str| {
-        let (label, value) = names::LABEL_OWN_PODS;
-        json!({"metadata": {"name": node, "namespace": "maint", "labels": {label: value}}, "spec": {"nodeName": node},
-            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
-    };
     let rows = [
         (&["worker2"][..], "worker3 22:00, worker2 LeaderOnTarget!"),
         (&["worker2", "worker1"], "worker3 22:00, worker2 22:10"),
@@ -263,6 +248,25 @@ fn the_only_replica_of_maint_blocks_its_node() {
     for (nodes, expected) in rows {
         let mut facts = world().case().facts;
         facts.own_pods = known(&nodes.iter().map(|node| replica(node)).collect::<Vec<_>>());
+        let found = forecast(&mut facts, &settings(&format!("{AUTO}\n{WINDOW}")), Some("worker2"), now());
+        assert_eq!(summary(&found), expected);
+    }
+}
+
+#[test]
+fn a_standby_that_another_run_has_moved_is_expected_back() {
+    for (is_draining, expected) in
+        [(true, "worker1 in-flight, worker3 22:00, worker2 22:10"), (false, "worker3 22:00, worker2 LeaderOnTarget")]
+    {
+        let mut world = world();
+        if is_draining {
+            run_on_worker1(&mut world, "Draining");
+        }
+        let mut starting = replica("worker3");
+        starting["status"] = json!({"phase": "Pending"});
+        let mut facts = world.case().facts;
+        facts.own_pods = known(&[replica("worker2"), starting]);
+
         let found = forecast(&mut facts, &settings(&format!("{AUTO}\n{WINDOW}")), Some("worker2"), now());
         assert_eq!(summary(&found), expected);
     }

@@ -1,0 +1,96 @@
+//! Forecasts with manual requests, which ignore the windows and time out.
+
+use super::*;
+
+/// Replaces the requests with a roll of `worker2` and `worker3` from 00:59. Each waits at most ten minutes.
+fn roll(world: &mut World) {
+    for (node, position) in [("worker2", 1), ("worker3", 2)] {
+        let mut manual = request(node, 59);
+        manual["spec"]["trigger"] = json!("manual");
+        manual["spec"]["roll"] = json!({"id": "r", "position": position, "size": 2});
+        *world.named(Maintenances, &format!("{node}-1")) = manual;
+    }
+}
+
+fn facts_of_roll() -> Facts {
+    let mut world = world();
+    roll(&mut world);
+    world.case().facts
+}
+
+#[test]
+fn the_headline_names_a_manual_request_before_a_later_window() {
+    for (scope, is_behind_a_run, expected) in [
+        ("reboot", false, "worker2 reboots."),
+        ("power-off", false, "worker2 is maintained."),
+        ("reboot", true, "worker1 is being maintained. worker2 reboots."),
+    ] {
+        let forecast = forecast_of(AUTO, |world| {
+            let mut manual = request("worker2", 59);
+            manual["spec"] = json!({"nodeName": "worker2", "scope": scope, "action": "external", "trigger": "manual"});
+            *world.named(Maintenances, "worker2-1") = manual;
+            if is_behind_a_run {
+                run_on_worker1(world, "Draining");
+            }
+        });
+        assert_eq!(forecast.headline, format!("{expected} Tonight 22:00-23:30 UTC: worker3 reboots."));
+    }
+}
+
+#[test]
+fn a_stop_that_ends_before_the_timeout_only_delays_a_request() {
+    let rows: [(&str, fn(&mut World), &str); 5] = [
+        ("a short halt", |world| halt(world, "2026-11-30T01:05:00Z"), "worker2 01:05, worker3 01:15"),
+        ("a short hold", |world| hold(world, Some("2026-11-30T01:05:00Z")), "worker2 01:05, worker3 01:15"),
+        ("a long halt", |world| halt(world, "2026-11-30T01:10:00Z"), "worker2 Halted, worker3 Halted"),
+        (
+            "a longer timeout",
+            |world| {
+                halt(world, "2026-11-30T01:30:00Z");
+                world.named(Maintenances, "worker2-1")["spec"]["startTimeoutSeconds"] = json!(3600);
+            },
+            "worker2 01:30, worker3 01:40",
+        ),
+        (
+            "the run before it is paused",
+            |world| {
+                halt(world, "2026-11-30T05:00:00Z");
+                world.named(Maintenances, "worker2-1")["status"]["phase"] = json!("Draining");
+            },
+            "worker2 in-flight, worker3 05:00",
+        ),
+    ];
+    for (name, change, expected) in rows {
+        let found = forecast_of(AUTO, |world| {
+            roll(world);
+            change(world);
+        });
+        assert_eq!(summary(&found), expected, "{name}");
+        assert_eq!(found.headline.contains("after a wait"), !expected.contains("Halted"), "{name}: {}", found.headline);
+    }
+}
+
+#[test]
+fn a_roll_is_not_named_with_a_window_that_it_outlasts() {
+    for (start, end, expected) in [
+        ("01:01", "01:12", "worker2, worker3 reboot. Tonight 01:01-01:12 UTC: no other node needs a reboot."),
+        ("00:00", "01:10", "worker3 reboots. Now, until Mon 01:10 UTC: worker2 reboots."),
+    ] {
+        let settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", start).replace("23:30", end)));
+        assert_eq!(forecast(&mut facts_of_roll(), &settings, None, now()).headline, expected);
+    }
+}
+
+#[test]
+fn a_plan_for_a_later_time_has_the_order_of_a_roll_and_no_wait() {
+    let (mut facts, settings) = (facts_of_roll(), settings(&format!("{AUTO}\n{WINDOW}")));
+    let options = Options { at: Some(after(now(), 300)), ..options(&settings, None, now()) };
+    let candidates = candidates(&options.with(&facts), &[]);
+
+    let (found, starts) =
+        forecast_with(&mut facts, options, &candidates, |preview| preview.begins.message).expect("a known scope");
+
+    assert!(found.headline.starts_with("worker2, worker3 reboot. Tonight"), "{}", found.headline);
+    assert!(starts[0].starts_with("as soon as the gates pass"), "{starts:?}");
+    assert!(starts[1].starts_with("after worker2 in a rolling reboot, as soon as"), "{starts:?}");
+}
