@@ -41,9 +41,12 @@ pub fn describe_all(runs: &[Stopped]) -> String {
             (Stop::Hold, StopEffect::TooLate | StopEffect::Unknown) => true,
             _ => false,
         };
-        if stops_roll && stopped.run.spec.roll.is_some() {
-            text.push_str("    warning: it is part of a rolling reboot, so the hold also stops the nodes after it\n");
-            if stopped.effect() == StopEffect::Waits {
+        if stops_roll && stopped.run.spec.roll.as_ref().is_some_and(|roll| roll.position < roll.size) {
+            let is_pending = stopped.effect() == StopEffect::Waits;
+            let hold = if is_pending { "a hold that outlasts its start timeout" } else { "the hold" };
+            let _ =
+                writeln!(text, "    warning: it is part of a rolling reboot, so {hold} also stops the nodes after it");
+            if is_pending {
                 let node = quoted(&stopped.run.spec.node_name);
                 let _ = writeln!(text, "    hint: to leave out only this node: {}", command!("maint cancel {node}"));
             }

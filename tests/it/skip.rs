@@ -134,6 +134,9 @@ fn warns_that_a_hold_stops_a_rolling_reboot() {
         assert!(run.code == 0 && run.stdout.contains("also stops the nodes after it"), "{run}");
         assert!(run.stdout.contains("maint cancel worker1"), "{run}");
         assert!(!with_run("Pending", |_| {}).maint(command).stdout.contains("rolling"));
+
+        let last = with_run("Pending", |run| run["spec"]["roll"] = json!({"id": "r", "position": 3, "size": 3}));
+        assert!(!last.maint(command).stdout.contains("the nodes after it"));
     }
 }
 

@@ -61,8 +61,8 @@ impl Halt {
         common.print_result(&text, "Halt", stops::with_runs(fields, runs))?;
         if until.is_some() && runs.iter().any(continues_after_halt) {
             terminal::stderr(&format!(
-                "warning: paused runs and manual requests continue by themselves when the halt expires, and a manual \
-                 one does so at any hour\n  hint: to end them instead: {}\n",
+                "warning: paused runs, and manual requests that have not timed out, continue by themselves when the \
+                 halt expires; a manual one does so at any hour\n  hint: to end them instead: {}\n",
                 command!("maint cancel --all")
             ))?;
         }

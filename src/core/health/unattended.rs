@@ -35,7 +35,7 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
         free.into_iter().filter(|maintenance| maintenance.awaits_approval()).map(node_of).collect();
     let mut problems = Vec::new();
     if let Some(first) = on_hold.first() {
-        let summary = format!("ON HOLD {}: the request does not start", list(&on_hold, MAX_NAMES));
+        let summary = format!("ON HOLD {}: the request does not start during the hold", list(&on_hold, MAX_NAMES));
         let next = NextStep::optional("When it may be maintained", command!("maint release {}", quoted(first)));
         problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
     }
