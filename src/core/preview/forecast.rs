@@ -104,6 +104,9 @@ pub struct NodeForecast {
     /// The earliest start that the windows, the stops and the backoff allow.
     #[serde(skip)]
     pub not_before: Option<Timestamp>,
+    /// When a timeout is expected to end its manual request. Set only if it does not start.
+    #[serde(skip)]
+    pub times_out_at: Option<Timestamp>,
     /// Why it does not start.
     pub obstacle: Option<Obstacle>,
     /// What blocks it, the most lasting first. A node that starts has only blockers that are expected to end in time.
@@ -127,11 +130,21 @@ impl NodeForecast {
             starts_if_allowed: None,
             next_attempt: None,
             not_before: None,
+            times_out_at: None,
             obstacle: None,
             blockers: Vec::new(),
             failed_surges: Vec::new(),
             message,
         }
+    }
+
+    /// Records the timeout of a request that does not start. A blocker that outlasts it does not end in time.
+    fn set_timeout(&mut self, at: Timestamp) {
+        self.times_out_at = Some(at);
+        for blocker in &mut self.blockers {
+            blocker.ends_in_time &= blocker::wait_ends(&blocker.finding).is_none_or(|ends| ends <= at);
+        }
+        self.blockers.sort_by_key(Blocker::rank);
     }
 
     /// Why its run may fail like the last one, with the remedy.
@@ -343,6 +356,9 @@ fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed:
     }
     for left in &night.left_out {
         let Some(node) = found.get_mut(left.node.as_str()) else { continue };
+        if let Some(at) = left.times_out_at {
+            node.set_timeout(at);
+        }
         let is_unknown = node.blocker().is_some_and(|blocker| blocker.finding.status == Status::Unknown);
         node.expected = if is_unknown { Expectation::Unknown } else { Expectation::Waits };
         (node.obstacle, node.message) = (Some(left.reason), left.message.clone());

@@ -18,7 +18,7 @@ use crate::scheduling::fleet::Fleet;
 use crate::scheduling::requests::{
     HeldBack, due, held_back, is_requested_by_kured, kured_silence, triggers_of, uptime_limit_at,
 };
-use crate::scheduling::roll::{Turn, turn};
+use crate::scheduling::roll::{StartTimeout, Turn, turn};
 use crate::text::duration;
 
 /// Who or what wants a node to reboot.
@@ -75,9 +75,9 @@ pub struct Need {
     pub applies_at: Option<Timestamp>,
     /// The node that precedes it in a rolling reboot, until that node's run has ended.
     pub follows: Option<String>,
-    /// When a pending manual request is expected to time out.
+    /// How long a pending manual request waits for its start.
     #[serde(skip)]
-    pub times_out_at: Option<Timestamp>,
+    pub(super) timeout: Option<StartTimeout>,
 }
 
 impl Need {
@@ -100,7 +100,7 @@ impl Need {
             backoff_ends: None,
             applies_at: None,
             follows: None,
-            times_out_at: None,
+            timeout: None,
         }
     }
 
@@ -109,16 +109,15 @@ impl Need {
         let Input { facts, settings, now, .. } = *input;
         let (follows, turn_begins) = match run.request.roll.as_ref().map(|roll| turn(facts, roll, now)) {
             Some(Turn::Stopped(_)) => return None,
-            Some(Turn::After(ahead)) => {
-                (Some(ahead.node_name.clone()), Some(after(now, settings.expected_duration_seconds)))
-            }
+            Some(Turn::After(ahead)) => (Some(ahead.node_name.clone()), None),
             Some(Turn::Now(since)) => (None, since),
             Some(Turn::Incomplete) | None => (None, None),
         };
 
-        let timeout = run.request.start_timeout_seconds.unwrap_or(settings.run.start_timeout_seconds);
-        let waits_from = run.created.max(turn_begins).filter(|_| run.trigger == Trigger::Manual);
-        Some(Self { follows, times_out_at: waits_from.map(|from| after(from, timeout)), ..Self::of(run) })
+        let seconds = run.request.start_timeout_seconds.unwrap_or(settings.run.start_timeout_seconds);
+        let created = run.created.filter(|_| run.trigger == Trigger::Manual);
+        let timeout = created.map(|since| StartTimeout { since, seconds }.counted_from(turn_begins));
+        Some(Self { follows, timeout, ..Self::of(run) })
     }
 
     fn expected(by: Requester, name: &str, held: Option<&HeldBack>) -> Self {
@@ -133,7 +132,7 @@ impl Need {
             backoff_ends: held.map(|held| held.until),
             applies_at: None,
             follows: None,
-            times_out_at: None,
+            timeout: None,
         }
     }
 }

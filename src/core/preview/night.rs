@@ -14,6 +14,7 @@ use serde::Serialize;
 use super::Input;
 use crate::api::after;
 use crate::config::{Mode, Zone};
+use crate::scheduling::roll::StartTimeout;
 use crate::windows::{Schedule, WindowState};
 
 pub(crate) use durations::ESTIMATE_RUNS;
@@ -33,6 +34,10 @@ pub(super) struct Entry {
     pub(super) earliest: Option<Timestamp>,
     /// The node whose run must end first.
     pub(super) follows: Option<String>,
+    /// Set for a pending manual request.
+    pub(super) timeout: Option<StartTimeout>,
+    /// Describes the blocker that ends last, of those that only delay the node.
+    pub(super) delay: Option<String>,
     /// What keeps the node from starting in its window.
     pub(super) block: Option<(Obstacle, String)>,
 }
@@ -147,6 +152,9 @@ pub struct LeftOut {
     pub node: String,
     /// The category.
     pub reason: Obstacle,
+    /// When a timeout is expected to end its manual request: its own, or an earlier one in its roll.
+    #[serde(skip)]
+    pub times_out_at: Option<Timestamp>,
     /// A description for users.
     pub message: String,
 }

@@ -30,6 +30,28 @@ pub enum Turn<'a> {
     Stopped(String),
 }
 
+/// How long a manual request waits for its start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StartTimeout {
+    /// When the wait began.
+    pub since: Timestamp,
+    /// Its length.
+    pub seconds: i64,
+}
+
+impl StartTimeout {
+    /// In a roll, the wait begins only with the request's turn.
+    #[must_use]
+    pub fn counted_from(self, turn: Option<Timestamp>) -> Self {
+        Self { since: turn.map_or(self.since, |turn| turn.max(self.since)), ..self }
+    }
+
+    /// When the request times out.
+    pub fn ends(self) -> Timestamp {
+        after(self.since, self.seconds)
+    }
+}
+
 /// Whether a run that was cancelled with this outcome leaves its roll, which continues without it. A replaced
 /// request does not: the roll would not wait for its replacement, or stop if that fails.
 pub fn is_left_out(outcome: &Lenient<Outcome>) -> bool {

@@ -1,4 +1,4 @@
-//! A rolling reboot beside unattended requests.
+//! Rolling reboots that end early.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,10 @@ use crate::harness::maint::{MAINTENANCES, Maint, REPLICAS, describe_run};
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("run::failed_roll_stops_the_window", failed_roll)]
+    vec![
+        case("run::failed_roll_stops_the_window", failed_roll),
+        case("run::roll_times_out_as_forecast", timed_out_roll),
+    ]
 }
 
 /// The node that is not part of the roll, so that no backoff delays its request.
@@ -57,5 +60,26 @@ async fn failed_roll(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(reboots(&log) == 0 && cordon_changes(&log, OTHER) == (0, 0), "{:?}", log.writes());
     let breaker = maint.cli(1, &["breaker", "status"], 0).await?;
     ensure!(breaker.contains("DrainDeadline"), "the breaker did not count the run: {breaker}");
+    Ok(())
+}
+
+/// A halt outlasts the start timeout of a roll. `status` promises no start, and no node changes.
+async fn timed_out_roll(cluster: Arc<Cluster>) -> Result<()> {
+    let mut maint = Maint::install_with(&cluster, &[], "").await?;
+    maint.start(REPLICAS[0], 1)?;
+    maint.wait_leader(REPLICAS[0]).await?;
+    let mark = cluster.audit_mark();
+
+    maint.cli(1, &["halt", "--for", "1h", "--reason", "a case"], 0).await?;
+    maint.cli(1, &["reboot", NODE, "worker3", "--action", "pod", "--yes", "--wait", "20s", "--detach"], 0).await?;
+    let status = maint.cli(1, &["status"], 0).await?;
+    ensure!(status.matches("may time out").count() == 2, "{status}");
+
+    for (node, outcome) in [(NODE, "StartTimeout"), ("worker3", "RollStopped")] {
+        let name = run_of(&cluster, node).await?;
+        maint.wait_run(&name, outcome, RUN, |run| run["status"]["outcome"] == outcome).await?;
+    }
+    let log = cluster.audit_since(&mark)?;
+    ensure!(reboots(&log) == 0 && cordon_changes(&log, NODE) == (0, 0), "{:?}", log.writes());
     Ok(())
 }

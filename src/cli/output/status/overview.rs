@@ -152,7 +152,9 @@ fn age(since: Timestamp, now: Timestamp) -> String {
 fn need(node: &NodeForecast, now: Timestamp) -> String {
     match &node.need {
         Some(need) => {
-            let since = need.since.map(|since| format!(" {}", age(since, now))).unwrap_or_default();
+            // kured and the triggers repeat one need, but each manual request is a new one.
+            let since = if need.is_manual() { need.created } else { need.since };
+            let since = since.map(|since| format!(" {}", age(since, now))).unwrap_or_default();
             format!("yes ({}{since})", need.by.as_str())
         }
         None if node.expected == Expectation::Unknown => "unknown".to_owned(),
@@ -176,6 +178,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
         Expectation::Starts => return node.starts_at.map(time).unwrap_or_default(),
         Expectation::Unknown => "unknown",
         Expectation::Waits if node.needs_fix().is_some() => "not until fixed",
+        Expectation::Waits if node.times_out_at.is_some() => "may time out",
         Expectation::Waits if node.is_blocked_by(Reason::Halted) => "after the halt",
         Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => "after the hold",
         Expectation::Waits => match (node.obstacle, node.next_attempt) {

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{Finding, GateId, Reason, SelfResolving, Status};
@@ -49,6 +50,11 @@ impl Blocker {
 /// Whether a finding ends without a user.
 pub(super) fn heals(finding: &Finding) -> SelfResolving {
     finding.outlook.as_ref().map_or(SelfResolving::Perhaps, |outlook| outlook.heals)
+}
+
+/// When a finding ends, if that is known.
+pub(super) fn wait_ends(finding: &Finding) -> Option<Timestamp> {
+    finding.outlook.as_ref()?.wait_ends
 }
 
 /// Whether a finding only says that it is not the node's turn in the windows.

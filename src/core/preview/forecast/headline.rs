@@ -112,15 +112,15 @@ pub(super) fn of(
     let has_closed = |at: Timestamp| window.and_then(|window| window.closes_at).is_some_and(|closes| closes <= at);
 
     // That run and manual ones ignore the windows, so they are named with a window only while it is open.
-    let mut outside: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
-    let mut groups: BTreeMap<Fate, Vec<&str>> = BTreeMap::new();
+    let [mut earlier, mut groups, mut later]: [BTreeMap<Fate, Vec<&str>>; 3] = Default::default();
     for node in nodes {
         let Some(fate) = Fate::of(input, node, is_idle && (!is_ahead || is_manual(node))) else { continue };
-        let is_outside = match node.starts_at {
-            Some(start) => is_manual(node) && (is_ahead || has_closed(start)),
-            None => is_ahead && fate == Fate::Running,
+        let part = match node.starts_at {
+            Some(_) if is_manual(node) && is_ahead => &mut earlier,
+            Some(start) if is_manual(node) && has_closed(start) => &mut later,
+            None if is_ahead && fate == Fate::Running => &mut earlier,
+            _ => &mut groups,
         };
-        let part = if is_outside { &mut outside } else { &mut groups };
         part.entry(fate).or_default().push(&node.node);
     }
 
@@ -128,7 +128,8 @@ pub(super) fn of(
         let (_, one, many) = fate.words();
         format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
     };
-    let before: String = outside.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
+    let before: String = earlier.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
+    let afterwards = later.iter().map(|(fate, names)| format!("After the window, {}", sentence(*fate, names)));
     let no_node = if before.is_empty() { "no node" } else { "no other node" };
 
     let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
@@ -139,6 +140,7 @@ pub(super) fn of(
     let kured =
         kured_silent_until(input).filter(is_open).map(|at| format!("kured asks only from {}.", local_time(at, &zone)));
     let lead = match groups.keys().next() {
+        None if !later.is_empty() => Some("no node starts.".to_owned()),
         None if kured.is_some() => Some("no request so far.".to_owned()),
         None => Some(format!("{no_node} needs a reboot.")),
         Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => {
@@ -152,8 +154,11 @@ pub(super) fn of(
     let may_differ =
         |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
     let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
-    let sentences: Vec<String> = lead.into_iter().chain(sentences).chain(order).chain(kured).collect();
-    let status = outside.keys().chain(groups.keys()).map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
+    let sentences: Vec<String> =
+        lead.into_iter().chain(sentences).chain(afterwards).chain(order).chain(kured).collect();
+
+    let fates = earlier.keys().chain(groups.keys()).chain(later.keys());
+    let status = fates.map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
     (status, format!("{before}{when}: {}", sentences.join(" ")))
 }
 

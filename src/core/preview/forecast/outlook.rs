@@ -1,10 +1,11 @@
 //! What one node faces in its window, apart from the queue.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::blocker::{Blocker, heals, is_about_windows};
+use super::blocker::{Blocker, heals, is_about_windows, wait_ends};
 use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, RequestCause, SelfResolving, Status, Trigger};
 use crate::code;
 use crate::config::{Mode, Scope, Zone};
@@ -23,8 +24,6 @@ pub(super) struct Outlook {
     entry: Entry,
     /// The first window that the node's pool can use. `None` for a manual run.
     window: Option<NightWindow>,
-    /// The latest start of a manual request.
-    times_out_at: Option<Timestamp>,
     blockers: Vec<Blocker>,
     /// The pods that surge although that failed in the node's last run.
     pub(super) failed_surges: Vec<String>,
@@ -62,11 +61,12 @@ impl Evaluator {
             opens: begins.opens,
             earliest: begins.at.map(|at| need.and_then(|need| need.applies_at).map_or(at, |applies| applies.max(at))),
             follows: need.and_then(|need| need.follows.clone()),
+            timeout: need.and_then(|need| need.timeout),
+            delay: None,
             block: None,
         };
         let failed_surges = preview.failed_surges();
-        let times_out_at = need.and_then(|need| need.times_out_at);
-        let mut outlook = Outlook { entry, window, times_out_at, blockers: Vec::new(), failed_surges };
+        let mut outlook = Outlook { entry, window, blockers: Vec::new(), failed_surges };
         let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
         let kured = outlook.kured_finding(&query);
         let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
@@ -142,11 +142,10 @@ impl Outlook {
             return;
         }
         let heals = if is_of_run { SelfResolving::Yes } else { heals(&finding) };
-        let ends = finding.outlook.as_ref().and_then(|outlook| outlook.wait_ends).filter(|_| !is_of_run);
-        // A halt also pauses the run before this one in a roll, and the timeout counts from the end of that run.
-        let delays_turn = finding.reason == Reason::Halted && self.entry.follows.is_some();
-        let latest = self.latest_start().or(self.times_out_at);
-        let is_in_time = delays_turn || ends.is_none_or(|ends| latest.is_some_and(|latest| ends <= latest));
+        let ends = wait_ends(&finding).filter(|_| !is_of_run);
+        // The timetable applies the timeout of a manual request, because only it knows when the request's turn comes.
+        let is_in_time = self.entry.timeout.is_some()
+            || ends.is_none_or(|ends| self.latest_start().is_some_and(|latest| ends <= latest));
         let ends_in_time = heals == SelfResolving::Yes && finding.status == Status::Block && is_in_time;
         if ends_in_time {
             self.entry.earliest = self.entry.earliest.map(|earliest| ends.map_or(earliest, |ends| ends.max(earliest)));
@@ -207,7 +206,10 @@ impl Outlook {
                 mode.map(|blocker| (Obstacle::Mode, blocker.finding.message.clone()))
             }
         };
-        Entry { block, ..self.entry.clone() }
+
+        let delaying = self.blockers.iter().filter(|blocker| blocker.ends_in_time);
+        let delay = delaying.min_by_key(|blocker| Reverse(wait_ends(&blocker.finding))).map(Blocker::describe);
+        Entry { delay, block, ..self.entry.clone() }
     }
 }
 

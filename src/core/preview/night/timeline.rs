@@ -9,11 +9,11 @@ use super::durations::Durations;
 use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
 use crate::api::{Action, after};
 use crate::config::Pool;
-use crate::facts::Node;
+use crate::facts::{Node, Restriction};
 use crate::preview::Input;
 use crate::scheduling::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::scheduling::queue::{Queue, Usage};
-use crate::text::count;
+use crate::text::{count, duration};
 use crate::windows::local;
 
 /// A node that occupies a slot of the limits: it is unavailable, in a run or soaking.
@@ -82,12 +82,10 @@ pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     let queued: Vec<&Entry> = entries.iter().filter(can_start).collect();
     timeline.play(&queued);
     let started: BTreeSet<&str> = timeline.runs.iter().map(|run| run.node.as_str()).collect();
-    let leave_out = |entry: &'a Entry| {
-        let obstacle = entry.block.clone().or_else(|| timeline.window_obstacle(entry));
-        let (reason, message) = obstacle.unwrap_or_else(|| timeline.late_obstacle(entry));
-        LeftOut { node: entry.node.clone(), reason, message }
-    };
-    let left_out = entries.iter().filter(|entry| !started.contains(entry.node.as_str())).map(leave_out).collect();
+    let remaining = entries.iter().filter(|entry| !started.contains(entry.node.as_str()));
+    let by_node = remaining.clone().map(|entry| (entry.node.as_str(), entry)).collect();
+    let left_out = remaining.map(|entry| timeline.leave_out(entry, &by_node)).collect();
+
     let mut windows: Vec<NightWindow> = timeline.rounds.into_values().map(|round| round.window).collect();
     windows.sort_by(|window, other| (window.starts_at, &window.occurrence).cmp(&(other.starts_at, &other.occurrence)));
     windows.dedup();
@@ -151,10 +149,16 @@ impl<'a> Timeline<'a> {
         slots.extend(facts.nodes.valid().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
         let held = facts.maintenances.valid().filter(|run| run.in_flight() && !is_active(run));
         slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));
+
+        // A halt pauses every run, even after its reboot.
+        let earliest_end = match facts.halt(settings, now) {
+            Ok(Restriction::Active(halt)) => halt.until.unwrap_or(Timestamp::MAX),
+            _ => now,
+        };
         for run in self.queue.fleet.active() {
             let (node, topology) = (run.node_name.as_str(), self.queue.fleet.topology(&run.node_name));
             let seconds = self.durations.estimate(&self.queue.fleet, node, &run.scope).seconds;
-            let ends = after(run.started_at.unwrap_or(now), seconds).max(now);
+            let ends = after(run.started_at.unwrap_or(now), seconds).max(earliest_end);
             slots.insert(
                 node,
                 Slot {
@@ -212,6 +216,30 @@ impl<'a> Timeline<'a> {
         entry.follows.as_deref().filter(|node| self.ends.get(*node).is_none_or(|ends| self.now < *ends))
     }
 
+    /// When a manual request times out, if it is known when its turn comes.
+    fn times_out_at(&self, entry: &Entry) -> Option<Timestamp> {
+        let turn = match entry.follows.as_deref() {
+            Some(node) => Some(self.ends.get(node).copied().filter(|ends| *ends < Timestamp::MAX)?),
+            None => None,
+        };
+        Some(entry.timeout?.counted_from(turn).ends())
+    }
+
+    /// Explains why a node does not start. `remaining` has all such nodes.
+    fn leave_out(&self, entry: &Entry, remaining: &BTreeMap<&str, &Entry>) -> LeftOut {
+        let obstacle = entry.block.clone().or_else(|| self.window_obstacle(entry));
+        let (reason, cause) = obstacle.unwrap_or_else(|| self.late_obstacle(entry));
+
+        // The first timeout in a roll ends all later requests.
+        let roll = iter::successors(Some(entry), |later| remaining.get(later.follows.as_deref()?).copied());
+        let times_out_at = roll.take(remaining.len()).find_map(|entry| self.times_out_at(entry));
+        let message = match entry.timeout.filter(|_| self.times_out_at(entry).is_some()) {
+            Some(timeout) => format!("{cause}; the request times out after a wait of {}", duration(timeout.seconds)),
+            None => cause,
+        };
+        LeftOut { node: entry.node.clone(), reason, times_out_at, message }
+    }
+
     /// Why a node's turn did not come.
     fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
         if let Some(node) = self.awaited(entry) {
@@ -221,6 +249,9 @@ impl<'a> Timeline<'a> {
         let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
         if self.queue.fleet.free_slots_beside(&entry.node, lasting, iter::empty()) == 0 {
             return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
+        }
+        if entry.timeout.is_some() {
+            return (Obstacle::Blocked, entry.delay.clone().unwrap_or_else(|| "it waits for other nodes".to_owned()));
         }
         let round = self.rounds.get(&topology.pool_name());
         if round.is_some_and(|round| matches!(round.canary, CanaryNode::Soaking(_, until) if until == Timestamp::MAX)) {
@@ -294,6 +325,7 @@ impl<'a> Timeline<'a> {
             let events = events.chain(waiting.iter().map(|request| request.not_before));
             let Some(next) = events.filter(|at| now < *at && *at < Timestamp::MAX).min() else { break };
             self.now = next;
+            waiting.retain(|request| self.times_out_at(request.entry).is_none_or(|at| next <= at));
         }
     }
 

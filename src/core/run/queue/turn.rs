@@ -1,11 +1,11 @@
 //! Whether it is a request's turn, and how long it may wait for it.
 
-use crate::api::{Time, Trigger, after};
+use crate::api::{Time, Trigger};
 use crate::mutant;
 use crate::run::input::StepInput;
 use crate::run::state::{self, Run};
 use crate::scheduling::queue::{Queue, Wait};
-use crate::scheduling::roll::Turn;
+use crate::scheduling::roll::{StartTimeout, Turn};
 
 /// How long a request may start whatever its start timeout, because the leader needs a few steps even if nothing blocks.
 const MIN_LIFE_SECONDS: i64 = 15;
@@ -55,5 +55,5 @@ fn has_waited(run: &Run<'_>, seconds: i64) -> bool {
     let seen = run.status.step_started_at.as_ref().and_then(Time::instant);
     let created = seen.map(|seen| run.input.maintenance.created().map_or(seen, |created| created.min(seen)));
     run.trigger() == Trigger::Manual
-        && created.is_none_or(|created| run.input.now >= after(created.max(turn.unwrap_or(created)), seconds))
+        && created.is_none_or(|since| run.input.now >= StartTimeout { since, seconds }.counted_from(turn).ends())
 }

@@ -26,7 +26,7 @@ pub(crate) async fn store(sim: &Simulation, requests: &[(&str, &str)]) {
     }
 }
 
-fn get(sim: &Simulation, name: &str) -> Maintenance {
+pub(crate) fn get(sim: &Simulation, name: &str) -> Maintenance {
     serde_json::from_value(Value::clone(&sim.object(&maintenance_key(name)).expect("a record"))).expect("a Maintenance")
 }
 

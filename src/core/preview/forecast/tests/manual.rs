@@ -27,7 +27,8 @@ fn the_headline_names_a_manual_request_before_a_later_window() {
     ] {
         let forecast = forecast_of(AUTO, |world| {
             let mut manual = request("worker2", 59);
-            manual["spec"] = json!({"nodeName": "worker2", "scope": scope, "action": "external", "trigger": "manual"});
+            manual["spec"] = json!({"nodeName": "worker2", "scope": scope, "action": "external", "trigger": "manual",
+                "startTimeoutSeconds": 900});
             *world.named(Maintenances, "worker2-1") = manual;
             if is_behind_a_run {
                 run_on_worker1(world, "Draining");
@@ -74,11 +75,72 @@ fn a_stop_that_ends_before_the_timeout_only_delays_a_request() {
 fn a_roll_is_not_named_with_a_window_that_it_outlasts() {
     for (start, end, expected) in [
         ("01:01", "01:12", "worker2, worker3 reboot. Tonight 01:01-01:12 UTC: no other node needs a reboot."),
-        ("00:00", "01:10", "worker3 reboots. Now, until Mon 01:10 UTC: worker2 reboots."),
+        ("00:00", "01:10", "Now, until Mon 01:10 UTC: worker2 reboots. After the window, worker3 reboots."),
     ] {
         let settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", start).replace("23:30", end)));
         assert_eq!(forecast(&mut facts_of_roll(), &settings, None, now()).headline, expected);
     }
+}
+
+#[test]
+fn a_roll_that_is_halted_until_after_the_window_still_needs_its_reboots() {
+    let mut world = world();
+    roll(&mut world);
+    halt(&mut world, "2026-11-30T01:30:00Z");
+    world.named(Maintenances, "worker2-1")["spec"]["startTimeoutSeconds"] = json!(3600);
+    let settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", "00:00").replace("23:30", "01:10")));
+
+    assert_eq!(
+        forecast(&mut world.case().facts, &settings, None, now()).headline,
+        "Now, until Mon 01:10 UTC: no node starts. After the window, worker2, worker3 are expected to start after a wait."
+    );
+}
+
+#[test]
+fn the_timeout_of_a_later_node_counts_from_the_end_of_the_previous_run() {
+    fn delay(world: &mut World) {
+        hold(world, Some("2026-11-30T01:08:00Z"));
+    }
+    fn pause(world: &mut World) {
+        halt(world, "2026-11-30T02:00:00Z");
+        world.named(Maintenances, "worker2-1")["status"]["phase"] = json!("Returning");
+    }
+    // What happens to worker2, the end of the hold on worker3, the forecast, and the timeout of worker3.
+    let rows: [(fn(&mut World), &str, &str, Option<&str>); 7] = [
+        (|_| {}, "01:15", "worker2 01:00, worker3 01:15", None),
+        (|_| {}, "01:25", "worker2 01:00, worker3 NodeOnHold", Some("01:20")),
+        (delay, "01:25", "worker2 01:08, worker3 01:25", None),
+        (delay, "01:30", "worker2 01:08, worker3 NodeOnHold", Some("01:28")),
+        (pause, "02:05", "worker2 in-flight, worker3 02:05", None),
+        (pause, "04:00", "worker2 in-flight, worker3 Halted", Some("02:10")),
+        (|world| hold(world, None), "01:15", "worker2 NodeOnHold!, worker3 NodeOnHold", Some("01:09")),
+    ];
+    for (change, until, expected, timeout) in rows {
+        let found = forecast_of(AUTO, |world| {
+            roll(world);
+            change(world);
+            let hold = json!({"by": "anna", "reason": "disk", "until": format!("2026-11-30T{until}:00Z")});
+            world.named(Nodes, "worker3")["metadata"]["annotations"][names::ANNOTATION_HOLD] = json!(hold.to_string());
+        });
+
+        let later = found.node("worker3").expect("a node");
+        assert_eq!(summary(&found), expected);
+        assert_eq!(later.times_out_at.map(|at| at.strftime("%H:%M").to_string()).as_deref(), timeout, "{expected}");
+        assert_eq!(later.blockers[0].ends_in_time, timeout.is_none(), "{expected}");
+    }
+}
+
+#[test]
+fn a_request_times_out_behind_a_longer_run() {
+    let found = forecast_of(AUTO, |world| {
+        roll(world);
+        run_on_worker1(world, "Draining");
+    });
+
+    let [first, second] = ["worker2", "worker3"].map(|name| found.node(name).expect("a node"));
+    assert_eq!((first.expected, second.expected), (Expectation::Waits, Expectation::Waits));
+    assert!(first.message.ends_with("the request times out after a wait of 10m"), "{}", first.message);
+    assert_eq!(second.message, "it follows worker2 in a rolling reboot");
 }
 
 #[test]

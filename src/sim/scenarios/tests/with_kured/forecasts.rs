@@ -2,6 +2,8 @@
 //!
 //! `MAINT_SIM_FORECAST_FIRST` and `MAINT_SIM_FORECAST_NIGHTS` select other seeds.
 
+mod rolls;
+
 use std::cell::OnceCell;
 
 use maint_core::api::names::{ANNOTATION_HOLD, ANNOTATION_KURED_IN_PROGRESS, ANNOTATION_REBOOT_REQUESTED};
