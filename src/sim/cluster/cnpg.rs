@@ -138,6 +138,9 @@ impl<'a> Database<'a> {
         }
         for (name, pod) in &self.instances {
             let role = if name == self.current() { "primary" } else { "replica" };
+            if self.store.object(&ObjectKey::new("", "persistentvolumeclaims", &self.key.namespace, name)).is_none() {
+                writes.extend(storage(&self.key.namespace, name).map(Write::Apply));
+            }
             match pod {
                 None => writes.push(Write::Create(instance(self.cluster, name, role))),
                 Some(pod) if object::is_deleting(pod) => {}
@@ -191,12 +194,25 @@ fn instance(cluster: &Value, name: &str, role: &str) -> Value {
     };
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata(cluster, name, role),
         "spec": {"restartPolicy": "Always", "containers": [{"name": "main", "image": "postgresql"}],
+            "volumes": [{"name": "pgdata", "persistentVolumeClaim": {"claimName": name}}],
             "affinity": {"podAntiAffinity": terms}}});
     if let Some(selector) = affinity.get("nodeSelector") {
         pod["spec"]["nodeSelector"] = selector.clone();
     }
     object::annotate(&mut pod, START_ANNOTATION, "8");
     pod
+}
+
+/// The claim of an instance, and its volume, which any node can attach.
+fn storage(namespace: &str, name: &str) -> [Value; 2] {
+    let (claim, volume) = (json!({"name": name, "namespace": namespace}), format!("pv-{namespace}-{name}"));
+    [
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": claim,
+            "spec": {"accessModes": ["ReadWriteOnce"], "volumeName": volume}, "status": {"phase": "Bound"}}),
+        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume},
+            "spec": {"accessModes": ["ReadWriteOnce"], "claimRef": claim, "fc": {"wwids": [volume]}},
+            "status": {"phase": "Bound"}}),
+    ]
 }
 
 fn budget(cluster: &Value, role: &str, least: usize) -> Value {
