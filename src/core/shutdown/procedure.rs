@@ -48,7 +48,7 @@ pub enum Step {
 /// How a shutdown has ended before its deadline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ending {
-    /// No application runs and no volume is attached.
+    /// No volume is attached, and the only applications that may still run hold no data.
     Stopped,
     /// Everything else has stopped, but these can still lose data.
     Incomplete(Vec<Remaining>),

@@ -22,6 +22,7 @@ const TOGETHER: SignedDuration = SignedDuration::from_secs(5);
 const AFTERMATH: SignedDuration = SignedDuration::from_mins(2);
 
 /// `shutdown-is-clean`: when `maint shutdown` succeeds, no volume is attached, and no application or database runs.
+/// Nothing can stop a pod on a node that is not Ready. It may remain if it has no volume of any kind.
 pub fn shutdown_is_clean(_: &Rules, history: &History) -> Vec<Violation> {
     let successes = history.truth.statements.iter().filter(|(statement, _)| *statement == Statement::Stopped);
     let (mut successes, mut found): (Vec<u64>, _) = (successes.map(|(_, step)| *step).collect(), Vec::new());
@@ -40,7 +41,12 @@ pub fn shutdown_is_clean(_: &Rules, history: &History) -> Vec<Violation> {
 fn unstopped(objects: &Objects) -> impl Iterator<Item = String> {
     let attached = all(objects, "longhorn.io", "volumes").filter(|(_, volume)| volume["status"]["state"] != "detached");
     let runs = |pod: &Value| !node_of(pod).is_empty() && object::text(pod, "/status/phase") == "Running";
-    let running = all(objects, "", "pods").filter(move |(_, pod)| workload_of(pod).is_some() && runs(pod));
+    let may_remain = |pod: &Value| {
+        let is_down = views::node(objects, node_of(pod)).is_some_and(|node| !object::is_true(node, "Ready"));
+        is_down && pod["spec"]["volumes"].is_null()
+    };
+    let running =
+        all(objects, "", "pods").filter(move |(_, pod)| workload_of(pod).is_some() && runs(pod) && !may_remain(pod));
     let attached = attached.map(|(key, _)| format!("volume {} is attached", key.name));
     attached.chain(running.map(|(key, _)| format!("pod {} runs", key.name)))
 }
@@ -193,8 +199,22 @@ pub(super) mod tests {
         ("it is not", true, |history| cycle(history, false)),
     ];
 
+    fn stop_with_nodes_down(history: &mut HistoryBuilder) {
+        for node in ["n1", "n2", "n3"] {
+            history.not_ready(node);
+        }
+        history.begin_here();
+        history.truth().statements.push((Statement::Stopped, 0));
+    }
+
     pub(crate) const SHUTDOWN_IS_CLEAN: &[Row] = &[
         ("no shutdown", false, |history| history.wait(1)),
         ("pods run", true, |history| history.truth().statements.push((Statement::Stopped, 0))),
+        ("their nodes are not Ready", false, stop_with_nodes_down),
+        ("one of them has a claim", true, |history| {
+            let volumes = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+            history.change_pod("world", "web-n1", |pod| pod["spec"]["volumes"] = volumes);
+            stop_with_nodes_down(history);
+        }),
     ];
 }
