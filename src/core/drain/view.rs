@@ -177,7 +177,7 @@ pub(super) fn current<T>(
     match listed {
         Observation::Known { value, at } => {
             let age = now.duration_since(*at).as_secs();
-            if age <= max_age_seconds {
+            if listed.is_current(now, max_age_seconds) {
                 Ok((value, *at))
             } else {
                 Err(format!("the last response is {} old", crate::text::duration(age)))

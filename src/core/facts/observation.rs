@@ -66,6 +66,11 @@ impl<T> Observation<T> {
             Self::Known { at, .. } | Self::Absent { at } | Self::Failed { at, .. } => Some(*at),
         }
     }
+
+    /// Whether it was observed recently enough to act on.
+    pub fn is_current(&self, now: Timestamp, max_age_seconds: i64) -> bool {
+        self.at().is_some_and(|at| now.duration_since(at).as_secs() <= max_age_seconds)
+    }
 }
 
 impl<T> Observation<Vec<Item<T>>> {

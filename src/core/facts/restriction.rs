@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Facts, Item, Malformed, Node};
+use super::{ConfigMap, Facts, Item, Malformed, Node, Source as _};
 use crate::api::{Document, Halt, Hold, Shutdown, UnreadableDocument, is_expired, names};
 use crate::command;
 use crate::command::Command;
@@ -103,7 +103,7 @@ impl Facts {
         let items = self.config_maps.known().ok_or(UnknownHalt::NotListed)?;
         let text =
             self.config_map(settings, names::CONTROL_CONFIG_MAP).and_then(|map| map.data.get(names::CONTROL_HALT_KEY));
-        let halt = Restriction::parse(text, |halt: &Halt| halt.until, now);
+        let halt = Restriction::parse(text, |halt: &Halt| halt.until, self.halt_known_at(now));
         let malformed = items.iter().find_map(|item| match item {
             Item::Malformed(malformed) if malformed.object.may_be_in(&settings.namespace) => Some(malformed),
             _ => None,
@@ -112,6 +112,13 @@ impl Facts {
             Some(malformed) if !halt.is_set() => Err(UnknownHalt::Malformed(malformed)),
             _ => Ok(halt),
         }
+    }
+
+    /// The time at which the halt's expiry is judged. A user can extend a halt in its last second, so only a read after
+    /// its end shows that it has ended. For a much later time, as in a forecast, the stored end applies.
+    fn halt_known_at(&self, now: Timestamp) -> Timestamp {
+        let is_current = self.config_maps.is_current(now, ConfigMap::SPEC.max_age_seconds);
+        self.config_maps.at().filter(|_| is_current).map_or(now, |at| at.min(now))
     }
 }
 
@@ -127,7 +134,24 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::api::after;
     use crate::facts::{Observation, Source};
+
+    #[test]
+    fn a_halt_ends_only_with_a_read_after_its_end() {
+        let end = crate::testing::now();
+        let halt = json!({"by": "a", "reason": "r", "since": after(end, -600), "until": end}).to_string();
+        let map = json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"halt": halt}});
+
+        // The seconds from the end to the read and to the decision. The last row is a forecast.
+        for (read, decided, is_set) in [(-2, -1, true), (-2, 2, true), (-2, 28, true), (0, 2, false), (-2, 600, false)]
+        {
+            let config_maps = Observation::Known { value: vec![Source::item(&map)], at: after(end, read) };
+            let facts = Facts { config_maps, ..Facts::default() };
+            let found = facts.halt(&Settings::default(), after(end, decided));
+            assert_eq!(found.map(|halt| halt.is_set()), Ok(is_set), "read at {read}, decided at {decided}");
+        }
+    }
 
     #[test]
     fn a_halt_that_cannot_be_read_is_never_absent() {

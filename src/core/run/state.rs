@@ -18,7 +18,7 @@ use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, Roll, StoppedBy};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Strategy, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::DrainTriggers;
-use crate::facts::{Item, Listed, MaintenanceSummary, Node, Observation, Source as _};
+use crate::facts::{Item, Listed, MaintenanceSummary, Node, Source as _};
 use crate::mutant;
 use crate::scheduling::queue::Wait;
 
@@ -142,12 +142,7 @@ impl<'a> Run<'a> {
 
     /// The items of a list that was read successfully and is not stale.
     pub fn current<T>(&self, listed: &'a Listed<T>, max_age_seconds: i64) -> Option<&'a Vec<Item<T>>> {
-        match listed {
-            Observation::Known { value, at } if self.input.now.duration_since(*at).as_secs() <= max_age_seconds => {
-                Some(value)
-            }
-            _ => None,
-        }
+        listed.known().filter(|_| listed.is_current(self.input.now, max_age_seconds))
     }
 
     pub fn target(&self) -> Target<'a> {
