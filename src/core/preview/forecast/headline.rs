@@ -140,7 +140,7 @@ pub(super) fn of(
     let kured =
         kured_silent_until(input).filter(is_open).map(|at| format!("kured asks only from {}.", local_time(at, &zone)));
     let lead = match groups.keys().next() {
-        None if !later.is_empty() => Some("no node starts.".to_owned()),
+        None if !later.is_empty() => Some("no start is planned so far.".to_owned()),
         None if kured.is_some() => Some("no request so far.".to_owned()),
         None => Some(format!("{no_node} needs a reboot.")),
         Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => {

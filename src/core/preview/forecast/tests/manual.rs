@@ -92,7 +92,7 @@ fn a_roll_that_is_halted_until_after_the_window_still_needs_its_reboots() {
 
     assert_eq!(
         forecast(&mut world.case().facts, &settings, None, now()).headline,
-        "Now, until Mon 01:10 UTC: no node starts. After the window, worker2, worker3 are expected to start after a wait."
+        "Now, until Mon 01:10 UTC: no start is planned so far. After the window, worker2, worker3 are expected to start after a wait."
     );
 }
 
