@@ -21,6 +21,10 @@ use crate::mutant;
 pub const LATE_CREATE_SECONDS: i64 = 60;
 /// How long a rollback waits for the evicted pods before it reports them.
 pub const RECOVERY_SECONDS: i64 = 60;
+/// How much longer it tries to read the workloads, if it cannot at that time.
+pub const READ_RETRY_SECONDS: i64 = 60;
+/// The sum of the waits of a rollback without hooks.
+pub const ROLLBACK_SECONDS: i64 = LATE_CREATE_SECONDS + RECOVERY_SECONDS + READ_RETRY_SECONDS;
 
 /// Whether the mode forbids the action of a run with this trigger, even if the run has started.
 pub fn is_forbidden_by_mode(trigger: Trigger, settings: &Settings) -> bool {

@@ -34,7 +34,12 @@ impl NextStep {
     }
 
     /// The step for the workloads that the run `name` has left down.
-    pub fn for_unrecovered(name: &str) -> Self {
+    pub fn for_unrecovered(name: &str, workloads: &[Regression]) -> Self {
+        if Regression::are_unread(workloads) {
+            let advice = "No other node starts until maint can read the workloads. To find the cause";
+            return Self::required(advice, command!("maint doctor"));
+        }
+
         let advice = "No other node starts until the workloads are back. Repair them, scale down or delete a \
             Deployment or StatefulSet, or accept their state";
         Self::required(advice, accept_command(name))
@@ -83,8 +88,9 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
                     uncordon.required = true;
                 }
                 let position = if is_on_hold || status.phase == Phase::Succeeded { steps.len() } else { 0 };
-                steps.insert(position, NextStep::for_unrecovered(name));
+                steps.insert(position, NextStep::for_unrecovered(name, &status.unrecovered));
             }
+            steps.extend(run.newly_failing());
             steps.sort_by_key(|step| !step.required);
             steps
         }
@@ -253,6 +259,12 @@ impl Subject<'_> {
             if status.cordon_off_at.is_some() { "To end the run" } else { "To uncordon the node and end the run" };
         steps.push(NextStep::optional(end, command!("maint cancel {name} --accept")));
         steps
+    }
+
+    fn newly_failing(&self) -> Option<NextStep> {
+        let advice = "Check the other workloads that were failing at the end of the run";
+        let has_any = !self.status.newly_failing().is_empty();
+        has_any.then(|| NextStep::required(advice, command!("kubectl get pods --all-namespaces")))
     }
 
     fn finished(&self) -> Vec<NextStep> {

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
-use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, SkippedCheck};
 use crate::api::{NextStep, Phase, Reason, Time, Trigger};
 use crate::command::Command;
 use crate::config::Mode;
@@ -95,8 +95,9 @@ fn outage(maintenance: &Maintenance) -> Option<Problem> {
 fn unrecovered(maintenance: &Maintenance) -> Option<Problem> {
     let workloads = Some(maintenance.unrecovered()).filter(|workloads| !workloads.is_empty())?;
     let names = list(workloads.iter().map(|workload| &workload.object), MAX_NAMES);
-    let summary = format!("NOT RECOVERED since the run of {}: {names}", maintenance.spec.node_name);
-    let next = NextStep::for_unrecovered(maintenance.name());
+    let state = if Regression::are_unread(workloads) { "RECOVERY UNKNOWN" } else { "NOT RECOVERED" };
+    let summary = format!("{state} since the run of {}: {names}", maintenance.spec.node_name);
+    let next = NextStep::for_unrecovered(maintenance.name(), workloads);
     let problem = Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next);
     let details = workloads.iter().map(|workload| workload.message.clone()).collect();
     Some(Problem { details, ..problem }.since(entered(maintenance)))

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::workloads::MAX_IN_HEADLINE;
-use super::steps::{hooks, host, workloads};
+use super::steps::{hooks, host, other_workloads, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason, Strategy, Time,
@@ -215,6 +215,9 @@ impl Run<'_> {
             harm.extend(["; waiting for ", &names, " to recover"]);
         }
         harm.extend(self.newly_failing().map(|failing| format!("; {failing}")));
+        if self.status.skipped_checks.iter().any(|skipped| skipped.check == other_workloads::CHECK) {
+            harm.extend(["; not checked: ", other_workloads::CHECK]);
+        }
         harm
     }
 

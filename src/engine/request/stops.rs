@@ -8,7 +8,7 @@ use maint_core::api::names::{ANNOTATION_HALTED_VERSION, ANNOTATION_REPEATS, ANNO
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Hold, Phase};
 use maint_core::mutant;
-use maint_core::stop::{self, LATE_CREATE_SECONDS, RECOVERY_SECONDS, Stop, StopEffect, Stopped};
+use maint_core::stop::{self, ROLLBACK_SECONDS, Stop, StopEffect, Stopped};
 use serde_json::{Value, json};
 
 use super::Requests;
@@ -20,8 +20,7 @@ use crate::execute::{WriteError, decode};
 /// How long a command waits for the leader, which reads each run at least every ten seconds.
 pub const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How much longer it waits for a rollback to show whether an offered action has started.
-const ROLLBACK_TIMEOUT: Duration =
-    Duration::from_secs((LATE_CREATE_SECONDS + RECOVERY_SECONDS).unsigned_abs() + LEADER_TIMEOUT.as_secs());
+const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(ROLLBACK_SECONDS.unsigned_abs() + LEADER_TIMEOUT.as_secs());
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Stops runs on behalf of a user.

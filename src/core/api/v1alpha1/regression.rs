@@ -19,6 +19,16 @@ pub struct Regression {
     pub needs: String,
 }
 
+impl Regression {
+    /// The end of the stored message about a workload whose state is unknown.
+    pub(crate) const UNREAD: &str = "may not have recovered: its pods or controllers cannot be read";
+
+    /// Whether none of these workloads was seen to be down.
+    pub(crate) fn are_unread(workloads: &[Self]) -> bool {
+        workloads.iter().all(|workload| workload.message.ends_with(Self::UNREAD))
+    }
+}
+
 impl std::fmt::Display for Regression {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}; needs {}", self.message, self.needs)

@@ -2,19 +2,19 @@
 
 use super::recovery::{self, Key, Workload};
 use crate::api::GateId;
-use crate::facts::Pod;
+use crate::facts::{Pod, cnpg};
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
 use crate::working::{has_worked, is_live, is_working};
 
-/// A workload with too few working pods.
+/// A workload with too few working pods, or a database without a working primary.
 pub(crate) struct Failing {
     /// `namespace/name`
     pub name: String,
     /// Its kind, numbers and cause.
     pub message: String,
-    /// Whether a pod from before the run is failing. A new one belongs to a rollout or a scale-up.
+    /// Whether a pod from before the run is affected. A new one belongs to a rollout or a scale-up.
     pub has_older_pod: bool,
 }
 
@@ -46,17 +46,28 @@ fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<F
 
     let other_runs = OtherRuns::of(input);
     let works = |pod: &Pod| counts(pod) || recovery::is_of_other_run(input, &other_runs, pod);
-    let is_older = |pod: &Pod| is_live(pod) && !works(pod) && pod.metadata.created < run.started_at;
+    let is_older = |pod: &Pod| is_live(pod) && pod.metadata.created < run.started_at;
     let describe = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
         let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(is_live)));
-        (ready < desired).then(|| Failing {
+        let lacks_primary = has_only_standbys(&workload, works);
+        let problem = match (ready < desired, lacks_primary) {
+            (true, _) => format!("({ready}/{desired} Ready): {}", workload.shortfall_cause(works)),
+            (false, true) => "has no primary".to_owned(),
+            (false, false) => return None,
+        };
+
+        Some(Failing {
             name: format!("{namespace}/{name}"),
-            message: format!(
-                "{kind} {namespace}/{name} ({ready}/{desired} Ready): {}",
-                workload.shortfall_cause(works)
-            ),
-            has_older_pod: workload.count(is_older) > 0,
+            message: format!("{kind} {namespace}/{name} {problem}"),
+            has_older_pod: workload.count(|pod| is_older(pod) && (lacks_primary || !works(pod))) > 0,
         })
     };
     Some(workloads.into_iter().filter_map(describe).collect())
+}
+
+/// Whether a database has working instances, but none that accepts writes. Its primary's pod may be gone, and is not
+/// replaced while the operator is down.
+fn has_only_standbys(workload: &Workload<'_>, works: impl Fn(&Pod) -> bool) -> bool {
+    let working = || workload.pods.iter().filter(|pod| cnpg::instance_of(pod).is_some() && works(pod));
+    working().next().is_some() && !working().any(|pod| cnpg::has_primary_role(pod))
 }

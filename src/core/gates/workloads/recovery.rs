@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use crate::api::v1alpha1::WorkloadStatus;
+use crate::api::v1alpha1::{Regression, WorkloadStatus};
 use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after};
 use crate::drain::is_failing;
 use crate::facts::{Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
@@ -110,6 +110,12 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     let stateful_sets =
         read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
     Some(group(pods.items, replica_sets.items, stateful_sets.items))
+}
+
+/// Why [`read`] fails, if it does.
+pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
+    let mut draft = Draft::new(GateId::Workloads, input);
+    read(&mut draft, input).is_none().then(|| draft.finish("").message)
 }
 
 /// Groups the pods by workload.
@@ -295,7 +301,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     };
     let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
     let Some(mut workloads) = read(&mut Draft::new(GateId::Workloads, input), input) else {
-        let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
+        let message = |recorded| format!("{recorded} {}", Regression::UNREAD);
         return expected.map(|recorded| shortfall(recorded, message(recorded), false)).collect();
     };
     let other_runs = OtherRuns::of(input);

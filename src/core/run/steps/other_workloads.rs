@@ -13,7 +13,7 @@ const MAX_STORED: usize = 100;
 const MAX_WARNED: usize = 5;
 
 /// The name of this check, if a run goes without it.
-const CHECK: &str = "other workloads";
+pub const CHECK: &str = "other workloads";
 
 /// Runs at the cordon: stores those that were failing before the run.
 pub fn record(run: &mut Run<'_>) {

@@ -13,13 +13,15 @@ use crate::mutant;
 use crate::notification::{self, Notification, started_at};
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::stop::RECOVERY_SECONDS;
+use crate::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
 use crate::text::list;
 use crate::working;
 
 /// The time after the end of a run from which its workloads are polled less often, and that interval.
 const RECENT_SECONDS: i64 = 600;
 const SLOW_POLL_SECONDS: i64 = 60;
+/// Prefix of the warning of a rollback that could not read the workloads at its deadline.
+const EXTENDED: &str = "the deadline was extended to read the workloads: ";
 /// Maximum number of workloads that get a warning of their own, and that one message names.
 const MAX_WARNED: usize = 5;
 const MAX_NAMED: usize = 10;
@@ -99,22 +101,47 @@ pub fn awaited(run: &Run<'_>) -> Vec<String> {
     required.map(|shortfall| shortfall.object).collect()
 }
 
-/// Whether a rollback still gives the evicted pods time to return and to stay Ready. Updates the status message.
+/// Whether a rollback still gives the evicted pods time to return and to stay Ready, or retries the read that its
+/// result needs. Updates the status message.
 pub fn waits(run: &mut Run<'_>) -> bool {
     let mut awaited = awaited(run);
     if awaited.is_empty() && run.status.drain.is_some() {
         awaited = run.with_gate_input(Moment::Settle, recovery::just_replaced);
     }
-    if awaited.is_empty() {
+
+    let needs_read = !awaited.is_empty() || run.status.other_workloads.is_some();
+    let failure = needs_read.then(|| run.with_gate_input(Moment::Settle, recovery::read_failure)).flatten();
+    if failure.is_none() && (awaited.is_empty() || is_extended(run)) {
         return false;
     }
+
     run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RECOVERY_SECONDS)));
+    if let Some(why) = failure.as_ref().filter(|_| run.is_past_deadline() && !is_extended(run)) {
+        extend_deadline(run, why);
+    }
     if run.is_past_deadline() {
         return false;
     }
-    run.status.message = format!("{}; waiting for {} to recover", run.status.ends_because, list(awaited, MAX_NAMED));
+
+    let what = match failure {
+        Some(_) => "to read the workloads".to_owned(),
+        None => format!("for {} to recover", list(awaited, MAX_NAMED)),
+    };
+    run.status.message = format!("{}; waiting {what}", run.status.ends_because);
     run.requeue_in(FAST_POLL_SECONDS);
     true
+}
+
+/// Allows time for a successful read. The warning keeps this from repeating, so a run without room for it gets none.
+fn extend_deadline(run: &mut Run<'_>, why: &str) {
+    run.warn(format!("{EXTENDED}{why}"));
+    if is_extended(run) {
+        run.status.deadline = Some(Time::from(after(run.input.now, READ_RETRY_SECONDS)));
+    }
+}
+
+fn is_extended(run: &Run<'_>) -> bool {
+    run.status.warnings.iter().any(|warning| warning.starts_with(EXTENDED))
 }
 
 /// Stores the workloads that an ending run leaves down, and warns about them. Returns the end of the run's message.

@@ -7,6 +7,8 @@ use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Cancelled, Draining, Failed, Held, Settling, Succeeded, Verifying};
 use crate::api::{GateId, MessageKind, Phase, Policy, SourceId, after};
+use crate::facts::{Facts, Observation};
+use crate::health::{HealthInput, assess};
 use crate::run::required_facts;
 
 #[test]
@@ -207,6 +209,33 @@ fn a_workload_elsewhere_that_the_run_breaks_is_in_the_headline_and_holds_nothing
 }
 
 #[test]
+fn a_database_elsewhere_that_loses_its_primary_is_in_the_headline() {
+    let instance = |role: &&str| {
+        let mut pod = client(true, "2026-01-01T00:00:00Z");
+        pod["metadata"]["name"] = json!(role);
+        pod["metadata"]["labels"] = json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": role});
+        pod["metadata"]["ownerReferences"] = json!([{"kind": "Cluster", "name": "db", "controller": true}]);
+        pod
+    };
+    let rows: [(&str, &[&str], &[&str], &str); 4] = [
+        ("the primary is gone", &["primary", "replica"], &["replica"], ", but shop/db is failing"),
+        ("it had none before", &["replica"], &["replica"], ""),
+        ("it is scaled down", &["primary", "replica"], &["primary"], ""),
+        ("it hibernates", &["primary", "replica"], &[], ""),
+    ];
+
+    for (row, before, after, expected) in rows {
+        let mut sim = Simulation::new(manual());
+        for (roles, phase) in [(before, Draining), (after, Succeeded)] {
+            set_pods(&mut sim, &roles.iter().map(instance).collect::<Vec<_>>());
+            sim.run_until(phase, 0);
+        }
+        let headline = headlines(&sim, MessageKind::Finished).concat();
+        assert_eq!(headline, format!("worker2 is rebooted and verified{expected}"), "{row}");
+    }
+}
+
+#[test]
 fn a_result_names_the_workloads_that_were_not_waited_for() {
     let mut sim = Simulation::new(manual());
     let world = &mut sim.scene.world;
@@ -229,6 +258,50 @@ fn other_workloads_that_cannot_be_read_are_a_check_that_was_not_made() {
     sim.run_until(Succeeded, 0);
     let headline = headlines(&sim, MessageKind::Finished).concat();
     assert!(headline.ends_with("(not checked: other workloads)"), "{headline}");
+}
+
+/// Whether `maint status` has this line because of the run.
+fn has_problem(sim: &Simulation, summary: &str) -> bool {
+    let health = assess(&HealthInput {
+        facts: &Facts::default(),
+        lease: &Observation::NotQueried,
+        maintenances: sim.scene.maintenance.as_slice(),
+        reports: &[],
+        errors: &[],
+        settings: &sim.scene.settings,
+        now: sim.scene.now,
+    });
+    health.problems.iter().any(|problem| problem.summary.starts_with(summary))
+}
+
+#[test]
+fn a_rollback_retries_a_failed_read_of_the_workloads_for_two_minutes() {
+    let (failing, unchecked) = ("; shop/client is failing", "; not checked: other workloads");
+    for (seconds, is_repaired, expected) in [(10, true, failing), (100, true, failing), (100, false, unchecked)] {
+        let (mut sim, pods) = draining();
+        sim.advance();
+        set_pods(&mut sim, &[pods, vec![client(false, "2026-01-01T00:00:00Z")]].concat());
+        sim.scene.cluster.unreadable.insert(SourceId::WorkloadPods);
+        sim.edit_spec(|spec| spec.cancel = operator_command(false));
+        let limit = after(sim.scene.now, 140);
+
+        advance_for(&mut sim, seconds);
+        assert!(sim.status().message.ends_with("; waiting to read the workloads"), "{}", sim.describe());
+        assert!(sim.effect_line().contains("uncordon"), "{}", sim.describe());
+        assert!(sim.status().deadline.unwrap().instant() > Some(sim.scene.now), "{}", sim.describe());
+
+        if is_repaired {
+            sim.scene.cluster.unreadable.clear();
+        }
+        sim.run_until(Cancelled, 0);
+        let headline = headlines(&sim, MessageKind::BackedOut).concat();
+        assert!(headline.ends_with(expected) && sim.scene.now < limit, "{headline}\n{}", sim.describe());
+
+        let step = sim.scene.maintenance.as_ref().unwrap().next_steps().remove(0);
+        let command = if is_repaired { "kubectl get pods --all-namespaces" } else { "maint doctor" };
+        assert_eq!((step.required, step.command.line()), (true, command));
+        assert_eq!(has_problem(&sim, "RECOVERY UNKNOWN since the run of worker2"), !is_repaired);
+    }
 }
 
 #[test]
