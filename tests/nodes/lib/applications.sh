@@ -4,12 +4,12 @@ readonly REGISTRY=apps.test REGISTRY_PORT=5000 FAST_REGISTRY_PORT=5001
 # With busybox, a pull takes a minute.
 readonly IMAGE_PADDING_BYTES=5000000 REGISTRY_BYTES_PER_SECOND=100000
 
-# start_registry: it runs until the recording stops.
+# start_registry [BYTES_PER_SECOND]: it runs until the recording stops.
 start_registry() {
   local node url=http://$HUB_ADDRESS:$REGISTRY_PORT
-  mkdir "$RECORDING/registry"
+  mkdir -p "$RECORDING/registry"
   record registry.log hub registry.py "$RECORDING/registry" "$FAST_REGISTRY_PORT"
-  record throttle.log hub throttle.py "$HUB_ADDRESS" "$REGISTRY_PORT" "$FAST_REGISTRY_PORT" "$REGISTRY_BYTES_PER_SECOND"
+  record throttle.log hub throttle.py "$HUB_ADDRESS" "$REGISTRY_PORT" "$FAST_REGISTRY_PORT" "${1:-$REGISTRY_BYTES_PER_SECOND}"
   wait_until 30 in_hub curl -fsS "$url/v2/"
 
   for node in "${NODES[@]}"; do
