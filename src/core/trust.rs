@@ -70,7 +70,7 @@ pub fn claims(facts: &Facts, settings: &Settings, stage: Stage) -> BTreeSet<Clai
     all.filter(|claim| !is_trusted_by_name(&claim.namespace, settings)).collect()
 }
 
-/// Marks the objects of untrusted namespaces, and neutralizes the malformed ones. A list with a claim that could not be
+/// Marks the look-alikes in untrusted namespaces, and neutralizes the malformed ones. A list with a claim that could not be
 /// judged becomes unknown, so that its object is neither obeyed nor overlooked.
 pub fn separate(facts: &mut Facts, settings: &Settings, stage: Stage, verdicts: &BTreeMap<Claim, Verdict>) {
     let mut separation = Separation { settings, accepted: BTreeMap::new(), undecided: BTreeMap::new() };
@@ -134,11 +134,10 @@ struct Separation<'a> {
 }
 
 impl Separation<'_> {
+    /// Only a verdict makes an object untrusted. One that resembles no component has none.
     fn keeps(&self, source: SourceId, namespace: &str, name: &str) -> bool {
-        // Pods are compared between lists, so only those that resemble an operator are marked.
-        let is_ordinary_pod = source == SourceId::OtherPods;
         is_trusted_by_name(namespace, self.settings)
-            || self.accepted.get(&(source, namespace.to_owned(), name.to_owned())).copied().unwrap_or(is_ordinary_pod)
+            || self.accepted.get(&(source, namespace.to_owned(), name.to_owned())).copied().unwrap_or(true)
     }
 
     /// Separates one list. `placeholder` returns what replaces a malformed object, if anything does.

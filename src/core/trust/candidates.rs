@@ -6,9 +6,9 @@ use super::Claim;
 use crate::api::SourceId;
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::upgrade::Plan;
-use crate::facts::{DaemonSet, Facts, Item, Job, Listed, Metadata, Source, longhorn, network};
+use crate::facts::{DaemonSet, Facts, Item, Job, Listed, Metadata, Observation, Source, longhorn, network};
 use crate::gates;
-use crate::kured::container_of;
+use crate::kured::{Flag, Flags, container_of};
 
 /// What an object resembles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,10 +76,9 @@ pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
         });
         return found.0;
     }
-    // No gate looks at node services while all of them are Ready.
-    let with_services = facts.daemon_sets.valid().any(|set| set.lacks_pods() && gates::resembles_node_service(set));
+    let lock_keys = lock_keys(facts.daemon_sets.valid());
     found.add(SourceId::DaemonSets, &facts.daemon_sets, Some(Component::Malformed), |set| {
-        Some((&set.metadata, of_daemon_set(set, with_services)?))
+        Some((&set.metadata, of_daemon_set(set, &lock_keys)?))
     });
     found.add(SourceId::UpgradePlans, &facts.upgrade_plans, Some(Component::Upgrade), |plan| {
         Some((&plan.metadata, Component::Upgrade))
@@ -93,22 +92,29 @@ pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
     found.0
 }
 
+/// The annotations in which kured, or anything that resembles it, keeps a lock.
+fn lock_keys<'a>(sets: impl Iterator<Item = &'a DaemonSet>) -> Vec<String> {
+    let configured = |set: &DaemonSet| Flags::of(container_of(&set.containers)?, None).text(Flag::LockAnnotation).ok();
+    sets.filter_map(configured).chain([ANNOTATION_KURED_LOCK.to_owned()]).collect()
+}
+
 /// A DaemonSet that resembles several components is judged as the one that needs the most evidence.
-fn of_daemon_set(set: &DaemonSet, with_services: bool) -> Option<Component> {
-    if container_of(&set.containers).is_some() || set.metadata.annotations.contains_key(ANNOTATION_KURED_LOCK) {
+fn of_daemon_set(set: &DaemonSet, lock_keys: &[String]) -> Option<Component> {
+    let has_lock = lock_keys.iter().any(|key| set.metadata.annotations.contains_key(key));
+    if container_of(&set.containers).is_some() || has_lock {
         Some(Component::Kured)
     } else if network::resembled_plugin(set).is_some() {
         Some(Component::NetworkAgent)
     } else {
-        let is_service = with_services && gates::resembles_node_service(set);
-        (is_service || set.metadata.name == longhorn::MANAGER).then_some(Component::NodeService)
+        (gates::resembles_node_service(set) || set.metadata.name == longhorn::MANAGER).then_some(Component::NodeService)
     }
 }
 
 fn of_job(job: &Job, plans: &Listed<Plan>) -> Option<Component> {
+    let may_have_plans = !matches!(plans, Observation::Absent { .. } | Observation::NotQueried);
     if !job.is_in_progress() {
         None
-    } else if plans.known().is_some() && gates::resembles_upgrade_job(job, plans) {
+    } else if may_have_plans && gates::resembles_upgrade_job(job, plans) {
         Some(Component::Upgrade)
     } else {
         gates::resembles_helm_job(job).then_some(Component::Chart)

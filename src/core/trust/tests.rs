@@ -482,6 +482,21 @@ fn components_in_their_own_namespace_still_block() {
 }
 
 #[test]
+fn only_a_verdict_makes_a_daemon_set_untrusted() {
+    // A healthy driver is judged like any other. What resembles no component is not judged.
+    for (name, has_evidence, is_untrusted) in
+        [("csi-nfs-node", true, false), ("csi-nfs-node", false, true), ("logs", false, false)]
+    {
+        let case = separated(|world| {
+            world.of(DaemonSets).push(within("infra", daemon_set(name)));
+            grant(world, if has_evidence { "nodes" } else { "events" }, "patch");
+        });
+        let marks: Vec<bool> = case.facts.daemon_sets.valid().map(|set| set.metadata.is_untrusted).collect();
+        assert_eq!(marks, [is_untrusted], "{name}");
+    }
+}
+
+#[test]
 fn an_upgrade_job_on_the_host_blocks_after_its_plan_is_deleted() {
     let case = separated(|world| {
         upgrade_job(world);
