@@ -80,7 +80,8 @@ fn eviction_error(objects: &Objects, pod: &Value, uid: &str, is_excused: impl Fn
     (guards.len() > 1).then(|| "was evicted under two budgets".to_owned())
 }
 
-/// Describes a change to a pod or budget other than an eviction, a release or a restore. maint's own pods are exempt.
+/// Describes a change to a pod or budget other than an eviction, a release or a restore. maint's own pods are exempt, and
+/// `pods-return` judges every Binding.
 fn eviction_bypass(step: &Step) -> Option<String> {
     if step.resource == "pods" && step.verb == "delete" && !views::has_own_pods(&step.namespace) {
         return Some("deleted instead of evicted".to_owned());
@@ -101,6 +102,7 @@ fn eviction_bypass(step: &Step) -> Option<String> {
             && change.before.is_some()
             && !is_eviction(step)
             && step.verb != "delete"
+            && step.subresource != "binding"
             && !releases(change)
             && !restores(change)
     });
