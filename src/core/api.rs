@@ -18,6 +18,7 @@ mod phase;
 mod power;
 mod remediation;
 mod source;
+mod stopped_pods;
 mod time;
 pub mod v1alpha1;
 mod verdict;
@@ -41,10 +42,11 @@ pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };
 pub use phase::{Action, MessageKind, Outcome, Phase};
-pub use power::{Shutdown, WorkingPods, WorkingRecord};
+pub use power::{Shutdown, ShutdownFailure, WorkingPods, WorkingRecord};
 pub use remediation::{Remediation, SelfResolving};
 pub use source::SourceId;
 pub(crate) use source::source_table;
+pub use stopped_pods::{StoppedPod, StoppedPods, WorkloadName};
 pub use time::Time;
 pub(crate) use time::after;
 pub use v1alpha1::{Acceptance, Attention, CheckStatus, Explanation, ReportKind, RequestCause};

@@ -52,6 +52,7 @@ pub(crate) use disruption_budgets::operators::resembled_operator;
 pub(crate) use exclusive::retry_obstacle;
 pub(crate) use kubelet_reachability::failed_servers;
 pub(crate) use longhorn_volumes::replenishment_ends;
+pub(crate) use replacements::announcers::announces_addresses;
 pub(crate) use replacements::node_services::resembles_node_service;
 pub(crate) use static_pods::ready_static_pods;
 pub use support::batch::BatchEvaluation;
@@ -304,12 +305,7 @@ mod tests {
     #[test]
     fn every_gate_is_registered_and_every_reason_has_a_gate() {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
-        let others = [
-            crate::run::CANARY_REASONS,
-            crate::setup::REASONS,
-            &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop],
-        ]
-        .concat();
+        let others = [crate::run::CANARY_REASONS, crate::setup::REASONS, crate::post_check::REASONS].concat();
         for reason in Reason::ALL.iter().filter(|reason| !others.contains(reason)) {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
             let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));

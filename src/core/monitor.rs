@@ -40,6 +40,7 @@ use crate::facts::{Facts, ShutdownPolicy};
 use crate::gates::NO_NODE;
 use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
 use crate::preview::Forecast;
+use crate::shutdown::{Binding, Start};
 
 pub use boots::VerifiedBoot;
 pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
@@ -55,7 +56,7 @@ const BASE_SOURCES: [SourceId; 5] =
 /// Poll interval in seconds while a result is pending.
 const FAST_POLL_SECONDS: i64 = 10;
 /// Poll interval in seconds while applications wait for the end of a shutdown.
-const START_POLL_SECONDS: i64 = 3;
+const START_POLL_SECONDS: i64 = 2;
 /// Upper limit, in seconds, to which cluster size extends the poll interval.
 const MAX_SCALED_POLL_SECONDS: i64 = 600;
 
@@ -85,6 +86,8 @@ pub struct Step {
     pub breaker: Option<crate::scheduling::breaker::Update>,
     /// Other keys to persist in `maint-state`. A later poll repeats a write that fails.
     pub state: BTreeMap<&'static str, String>,
+    /// The pods of a shutdown to return to their nodes, after the reports are written.
+    pub bindings: Vec<Binding>,
     /// The policy of a shutdown to remove, after the reports are written.
     pub lift: Option<ShutdownPolicy>,
     /// A report to delete.
@@ -111,6 +114,7 @@ pub struct MonitorState {
     dns: dns::DnsChecks,
     warnings: warnings::Warnings,
     samples: working::Samples,
+    starting: Option<shutdown::Starting>,
 }
 
 impl MonitorState {
@@ -125,6 +129,7 @@ impl MonitorState {
         required.extend(self.samples.sources(now));
         if open(reports, ReportKind::Shutdown).is_some() {
             required.extend(crate::shutdown::release::SOURCES);
+            required.extend(self.starting.iter().flat_map(|_| Start::SOURCES));
             return required;
         }
 
@@ -141,7 +146,7 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
-        let shutdown = shutdown::step(input);
+        let shutdown = shutdown::step(input, &mut next.starting);
         // Without the ConfigMaps, an open report is the only sign of a shutdown.
         let may_be_shut_down = open(input.reports, ReportKind::Shutdown).is_some() && !shutdown::has_just_ended(input);
         if may_be_shut_down || input.facts.shutdown(input.settings).is_set() {
@@ -181,6 +186,7 @@ impl MonitorState {
                 .iter()
                 .map(|record| (names::STATE_WORKING_KEY, serde_json::json!(record).to_string()))
                 .collect(),
+            bindings: Vec::new(),
             lift: None,
             verified_boots,
             breaker,
@@ -227,14 +233,18 @@ impl MonitorState {
 /// The other checks would report what the user has stopped, or the nodes that are still booting.
 fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
     let is_ending = effects.lift.is_some() || effects.ended.is_some();
-    let seconds = match (is_ending, effects.is_starting) {
+    let seconds = match (is_ending, effects.has_booted) {
         (true, _) => 1,
         (false, true) => input.poll_interval(true).min(START_POLL_SECONDS.max(input.node_count() / 10)),
         (false, false) => input.poll_interval(true),
     };
+
+    let times =
+        [(names::STATE_SHUTDOWN_STARTING_KEY, effects.starting), (names::STATE_SHUTDOWN_ENDED_KEY, effects.ended)];
     Step {
         reports: reports::changed(input, [effects.report, halts::step(input)]),
-        state: effects.ended.iter().map(|since| (names::STATE_SHUTDOWN_ENDED_KEY, since.to_string())).collect(),
+        state: times.into_iter().filter_map(|(key, since)| Some((key, since?.to_string()))).collect(),
+        bindings: effects.bindings,
         lift: effects.lift,
         conditions: conditions::changes(input),
         next_poll_in: Duration::from_secs(seconds.max(1).unsigned_abs()),

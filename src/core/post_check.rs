@@ -11,6 +11,7 @@ mod boot;
 mod checks;
 mod cordons;
 mod devices;
+mod host_data;
 mod onset;
 mod pods;
 mod record;
@@ -38,13 +39,15 @@ use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenish
 
 pub(crate) use boot::is_ready_in_this_boot;
 pub(crate) use checks::SHOWN;
+pub(crate) use host_data::pods_away_from_data;
 pub(crate) use record::stored as stored_record;
 pub(crate) use statuses::unready_longhorn;
 pub use unclean::Damage;
 pub use wait::{Next, Wait};
 
 /// The reasons that a post-check reports and no gate does.
-pub const REASONS: &[Reason] = &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop];
+pub const REASONS: &[Reason] =
+    &[Reason::RunHeld, Reason::ClusterShutDown, Reason::PodAwayFromData, Reason::UncleanStop];
 
 /// The sources that [`working_pods`] reads.
 pub const WORKLOAD_SOURCES: [SourceId; 4] =

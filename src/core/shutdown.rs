@@ -2,14 +2,20 @@
 //! (`runbooks/decisions/0039-shutdown.md`). This module is pure.
 //!
 //! [`Plan`] classifies the pods. [`Procedure`] decides each step of `maint shutdown` from fresh facts, so the command can
-//! be repeated after any interruption. [`release`] says what the service waits for after the power-on.
+//! be repeated after any interruption. [`release`] says what the service waits for after the power-on, and [`Start`] then
+//! returns each pod to its node.
 
+mod grant;
+mod order;
 mod plan;
+mod pod_names;
 pub mod policy;
 mod procedure;
+mod record;
 pub mod release;
 mod remaining;
 mod spared;
+mod start;
 #[cfg(test)]
 mod tests;
 mod unread;
@@ -17,14 +23,20 @@ mod warnings;
 
 use crate::api::SourceId;
 
-pub use plan::{Plan, PlannedWave, Stage};
+pub use grant::Grant;
+pub use order::Stage;
+pub use plan::{Plan, PlannedWave};
 pub use procedure::{Ending, Procedure, Step};
 pub use remaining::{Remaining, Stays};
+pub use spared::{Spared, SparedFor};
+pub use start::{Binding, Start, StartStep};
 pub use unread::Unread;
+pub use warnings::Warning;
 
 /// The sources that a plan and each step read. The target's pods are all pods, because there is no target.
-pub const SOURCES: [SourceId; 18] = [
+pub const SOURCES: [SourceId; 21] = [
     SourceId::Nodes,
+    SourceId::Namespaces,
     SourceId::ConfigMaps,
     SourceId::Maintenances,
     SourceId::TargetPods,
@@ -35,7 +47,9 @@ pub const SOURCES: [SourceId; 18] = [
     SourceId::Jobs,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
+    SourceId::WebhookServices,
     SourceId::PersistentVolumes,
+    SourceId::PersistentVolumeClaims,
     SourceId::VolumeServices,
     SourceId::VolumeEndpoints,
     SourceId::VolumeAttachments,

@@ -29,7 +29,7 @@ use crate::client::api::{self, patch_as, post_as};
 use crate::execute::{Calls, KubeCalls, WriteError, decode, lock_request};
 use crate::runtime::Clock;
 
-pub use shutdown::{Outcome, Shutdowns};
+pub use shutdown::{Outcome, ServiceStart, Shown, Shutdowns, StartError, Started};
 pub use stops::{LEADER_TIMEOUT, Stops};
 
 /// The field manager of a user's writes.

@@ -37,6 +37,8 @@ pub use hosts::HostFault;
 pub use images::LARGE_IMAGE;
 pub(crate) use images::has_large_image;
 pub(crate) use nodes::next_version;
+#[cfg(test)]
+pub(crate) use scheduler::has_room;
 pub use settings::{Outage, Settings};
 
 use self::longhorn::Longhorn;

@@ -24,6 +24,7 @@ mod remaining;
 mod reporting;
 mod rest;
 mod results;
+mod returns;
 #[cfg(test)]
 mod run;
 mod stops;
@@ -403,6 +404,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "after a power-on, a post-check passes only if the workloads are back, and names the volumes that faulted", power::post_check_is_true),
     always("S49", "shutdown-is-clean",
         "a shutdown succeeds only if no volume is attached and no application or database runs", power::shutdown_is_clean),
+    always("S50", "pods-return",
+        "the start after a shutdown binds a pod only to its predecessor's node, and leaves none that could return there", returns::pods_return),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -502,6 +505,7 @@ mod tests {
         ("pull-before-evict", images::tests::PULL_BEFORE_EVICT),
         ("post-check-is-true", power::tests::POST_CHECK_IS_TRUE),
         ("shutdown-is-clean", power::tests::SHUTDOWN_IS_CLEAN),
+        ("pods-return", returns::tests::PODS_RETURN),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),

@@ -212,6 +212,10 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
+  # notify at once of a shutdown and its failure
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [watch]
   # persist the leader's state
   - apiGroups: [""]
     resources: [configmaps]

@@ -1,17 +1,20 @@
 //! `maint shutdown` and `maint start`: stop all applications before a power-off, and let them start.
 
+mod result;
+
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Args;
+use maint_core::command;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{Ending, Plan, Procedure, SOURCES};
-use maint_core::text::{duration, list};
-use maint_core::{code, command};
-use maint_engine::request::Outcome;
+use maint_core::shutdown::{Plan, Procedure, SOURCES, Warning, policy};
+use maint_core::text::duration;
+use maint_engine::request::{Outcome, ServiceStart, Shown, StartError};
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
+use self::result::{OLD_SERVICE, describe};
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::confirmation::leader;
@@ -30,16 +33,14 @@ Examples:
   maint shutdown --yes --deadline 3m   the same on a battery, without asking
 
 Keeps new pods from being scheduled, and deletes the pods of applications and then of databases, also despite their
-disruption budgets. It needs an administrator's rights, and switches nothing off. After the power-on, the service lets
-the applications start; `maint start` does that at once.
+disruption budgets. It needs an administrator's rights, and switches nothing off. After the power-on, the service starts
+each pod on the node on which it ran; `maint start` does that without waiting for the nodes.
 
 Exits with 0 only if the nodes can be switched off in any order, with 3 if something that holds data cannot be stopped,
 with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.";
 
 /// The word that confirms a shutdown.
 const CONFIRMATION: &str = "shutdown";
-/// The most objects that the text of a result names.
-const MAX_NAMES: usize = 20;
 /// How long the check of the service may take. It only chooses a sentence.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -90,45 +91,44 @@ impl Shutdown {
 
         let elapsed = || clock.instant().duration_since(began);
         let (shutdowns, author) = (session.shutdowns(), session.author(given).await);
-        let has_service = async {
-            session.leader_settings().monitor.is_enabled()
-                && leader(&session).await.is_ok()
-                && shutdowns.may_service_lift().await
-        };
         let limit = self.deadline.unsigned_abs().saturating_sub(elapsed());
         let mut procedure = Procedure::new(author.by.clone(), own_pod(), session.now(), limit.as_secs().try_into()?);
 
         // A closed terminal must not end the stop.
-        let mut show = |line: &str| {
-            drop(terminal::stderr(&terminal::line(&format!("{} {line}", duration(elapsed().as_secs())))));
+        let mut show = |shown: Shown<'_>| {
+            let lines = match shown {
+                Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
+                Shown::Warnings(warnings) => {
+                    let unseen = warnings.iter().filter(|_| self.yes);
+                    unseen.map(|warning| format!("warning: {}", warning.text(Warning::MAX_NAMES))).collect()
+                }
+            };
+            drop(terminal::stderr(&lines.iter().map(|line| terminal::line(line)).collect::<String>()));
         };
         let cancel = |run: &_| session.command(&author, run);
         let stop = async {
-            tokio::join!(
-                shutdowns.shut_down(&mut procedure, limit, &cancel, &mut show),
-                session.clock.timeout(SERVICE_TIMEOUT.min(limit), has_service)
-            )
+            tokio::join!(shutdowns.shut_down(&mut procedure, limit, &cancel, &mut show), service_start(&session, limit))
         };
         let mut interrupts = Interrupts::listen()?;
-        let (outcome, has_service) = tokio::select! {
+        let (outcome, service) = tokio::select! {
             biased;
-            () = interrupts.next() => (None, false),
-            (outcome, has_service) = Box::pin(stop) => (Some(outcome), has_service.unwrap_or(false)),
+            () = interrupts.next() => (None, ServiceStart::None),
+            (outcome, service) = Box::pin(stop) => (Some(outcome), service),
         };
 
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
-        let (exit, result, lines) = describe(outcome.as_ref(), &procedure, has_service, is_withdrawn);
+        let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
+        if let Err(error) = shutdowns.store_failure(&procedure, outcome.as_ref()).await {
+            lines.push(format!("the receivers may not be told of this result: {error}"));
+        }
+
         let unfinished = if exit == Exit::Success { &[][..] } else { &procedure.unfinished };
         let fields = json!({"result": result, "safeToPowerOff": exit == Exit::Success, "seconds": elapsed().as_secs(),
-            "unfinished": unfinished, "startsAutomatically": has_service, "message": lines.join("; ")});
-        let text: String = lines
-            .iter()
-            .enumerate()
-            .map(|(at, line)| terminal::line(&format!("{}{line}", if at == 0 { "" } else { "  " })))
-            .collect();
+            "unfinished": unfinished, "startsAutomatically": service != ServiceStart::None,
+            "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
         // A closed pipe would count as a success.
-        let printed = common.print_result(&text, "Shutdown", fields);
+        let printed = common.print_result(&text_of(&lines), "Shutdown", fields);
         if exit == Exit::Success { printed.map(|()| exit) } else { Ok(exit) }
     }
 
@@ -137,95 +137,57 @@ impl Shutdown {
         let gathered = self.input.gather(common, &settings, SOURCES.into(), None).await?;
         let own_pod = own_pod().filter(|_| self.input.is_live());
         let plan = Plan::of(&gathered.facts, &settings, own_pod.as_deref());
-        Ok(ShutdownPlanReport::new(&plan, &gathered.facts, &settings, gathered.origin, gathered.now))
+        let mut report = ShutdownPlanReport::new(&plan, &gathered.facts, &settings, gathered.origin, gathered.now);
+
+        if self.input.is_live() {
+            let service = service_start(&Session::open(common).await?, SERVICE_TIMEOUT).await;
+            report.warnings.splice(..0, (service == ServiceStart::Lifts).then(|| Warning::new(OLD_SERVICE.to_owned())));
+        }
+        Ok(report)
     }
 }
 
-/// The exit code, the result for JSON and the lines of text. There is no outcome after an interruption.
-fn describe(
-    outcome: Option<&Outcome>,
-    procedure: &Procedure,
-    has_service: bool,
-    is_withdrawn: bool,
-) -> (Exit, &'static str, Vec<String>) {
-    let start = code!("maint start");
-    let not_safe = |why: &str, details: Vec<String>| {
-        let next = match procedure.has_begun() {
-            true => format!("run {} again, or {start} to let the applications start", code!("maint shutdown")),
-            false => "this command has changed nothing".to_owned(),
-        };
-        [vec![format!("NOT STOPPED: {why}; a power-off now may lose data")], details, vec![next]].concat()
+/// What the service is known to do after the power-on. The check takes at most `limit`.
+async fn service_start(session: &Session, limit: Duration) -> ServiceStart {
+    let check = async {
+        let is_running = session.leader_settings().monitor.is_enabled() && leader(session).await.is_ok();
+        if is_running { session.shutdowns().service_start().await } else { ServiceStart::None }
     };
-    let unfinished = || {
-        let names = (!procedure.unfinished.is_empty())
-            .then(|| format!("still running or attached: {}", list(&procedure.unfinished, MAX_NAMES)));
-        names.into_iter().chain([format!("last step: {}", procedure.progress)]).collect::<Vec<_>>()
-    };
-
-    match outcome {
-        Some(Outcome::Ended(Ending::Stopped)) => {
-            let after = match has_service {
-                true => {
-                    format!("after the power-on, the service lets the applications start; {start} does that at once")
-                }
-                false => {
-                    format!("no service was found that can start the applications; after the power-on, run {start}")
-                }
-            };
-            let stopped = "STOPPED: the nodes can be switched off in any order".to_owned();
-            (
-                Exit::Success,
-                "stopped",
-                vec![stopped, "maint switches nothing off: use your own command now".to_owned(), after],
-            )
-        }
-        Some(Outcome::Ended(Ending::Incomplete(remaining))) => {
-            let details = remaining.iter().take(MAX_NAMES).map(ToString::to_string).collect();
-            (Exit::Blocked, "incomplete", not_safe("maint cannot stop everything that holds data", details))
-        }
-        Some(Outcome::Ended(Ending::Unknown(unread))) => {
-            (Exit::Unknown, "unknown", not_safe("not everything could be read", vec![unread.to_string()]))
-        }
-        Some(Outcome::Ended(Ending::Lifted)) => (
-            Exit::Conflict,
-            "lifted",
-            vec!["NOT STOPPED: the shutdown was ended meanwhile, and the applications may start".to_owned()],
-        ),
-        Some(Outcome::Ended(Ending::Replaced)) => (
-            Exit::Conflict,
-            "replaced",
-            vec![format!("NOT STOPPED: another {} has taken over; wait for its result", code!("maint shutdown"))],
-        ),
-        Some(Outcome::TimedOut(error)) => {
-            let details = unfinished().into_iter().chain(error.iter().map(|error| format!("last error: {error}")));
-            (Exit::TimedOut, "timed-out", not_safe("the deadline has passed", details.collect()))
-        }
-        Some(Outcome::Refused(error)) => {
-            let state = match is_withdrawn {
-                true => "no pod was stopped".to_owned(),
-                false => format!("if {} shows a shutdown, {start} ends it", code!("maint status")),
-            };
-            let needs =
-                "it needs Kubernetes 1.30, maint's namespace, and the rights of a cluster administrator".to_owned();
-            (Exit::Error, "refused", vec![format!("NOT STOPPED: {error}"), needs, state])
-        }
-        None => (Exit::Interrupted, "interrupted", not_safe("interrupted", unfinished())),
-    }
+    session.clock.timeout(SERVICE_TIMEOUT.min(limit), check).await.unwrap_or(ServiceStart::None)
 }
 
 /// Runs `maint start`.
-/// Fails if the API server rejects a write.
+/// Fails if the API server rejects a request.
 pub async fn start(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open_for_writes(common).await?;
-    let was_shut_down = session.shutdowns().start().await.map_err(|error| explain(error, Permission::START))?;
-
-    let text = match was_shut_down {
-        true => format!(
-            "the shutdown has ended, and the applications may start\n  to wait for them: {}\n",
-            command!("maint post-check")
+    let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
+    let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {
+        StartError::Request(error) => explain(error, Permission::START),
+        StartError::Forbidden(_) => anyhow::anyhow!(
+            "{error}\n  help: use an administrator's kubeconfig, or let the pods start on any node: {}",
+            policy::lift_command()
         ),
-        false => "the cluster is not shut down\n".to_owned(),
+        StartError::Replaced => Failure { exit: Exit::Conflict, text: error.to_string() }.into(),
+    })?;
+
+    let warning = |pod: &maint_core::api::StoppedPod| {
+        format!("{} needs node {}, but could not return there, and can start on another", pod.display_name(), pod.node)
     };
-    common.print_result(&text, "Start", json!({"wasShutDown": was_shut_down}))?;
+    let warnings: Vec<String> = started.not_returned.iter().map(warning).collect();
+    let mut lines = vec!["the cluster is not shut down".to_owned()];
+    if started.was_shut_down {
+        lines = vec!["the shutdown has ended, and the applications may start".to_owned()];
+        lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
+        lines.push(format!("to wait for them: {}", command!("maint post-check")));
+    }
+
+    let fields = json!({"wasShutDown": started.was_shut_down, "warnings": warnings});
+    common.print_result(&text_of(&lines), "Start", fields)?;
     Ok(Exit::Success)
+}
+
+/// The first line, with the others indented below it.
+fn text_of(lines: &[String]) -> String {
+    let indented = lines.iter().enumerate().map(|(at, line)| format!("{}{line}", if at == 0 { "" } else { "  " }));
+    indented.map(|line| terminal::line(&line)).collect()
 }

@@ -1,10 +1,10 @@
 //! The plan of a shutdown.
 
-use maint_core::api::{Status, Verdict};
+use maint_core::api::{Status, Verdict, WorkloadName};
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
-use maint_core::shutdown::{Plan, Remaining};
+use maint_core::shutdown::{Plan, Remaining, SparedFor, Warning};
 use maint_core::text::{count, list, sanitize};
 use serde::Serialize;
 
@@ -31,8 +31,10 @@ pub struct ShutdownPlanReport {
     pub verdict: Verdict,
     waves: Vec<Wave>,
     spared: Vec<Spared>,
+    spared_workloads: Vec<SparedWorkload>,
     remaining: Vec<Remaining>,
-    warnings: Vec<String>,
+    /// JSON has all names of each, and the text only the first.
+    pub warnings: Vec<Warning>,
     unread: Vec<String>,
 }
 
@@ -45,7 +47,14 @@ struct Wave {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct Spared {
     namespace: String,
-    reason: &'static str,
+    reason: SparedFor,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct SparedWorkload {
+    #[serde(flatten)]
+    workload: WorkloadName,
+    reason: SparedFor,
 }
 
 impl ShutdownPlanReport {
@@ -56,11 +65,12 @@ impl ShutdownPlanReport {
             pods: wave.pods.iter().map(|pod| pod.metadata.full_name()).collect(),
         });
         let has_pods = |namespace: &String| facts.target_pods.valid().any(|pod| pod.metadata.namespace == *namespace);
-        let spared = plan
-            .spared
-            .iter()
-            .filter(|(namespace, _)| has_pods(namespace))
-            .map(|(namespace, reason)| Spared { namespace: namespace.clone(), reason });
+        let spared = plan.spared.namespaces.iter().filter(|(namespace, _)| has_pods(namespace));
+        let spared = spared.map(|(namespace, reason)| Spared { namespace: namespace.clone(), reason: *reason });
+        let workloads = plan.spared.workloads.iter();
+        let workloads =
+            workloads.map(|(workload, reason)| SparedWorkload { workload: workload.clone(), reason: *reason });
+
         Self {
             header: Header::new("ShutdownPlan", machine_clock()),
             now,
@@ -68,6 +78,7 @@ impl ShutdownPlanReport {
             verdict: plan.verdict(),
             waves: waves.collect(),
             spared: spared.collect(),
+            spared_workloads: workloads.collect(),
             remaining: plan.remaining.clone(),
             warnings: plan.warnings(facts, settings),
             unread: plan.unread.iter().map(ToString::to_string).collect(),
@@ -105,12 +116,16 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
         .zip(1..)
         .map(|(wave, number)| format!("{number}. {}: {}", wave.name, list(&wave.pods, MAX_NAMES)));
     let spared = report.spared.iter().map(|one| format!("{} ({})", one.namespace, one.reason));
+    let is_elsewhere =
+        |one: &&SparedWorkload| report.spared.iter().all(|other| other.namespace != one.workload.namespace);
+    let workloads = report.spared_workloads.iter().filter(is_elsewhere);
 
     section("Deleted in this order, also despite disruption budgets:", waves.collect());
-    section("Spared namespaces:", vec![list(spared, usize::MAX)]);
+    section("Spared namespaces, apart from the pods above:", vec![list(spared, usize::MAX)]);
+    section("Spared workloads:", workloads.map(|one| format!("{} ({})", one.workload, one.reason)).collect());
     section("Not stopped, and holds data:", remaining(true).collect());
     section("Not stopped:", remaining(false).collect());
     section("Not read:", report.unread.clone());
-    section("Warnings:", report.warnings.clone());
+    section("Warnings:", report.warnings.iter().map(|warning| warning.text(Warning::MAX_NAMES)).collect());
     text
 }

@@ -67,13 +67,20 @@ pub const CONTROL_HALT_KEY: &str = "halt";
 pub const CONTROL_BREAKER_RESET_KEY: &str = "breaker-reset";
 /// Key of the last `maint shutdown` in [`CONTROL_CONFIG_MAP`], see [`super::Shutdown`].
 pub const CONTROL_SHUTDOWN_KEY: &str = "shutdown";
+/// Key in [`CONTROL_CONFIG_MAP`] for the nodes on which the pods of that shutdown ran, see [`super::StoppedPods`].
+pub const CONTROL_STOPPED_PODS_KEY: &str = "shutdown-pods";
+/// Key in [`STATE_CONFIG_MAP`] for the start time of the last shutdown whose pods the service has begun to start.
+pub const STATE_SHUTDOWN_STARTING_KEY: &str = "shutdown-starting";
 /// Key in [`STATE_CONFIG_MAP`] for the start time of the last shutdown that the service has ended.
 pub const STATE_SHUTDOWN_ENDED_KEY: &str = "shutdown-ended";
 /// Key in [`STATE_CONFIG_MAP`] for the workloads that work, see [`super::WorkingRecord`].
 pub const STATE_WORKING_KEY: &str = "working";
-/// The ValidatingAdmissionPolicy that keeps pods from being scheduled during a shutdown, and its binding.
+/// The ValidatingAdmissionPolicy that keeps pods from being scheduled during a shutdown, and its binding. The Roles that
+/// let the service return pods to their nodes have the same name.
 pub const SHUTDOWN_POLICY: &str = "maint-shutdown";
-/// Annotation of that binding: the start time of its shutdown.
+/// The ValidatingAdmissionPolicy that confines those Roles to the recorded nodes, and its binding.
+pub const SHUTDOWN_SERVICE_POLICY: &str = "maint-shutdown-service";
+/// Annotation of the first policy's binding, and of each pod that a start returns to its node: the start time of the shutdown.
 pub const ANNOTATION_SHUTDOWN: &str = "maint.dev/shutdown";
 /// Start of the keys in [`STATE_CONFIG_MAP`] for the runs that ended recently. The UID of the Maintenance follows.
 pub const STATE_RUN_PREFIX: &str = "run.";

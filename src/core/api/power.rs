@@ -82,9 +82,27 @@ pub struct Shutdown {
     /// Whether the policy has been created. From then on, its removal ends the shutdown.
     #[serde(default)]
     pub has_policy: bool,
+    /// Why the command has ended without success, if it has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<ShutdownFailure>,
+    /// Pods are being returned to their nodes, so a power-off is no longer safe. It is stored like `has_ended`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_starting: bool,
     /// Set by `maint start`. The service cannot write this document, and stores `since` in `maint-state` instead.
     #[serde(default)]
     pub has_ended: bool,
+}
+
+/// What the service tells the receivers about a `maint shutdown` that has not succeeded.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ShutdownFailure {
+    /// Why the command has ended.
+    pub cause: String,
+    /// The first of the pods and volumes that it has left, with the reason if there is one.
+    pub remaining: Vec<String>,
+    /// The number of the others.
+    pub omitted: usize,
 }
 
 impl Shutdown {

@@ -86,9 +86,9 @@ macro_rules! source_table {
         ValidatingWebhooks = "validating-webhooks", validating_webhooks: Webhooks, SPEC, Direct, Required;
         /// MutatingWebhookConfigurations.
         MutatingWebhooks = "mutating-webhooks", mutating_webhooks: Webhooks, MUTATING, Direct, Required;
-        /// EndpointSlices of webhooks that fail closed and intercept pods or may run on the target.
+        /// EndpointSlices of webhooks that fail closed and intercept pods, or that matter and may run on the target.
         WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
-        /// Services in the namespaces of webhooks that fail closed and can affect a drain.
+        /// Services in the namespaces of webhooks that can affect a drain or a shutdown.
         WebhookServices = "webhook-services", webhook_services: Service, OF_WEBHOOKS, FollowUp, Optional;
         /// Services in all namespaces. Read only if there are network volumes, whose servers they may select.
         VolumeServices = "volume-services", volume_services: Service, OF_VOLUMES, FollowUp, Optional;

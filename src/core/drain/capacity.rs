@@ -79,7 +79,7 @@ impl<'a> FreeCapacity<'a> {
     }
 
     /// The same, with another condition on the node of each pod.
-    pub(super) fn place_if<'p>(
+    pub(crate) fn place_if<'p>(
         &mut self,
         mut pods: Vec<(&'p Pod, Resources)>,
         facts: &Facts,

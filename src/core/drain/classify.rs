@@ -151,7 +151,7 @@ impl DaemonSets {
     }
 
     /// Whether the pod's DaemonSet was deleted. DaemonSets of other API groups, such as OpenKruise's, are not listed.
-    fn is_orphan(&self, pod: &Pod) -> bool {
+    pub(super) fn is_orphan(&self, pod: &Pod) -> bool {
         let (Some(uids), Some(owner)) = (&self.0, &pod.controller) else { return false };
         owner.group() == "apps" && !owner.uid.is_empty() && !uids.contains(&owner.uid)
     }

@@ -5,7 +5,7 @@ use super::destination::{Destination, destinations};
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
-use crate::facts::{HOST_NAME, ImageName, Node};
+use crate::facts::{Facts, HOST_NAME, ImageName, Node, Pod};
 
 /// The other nodes that the replacement can go to. There are none if it must follow a pod that waits for this node.
 pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
@@ -22,9 +22,10 @@ pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> imp
         .filter(move |node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0))
 }
 
-fn node_selector(view: &DrainView<'_>) -> String {
-    let label = view.facts.nodes.named(view.node).and_then(|node| node.metadata.labels.get(HOST_NAME));
-    format!("{HOST_NAME}={}", label.map_or(view.node, String::as_str))
+/// The node selector that keeps a pod on this node.
+pub fn node_selector(node: &str, facts: &Facts) -> String {
+    let label = facts.nodes.named(node).and_then(|node| node.metadata.labels.get(HOST_NAME));
+    format!("{HOST_NAME}={}", label.map_or(node, String::as_str))
 }
 
 fn omits(view: &DrainView<'_>, node: &Node, image: &str) -> bool {
@@ -46,7 +47,7 @@ pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> O
         (!nodes.is_empty()).then(|| Obstacle::MissingImage {
             image: image.clone(),
             nodes,
-            selector: node_selector(view),
+            selector: node_selector(view.node, view.facts),
             is_certain: entry.surge.is_planned() && lacks_image_elsewhere(view, entry),
         })
     })
@@ -65,23 +66,31 @@ pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'
         && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(view, node, image)))
 }
 
-/// A pod that runs to completion does not count, because each of its runs can be on another node anyway.
-pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
-    let content = &entry.pod.node_content;
-    workload_of(entry.pod)?;
-    let claimed = view.facts.volumes_of(entry.pod).filter_map(|volume| {
+/// The host paths in which the pod writes data, unless its volume says where that data is. A pod that runs to completion
+/// has none, because each of its runs can be on another node anyway.
+pub(super) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
+    let content = &pod.node_content;
+    let claimed = facts.volumes_of(pod).filter_map(|volume| {
         let (_, claim) = volume.claim.as_ref()?;
-        // A volume with a node affinity says where its data is.
         volume.data_path.as_ref().filter(|_| volume.nodes.is_empty() && !content.unwritten_claims.contains(claim))
     });
-    let paths: Vec<String> = content.data_paths.iter().chain(claimed).cloned().collect();
+    content.data_paths.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
+}
+
+/// The paths of the pod's serial and USB devices. One that runs to completion has none either.
+pub(super) fn device_paths(pod: &Pod) -> Vec<String> {
+    pod.node_content.plugged_devices.iter().filter(|_| workload_of(pod).is_some()).cloned().collect()
+}
+
+pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+    let paths = data_paths(entry.pod, view.facts);
     let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
-    is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view) })
+    is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view.node, view.facts) })
 }
 
 /// The API does not show which nodes have a device, and few clusters have two of a kind.
 pub(super) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
-    let paths = &entry.pod.node_content.plugged_devices;
-    let is_left = !paths.is_empty() && workload_of(entry.pod).is_some() && other_nodes(view, entry).next().is_some();
-    is_left.then(|| Obstacle::HostDevice { paths: paths.iter().cloned().collect(), selector: node_selector(view) })
+    let paths = device_paths(entry.pod);
+    let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
+    is_left.then(|| Obstacle::HostDevice { paths, selector: node_selector(view.node, view.facts) })
 }

@@ -9,7 +9,7 @@ use super::node_content;
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
 use crate::config::Then;
-use crate::facts::{Node, Pod};
+use crate::facts::{Facts, Node, Pod};
 
 /// Finds the obstacles to the replacements of a node's pods. They do not change the drain, so a view does not store them.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
             node_content::host_device(view, entry),
             node_content::missing_image(view, entry),
             missing_driver(view, entry, &self.lacking_drivers),
-            pod_security(view, entry.pod, false),
+            pod_security(view.facts, entry.pod, false),
             shared_claim(view, entry, &self.elsewhere),
         ];
         found.into_iter().flatten().collect()
@@ -47,7 +47,7 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
     /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
     /// controller creates another.
     pub fn after_reboot(&self, pod: &Pod) -> Vec<Obstacle> {
-        pod_security(self.view, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
+        pod_security(self.view.facts, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
     }
 }
 
@@ -92,14 +92,15 @@ fn missing_driver<'a>(
 }
 
 /// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
-fn pod_security(view: &DrainView<'_>, pod: &Pod, stays: bool) -> Option<Obstacle> {
-    let namespace = view.facts.namespaces.named(&pod.metadata.namespace)?;
+pub(super) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obstacle> {
+    let namespace = facts.namespaces.named(&pod.metadata.namespace)?;
     let policy = namespace.enforces?;
     // A pod that was admitted under this policy is exempt from it.
     if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
         return None;
     }
-    let controls = pod.violations.under(policy, view.facts.nodes.named(view.node).and_then(Node::minor_version));
+    let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
+    let controls = pod.violations.under(policy, node.and_then(Node::minor_version));
     (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 

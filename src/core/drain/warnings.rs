@@ -11,6 +11,7 @@ use super::guard::is_replaceable;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
+use super::webhooks::{LostWebhook, lost_injectors};
 use crate::command;
 use crate::config::Then;
 use crate::facts::Pod;
@@ -44,6 +45,8 @@ crate::api::names! {
         DaemonSetStays = "daemon-set-stays",
         /// The pod's surge failed in the node's last run.
         SurgeFailed = "surge-failed",
+        /// A webhook that changes new pods and fails open goes down with pods that it applies to.
+        InjectorDown = "injector-down",
     }
 }
 
@@ -86,11 +89,24 @@ pub(super) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warni
         let message = "had no serving replacement in the last run, so this one may fail too";
         Warning::new(WarningKind::SurgeFailed, pod, message.to_owned())
     }));
+    found.extend(lost_injectors(view).into_iter().filter_map(|lost| injector_warning(lost, view.node)));
     found.extend(workload_warnings(view));
     found.extend(kubelet_warning(view));
     found.extend(daemon_set_warnings(view));
     found.sort_by(|a, b| (a.kind, &a.object).cmp(&(b.kind, &b.object)));
     found
+}
+
+fn injector_warning(LostWebhook { webhook, intercepted }: LostWebhook<'_>, node: &str) -> Option<Warning> {
+    let message = format!(
+        "has all its ready endpoints on {node}, and its webhook {} fails open: a replacement, such as that of {}, can \
+         start without what the webhook adds",
+        webhook.name,
+        intercepted?.metadata.full_name()
+    );
+    let object = format!("Service {}/{}", webhook.namespace, webhook.service);
+    let remedy = "run a second replica of its backend on another node".to_owned();
+    Some(Warning { remedy, ..Warning::new(WarningKind::InjectorDown, object, message) })
 }
 
 /// Returns the pod's effective grace period in seconds.

@@ -29,7 +29,7 @@ pub struct Metadata {
     pub generation: Option<i64>,
     /// `metadata.resourceVersion`: the precondition of every write. Empty if a dump lacks it.
     pub resource_version: String,
-    /// Whether the object must not count as a cluster component, whatever it resembles. See [`crate::trust`].
+    /// Whether the object resembles a cluster component, and was judged not to be one. See [`crate::trust`].
     pub is_untrusted: bool,
 }
 

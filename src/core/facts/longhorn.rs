@@ -36,6 +36,12 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
 /// The name of the DaemonSet that runs Longhorn's manager.
 pub const MANAGER: &str = "longhorn-manager";
 
+/// The namespaces that run that manager and are trusted.
+pub fn namespaces(daemon_sets: &super::Listed<super::DaemonSet>) -> impl Iterator<Item = &String> {
+    let managers = daemon_sets.valid().filter(|set| set.metadata.name == MANAGER && !set.metadata.is_untrusted);
+    managers.map(|set| &set.metadata.namespace)
+}
+
 /// A volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they mirror independent API fields")]

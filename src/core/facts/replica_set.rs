@@ -29,6 +29,11 @@ impl ReplicaSet {
     /// The source for the CloudNativePG operator. [`crate::gates::follow_up`] narrows it.
     pub const CNPG_OPERATORS: SourceSpec = SourceSpec { id: SourceId::CnpgOperators, ..<Self as Source>::SPEC };
 
+    /// Whether it cannot create pods for lack of quota, which the deletion of one of them frees.
+    pub fn exceeds_quota(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.contains("exceeded quota"))
+    }
+
     /// Whether its status counts all desired pods as Ready.
     pub const fn is_ready(&self) -> bool {
         self.ready_replicas >= self.replicas

@@ -79,10 +79,15 @@ impl Facts {
             return Restriction::None;
         };
 
-        let ended = text(names::STATE_CONFIG_MAP, names::STATE_SHUTDOWN_ENDED_KEY).and_then(|time| time.parse().ok());
+        let stored_time = |key| text(names::STATE_CONFIG_MAP, key).and_then(|time| time.parse().ok());
+        let (started, ended) =
+            (stored_time(names::STATE_SHUTDOWN_STARTING_KEY), stored_time(names::STATE_SHUTDOWN_ENDED_KEY));
         match Shutdown::parse(stored) {
             Ok(shutdown) if shutdown.has_ended || ended == Some(shutdown.since) => Restriction::Expired(shutdown),
-            Ok(shutdown) => Restriction::Active(shutdown),
+            Ok(mut shutdown) => {
+                shutdown.is_starting |= started == Some(shutdown.since);
+                Restriction::Active(shutdown)
+            }
             Err(error) => Restriction::Unreadable { text: stored.clone(), error },
         }
     }

@@ -8,6 +8,8 @@ use crate::api::names;
 /// The ValidatingAdmissionPolicyBinding [`names::SHUTDOWN_POLICY`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShutdownPolicy {
+    /// `metadata.uid`
+    pub uid: String,
     /// `metadata.resourceVersion`
     pub resource_version: String,
     /// The start time of the shutdown that wrote it last.
@@ -18,8 +20,8 @@ impl ShutdownPolicy {
     /// Decodes the binding.
     /// Fails if its metadata is invalid.
     pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let Metadata { resource_version, annotations, .. } = Metadata::of(root)?;
+        let Metadata { uid, resource_version, annotations, .. } = Metadata::of(root)?;
         let since = annotations.get(names::ANNOTATION_SHUTDOWN).and_then(|time| time.parse().ok());
-        Ok(Self { resource_version, since })
+        Ok(Self { uid, resource_version, since })
     }
 }

@@ -1,7 +1,7 @@
 //! StatefulSets, whose pods are evicted one at a time.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Fields, Listed, Malformed, Metadata, Pod};
 use crate::api::SourceId;
 
 /// A StatefulSet.
@@ -19,6 +19,33 @@ pub struct StatefulSet {
     pub non_terminating_replicas: i64,
     /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
     pub node_name: Option<String>,
+    /// Whether `spec.podManagementPolicy` is `OrderedReady`, the default. A pod is then created only while those with
+    /// lower ordinals are Ready.
+    pub is_ordered: bool,
+    /// `spec.ordinals.start`
+    first_ordinal: i64,
+}
+
+impl StatefulSet {
+    /// How many of its desired pods have a higher ordinal than the one with this name. `None` if that is not desired.
+    pub fn members_above(&self, pod: &str) -> Option<i64> {
+        let ordinal: i64 = pod.strip_prefix(&self.metadata.name)?.strip_prefix('-')?.parse().ok()?;
+        let end = self.first_ordinal.saturating_add(self.replicas);
+        (self.first_ordinal..end).contains(&ordinal).then(|| end - 1 - ordinal)
+    }
+}
+
+impl Listed<StatefulSet> {
+    /// The StatefulSet with this namespace and name, if it was read.
+    pub fn named(&self, namespace: &str, name: &str) -> Option<&StatefulSet> {
+        self.valid().find(|set| set.metadata.namespace == namespace && set.metadata.name == name)
+    }
+
+    /// The StatefulSet that controls the pod, if it was read.
+    pub fn controlling(&self, pod: &Pod) -> Option<&StatefulSet> {
+        let owner = pod.controller.as_ref().filter(|owner| owner.kind == "StatefulSet")?;
+        self.named(&pod.metadata.namespace, &owner.name)
+    }
 }
 
 impl Source for StatefulSet {
@@ -35,17 +62,19 @@ impl Source for StatefulSet {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.object("status")?;
+        let (spec, status) = (root.object("spec")?, root.object("status")?);
         let count = |field: &'static str| status.optional_i64(field).map(Option::unwrap_or_default);
         let revision = |field: &'static str| status.optional_str(field);
         let updated =
             if revision("currentRevision")? == revision("updateRevision")? { 0 } else { count("updatedReplicas")? };
         Ok(Self {
             metadata: Metadata::of(root)?,
-            replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
+            replicas: spec.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: count("readyReplicas")?,
             non_terminating_replicas: count("currentReplicas")?.saturating_add(updated),
             node_name: super::replica_set::template_node_name(root)?,
+            is_ordered: spec.optional_str("podManagementPolicy")? != Some("Parallel"),
+            first_ordinal: spec.object_or_empty("ordinals")?.optional_i64("start")?.unwrap_or(0),
         })
     }
 }

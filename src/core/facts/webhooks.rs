@@ -1,21 +1,33 @@
-//! Admission webhooks that make the API server reject requests while they are unavailable.
+//! Admission webhooks whose absence makes the API server reject requests, or create pods unchanged.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Namespace};
-use crate::api::SourceId;
+use super::{Facts, Fields, Malformed, Namespace};
+use crate::api::{SourceId, names};
 use crate::meta::selector::{LabelSelector, Labels};
+
+/// The API groups and resources that a shutdown, its start or the leader writes, apart from pods and nodes.
+const OWN_OBJECTS: [(&str, &str, &str); 6] = [
+    ("", "configmaps", ""),
+    ("coordination.k8s.io", "leases", ""),
+    ("rbac.authorization.k8s.io", "roles", ""),
+    ("rbac.authorization.k8s.io", "rolebindings", ""),
+    (names::GROUP, "maintenancereports", ""),
+    (names::GROUP, "maintenancereports", "status"),
+];
 
 /// A ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhooks {
     /// The webhooks that have rules, fail closed and are served inside the cluster.
-    pub fail_closed: Vec<FailClosedWebhook>,
+    pub fail_closed: Vec<Webhook>,
+    /// Those that fail open and are called for new pods. See [`Facts::injectors`].
+    fail_open: Vec<Webhook>,
 }
 
-/// A webhook with `failurePolicy: Fail`.
+/// A webhook that is served inside the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "a webhook can match any combination of requests")]
-pub struct FailClosedWebhook {
+pub struct Webhook {
     /// `name`
     pub name: String,
     /// `clientConfig.service.namespace`
@@ -30,6 +42,8 @@ pub struct FailClosedWebhook {
     pub on_kubelet: bool,
     /// Whether it is called for a change of a Node, such as a cordon.
     pub on_cordon: bool,
+    /// Whether it is called for the creation or a change of the kinds in which maint keeps its state.
+    pub on_own_objects: bool,
     /// `namespaceSelector`
     pub namespace_selector: LabelSelector,
     /// `objectSelector`
@@ -39,7 +53,7 @@ pub struct FailClosedWebhook {
     pub exempts_own_namespace: bool,
 }
 
-impl FailClosedWebhook {
+impl Webhook {
     /// Whether it can reject the eviction of a pod or its replacement.
     pub const fn affects_pods(&self) -> bool {
         self.on_create || self.on_subresource || self.on_kubelet
@@ -54,6 +68,18 @@ impl FailClosedWebhook {
     /// Whether it can reject any request that a drain depends on.
     pub const fn affects_drain(&self) -> bool {
         self.affects_pods() || self.on_cordon
+    }
+
+    /// Whether it can reject any request that a shutdown or its start depends on.
+    pub const fn affects_shutdown(&self) -> bool {
+        self.affects_drain() || self.on_own_objects
+    }
+
+    /// Whether it may apply to the objects of a namespace. One that was not read may have any labels.
+    pub fn may_cover(&self, name: &str, facts: &Facts) -> bool {
+        let namespace = facts.namespaces.named(name).filter(|_| self.needs_namespace_labels());
+        !self.excludes_namespace(name)
+            && namespace.is_none_or(|namespace| self.namespace_selector.matches(&namespace.metadata.labels))
     }
 
     /// Whether its namespace selector depends on more than the name of the namespace.
@@ -84,15 +110,22 @@ impl FailClosedWebhook {
             exempts_own_namespace |=
                 expression.contains('!') && expression.split(['"', '\'']).any(|literal| literal == namespace);
         }
-        let on_pod = |operation, subresource| has_rule(webhook, operation, "pods", subresource);
+        let on_pod = |operation, subresource| has_rule(webhook, operation, ("", "pods", subresource));
         let on_subresource = on_pod("CREATE", "binding")? || on_pod("CREATE", "eviction")?;
+
+        let mut on_own_objects = false;
+        for kind in OWN_OBJECTS {
+            on_own_objects |= has_rule(webhook, "CREATE", kind)? || has_rule(webhook, "UPDATE", kind)?;
+        }
+
         Ok(Self {
             name: webhook.str("name")?.to_owned(),
             namespace: namespace.to_owned(),
             service: service.str("name")?.to_owned(),
             on_create: on_pod("CREATE", "")?,
             on_kubelet: on_pod("DELETE", "")? || on_pod("UPDATE", "status")?,
-            on_cordon: has_rule(webhook, "UPDATE", "nodes", "")?,
+            on_cordon: has_rule(webhook, "UPDATE", ("", "nodes", ""))?,
+            on_own_objects,
             on_subresource: on_subresource && object_selector.matches(&Labels::default()),
             namespace_selector: selector("namespaceSelector")?,
             object_selector,
@@ -101,9 +134,13 @@ impl FailClosedWebhook {
     }
 }
 
-/// Whether a rule matches an operation on `pods` or `nodes`, or on a subresource unless that is empty. Follows the API
-/// server's `webhook/predicates/rules`, where `pods/*` also matches the pod itself.
-fn has_rule(webhook: &Fields<'_>, operation: &str, resource: &str, subresource: &str) -> Result<bool, Malformed> {
+/// Whether a rule matches an operation on a resource of an API group, or on its subresource unless that is empty. Follows
+/// the API server's `webhook/predicates/rules`, where `pods/*` also matches the pod itself.
+fn has_rule(webhook: &Fields<'_>, operation: &str, kind: (&str, &str, &str)) -> Result<bool, Malformed> {
+    let (group, resource, subresource) = kind;
+    let version = if group == names::GROUP { "v1alpha1" } else { "v1" };
+    let other_scope = if resource == "nodes" || group == names::GROUP { "Namespaced" } else { "Cluster" };
+
     let fits = |pattern: &str, value: &str| pattern == "*" || pattern == value;
     for rule in webhook.objects("rules")? {
         let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|pattern| fits(pattern, value)));
@@ -111,17 +148,30 @@ fn has_rule(webhook: &Fields<'_>, operation: &str, resource: &str, subresource: 
             let (main, sub) = entry.split_once('/').unwrap_or((entry.as_str(), ""));
             fits(main, resource) && fits(sub, subresource)
         });
-        let other_scope = if resource == "nodes" { "Namespaced" } else { "Cluster" };
         if has_resource
             && rule.optional_str("scope")? != Some(other_scope)
             && has("operations", operation)?
-            && has("apiGroups", "")?
-            && has("apiVersions", "v1")?
+            && has("apiGroups", group)?
+            && has("apiVersions", version)?
         {
             return Ok(true);
         }
     }
     Ok(false)
+}
+
+impl Facts {
+    /// The webhooks that make the API server reject requests while they are unavailable.
+    pub fn fail_closed_webhooks(&self) -> impl Iterator<Item = &Webhook> {
+        let configurations = self.validating_webhooks.valid().chain(self.mutating_webhooks.valid());
+        configurations.flat_map(|configuration| &configuration.fail_closed)
+    }
+
+    /// The webhooks that change new pods and fail open. A pod that is created while one is unavailable lacks what it
+    /// adds, such as a sidecar.
+    pub fn injectors(&self) -> impl Iterator<Item = &Webhook> {
+        self.mutating_webhooks.valid().flat_map(|configuration| &configuration.fail_open)
+    }
 }
 
 impl Webhooks {
@@ -149,16 +199,21 @@ impl Source for Webhooks {
     const DISPLAY_NAME: &'static str = "webhook configuration";
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let mut closed = Vec::new();
-        for webhook in root.objects("webhooks")? {
-            // Not set means Fail (admissionregistration.k8s.io/v1).
-            if webhook.optional_str("failurePolicy")? == Some("Ignore") || webhook.objects("rules")?.is_empty() {
+        let mut found = Self { fail_closed: Vec::new(), fail_open: Vec::new() };
+        for fields in root.objects("webhooks")? {
+            if fields.objects("rules")?.is_empty() {
                 continue;
             }
-            if let Some(service) = webhook.object("clientConfig")?.optional_object("service")? {
-                closed.push(FailClosedWebhook::of(&webhook, &service)?);
+            let Some(service) = fields.object("clientConfig")?.optional_object("service")? else { continue };
+            let webhook = Webhook::of(&fields, &service)?;
+
+            // Not set means Fail (admissionregistration.k8s.io/v1).
+            if fields.optional_str("failurePolicy")? != Some("Ignore") {
+                found.fail_closed.push(webhook);
+            } else if webhook.on_create {
+                found.fail_open.push(webhook);
             }
         }
-        Ok(Self { fail_closed: closed })
+        Ok(found)
     }
 }

@@ -12,8 +12,7 @@ use crate::drain::{is_only_node, is_pinned, surge_candidates};
 use crate::facts::cnpg::{self, Database};
 use crate::facts::network::is_cilium;
 use crate::facts::{
-    DaemonSet, EndpointSlice, Facts, FailClosedWebhook, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector,
-    VolumeServer,
+    DaemonSet, EndpointSlice, Facts, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector, VolumeServer, Webhook,
 };
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
@@ -33,15 +32,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
         BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
     };
-    let webhooks = || {
-        facts
-            .validating_webhooks
-            .valid()
-            .chain(facts.mutating_webhooks.valid())
-            .flat_map(|webhook| &webhook.fail_closed)
-    };
+    let webhooks = || facts.fail_closed_webhooks();
     let lacking_pods = || facts.daemon_sets.valid().filter(|set| set.lacks_pods());
-    let needs_labels = |webhook: &FailClosedWebhook| webhook.affects_pods() && webhook.needs_namespace_labels();
+    let needs_labels = |webhook: &Webhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
         SourceId::Namespaces if pods().any(Pod::is_recreated) || webhooks().any(needs_labels) => everything(),
         SourceId::DaemonPods => {
@@ -80,7 +73,8 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
         SourceId::WebhookServices => webhooks()
-            .filter(|webhook| webhook.affects_drain())
+            .filter(|webhook| webhook.affects_shutdown())
+            .chain(facts.injectors())
             .map(|webhook| (webhook.namespace.clone(), String::new()))
             .collect(),
         SourceId::LonghornBackingImages
@@ -98,6 +92,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
             webhooks()
                 .filter(|webhook| webhook.affects_drain() || namespaces.contains(&webhook.namespace))
+                .chain(facts.injectors().filter(|webhook| namespaces.contains(&webhook.namespace)))
                 .map(|webhook| {
                     (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service))
                 })

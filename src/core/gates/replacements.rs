@@ -21,7 +21,7 @@
 //! `NodeServiceNotReady.md`, `PodCreationRejected.md`
 
 mod admission;
-mod announcers;
+pub(super) mod announcers;
 mod control_loops;
 pub(super) mod controllers;
 pub(super) mod node_services;

@@ -236,6 +236,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
         | WarningKind::PrimaryMoves
         | WarningKind::KubeletSilent
         | WarningKind::DaemonSetStays
+        | WarningKind::InjectorDown
         | WarningKind::SurgeFailed => return,
     };
     draft.warn(

@@ -40,13 +40,17 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 
 fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let Restriction::Active(shutdown) = input.facts.shutdown(input.settings) else { return None };
-    let summary = format!("SHUT DOWN by {}: applications may not start", shutdown.author());
+    let state = if shutdown.is_starting { "applications are starting again" } else { "applications may not start" };
+    let summary = format!("SHUT DOWN by {}: {state}", shutdown.author());
 
     // The service stores a deadline when it has seen a new boot.
     let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
     let mut statuses = reports.filter_map(|report| report.status.as_ref());
     let starting = statuses.find(|status| status.check.as_ref().is_some_and(|check| check.deadline.is_some()));
     let next = match starting {
+        _ if shutdown.is_starting => {
+            NextStep::optional("To follow the start, or to finish it", command!("maint start"))
+        }
         Some(_) => {
             NextStep::optional("To start them before the nodes and the storage are back", command!("maint start"))
         }
@@ -58,6 +62,10 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
 
     let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
     let problem = problem.detail(starting.map(|status| status.message.clone()).unwrap_or_default());
+    let failure = shutdown.failure.iter().filter(|_| starting.is_none() && !shutdown.is_starting);
+    let problem = failure.fold(problem, |problem, failure| {
+        problem.detail(format!("the shutdown has failed: {}; a power-off now may lose data", failure.cause))
+    });
     Some(problem.detail(format!("without maint: {}", crate::shutdown::policy::lift_command())))
 }
 

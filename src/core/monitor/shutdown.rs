@@ -1,26 +1,29 @@
 //! Lets pods start after a shutdown, and sees to it that the cluster never stays stopped unnoticed.
 //!
-//! One poll removes the policy, a later one finds it gone and stores the end, and the next closes the report and starts the
-//! post-check. So the removal of the policy by a user has the same effect, and a new leader can continue anywhere.
+//! Some polls return the pods to their nodes, one removes the policy, a later one finds it gone and stores the end, and the
+//! next closes the report and starts the post-check. So the removal of the policy by a user has the same effect, and a new
+//! leader can continue anywhere.
+
+use jiff::Timestamp;
 
 use super::Input;
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::reports::{self, Update};
-use crate::api::{CheckStatus, MessageKind, NextStep, Reason, ReportKind, Shutdown, Time, Verdict, after};
+use crate::api::{
+    CheckStatus, MessageKind, NextStep, Reason, ReportKind, Shutdown, ShutdownFailure, Time, Verdict, after,
+};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
 use crate::notification::{self, Notification};
-use crate::shutdown::{policy, release};
+use crate::shutdown::{Binding, Start, StartStep, policy, release};
 use crate::text::{duration, list};
 
 /// How long after a leader has seen the first new boot pods start even if a node or the storage is missing.
 const RELEASE_SECONDS: i64 = 600;
 /// How often a further outage restarts that time. A node that keeps rebooting must not keep the applications stopped.
 const MAX_RESTARTS: i64 = 3;
-/// The end of the report's message while the service tries to remove the policy.
-const RELEASING: &str = "letting the applications start";
-/// How long after the deadline the policy must be gone.
+/// For how long the service tries to remove the policy before it tells the user.
 const LIFT_SECONDS: i64 = 60;
 /// How long after the shutdown the user is told that no node has rebooted.
 const REMINDER_SECONDS: i64 = 1_800;
@@ -31,12 +34,26 @@ const MAX_NAMES: usize = 10;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Effects {
     pub report: Option<Update>,
+    /// The shutdown whose start must be stored.
+    pub starting: Option<Timestamp>,
+    /// The pods to return to their nodes.
+    pub bindings: Vec<Binding>,
     /// The policy to remove.
     pub lift: Option<ShutdownPolicy>,
     /// The shutdown whose end must be stored.
-    pub ended: Option<jiff::Timestamp>,
+    pub ended: Option<Timestamp>,
     /// Whether a node has booted, so that the next poll should come soon.
-    pub is_starting: bool,
+    pub has_booted: bool,
+}
+
+/// The start that this leader performs.
+#[derive(Debug, Clone)]
+pub(super) struct Starting {
+    /// The start time of its shutdown.
+    since: Timestamp,
+    start: Start,
+    /// When it first tried to remove the policy.
+    lifting_since: Option<Timestamp>,
 }
 
 /// Whether a shutdown has ended that no post-check has followed yet.
@@ -46,9 +63,14 @@ pub(super) fn has_just_ended(input: &Input<'_>) -> bool {
         && reports::open(input.reports, ReportKind::Shutdown).is_some()
 }
 
-pub(super) fn step(input: &Input<'_>) -> Effects {
-    match input.facts.shutdown(input.settings) {
-        Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown),
+pub(super) fn step(input: &Input<'_>, starting: &mut Option<Starting>) -> Effects {
+    let stored = input.facts.shutdown(input.settings);
+    if input.facts.config_maps.known().is_some() {
+        starting.take_if(|own| !stored.is_set() || stored.document().map(|one| one.since) != Some(own.since));
+    }
+
+    match stored {
+        Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, starting),
         Restriction::Unreadable { error, .. } => {
             let mut update = reports::open_or_new(input, ReportKind::Shutdown);
             (update.1.verdict, update.1.message) = (Verdict::Unknown.to_string(), format!("the shutdown {error}"));
@@ -62,58 +84,109 @@ pub(super) fn step(input: &Input<'_>) -> Effects {
     }
 }
 
-fn active(input: &Input<'_>, shutdown: &Shutdown) -> Effects {
+fn active(input: &Input<'_>, shutdown: &Shutdown, starting: &mut Option<Starting>) -> Effects {
     let Input { facts, settings, now, .. } = *input;
-    let is_starting = facts.nodes.valid().any(|node| release::has_booted(shutdown, node));
+    let has_booted = facts.nodes.valid().any(|node| release::has_booted(shutdown, node));
     let awaited = release::awaited(shutdown, facts, settings);
 
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
     reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
     let is_new = update.1.check.is_none();
-    let has_tried = update.1.message.ends_with(RELEASING);
     let check = update.1.check.get_or_insert_default();
     let deadline = release_deadline(input, shutdown, check);
-    check.deadline = is_starting.then(|| Time::from(deadline));
+    check.deadline = has_booted.then(|| Time::from(deadline));
 
-    let is_due = is_starting && (awaited.is_none() || now >= deadline);
+    // Once a pod may have started, waiting protects nothing.
+    let is_overdue = has_booted && now >= deadline;
+    let is_due = shutdown.is_starting || starting.is_some() || is_overdue || (has_booted && awaited.is_none());
     let is_lifted = matches!(facts.shutdown_policy, Observation::Absent { .. }) && (shutdown.has_policy || is_due);
     if is_lifted {
-        return Effects { ended: Some(shutdown.since), report: Some(update), is_starting: true, lift: None };
+        return Effects { ended: Some(shutdown.since), report: Some(update), has_booted: true, ..Effects::default() };
     }
 
     // The cause is what pods start without, if the deadline is why they do.
-    check.cause = awaited.clone().filter(|_| is_due).unwrap_or_default();
+    check.cause = awaited.clone().filter(|_| is_overdue).unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
-    update.1.message = match awaited.filter(|_| is_starting) {
-        _ if is_due => format!("shut down by {}; {RELEASING}", shutdown.author()),
+    update.1.message = match awaited.filter(|_| has_booted) {
+        _ if is_due => format!("shut down by {}; letting the applications start", shutdown.author()),
         Some(awaited) => {
             format!("shut down by {}; waiting for {awaited}, at most until {deadline:.0}", shutdown.author())
         }
         None => format!("shut down by {}", shutdown.author()),
     };
 
-    if has_tried && now >= after(deadline, LIFT_SECONDS) {
-        let cause = "the nodes have booted, but the service cannot remove the policy; check its permissions".to_owned();
+    if is_due {
+        let new = || Starting { since: shutdown.since, start: Start::default(), lifting_since: None };
+        return start(input, shutdown, starting.get_or_insert_with(new), update);
+    }
+    if !has_booted {
+        notify_while_stopped(input, shutdown, is_new, &mut update);
+    }
+    Effects { report: Some(update), has_booted, ..Effects::default() }
+}
+
+/// Returns the pods to their nodes, and then removes the policy.
+fn start(input: &Input<'_>, shutdown: &Shutdown, starting: &mut Starting, mut update: Update) -> Effects {
+    let Input { facts, settings, now, .. } = *input;
+    if starting.lifting_since.is_some_and(|since| now >= after(since, LIFT_SECONDS)) {
+        let cause = "the service cannot remove the policy; check its permissions".to_owned();
         alert(input, &mut update, "applications cannot start", cause);
-    } else if !is_starting && now >= after(shutdown.since, REMINDER_SECONDS) {
+    }
+    let mut effects = Effects { report: Some(update), has_booted: true, ..Effects::default() };
+
+    match starting.start.step(facts, settings, now) {
+        StartStep::Bind(bindings) => effects.bindings = bindings,
+        StartStep::Wait => {}
+        StartStep::Lift => {
+            starting.lifting_since.get_or_insert(now);
+            // A later shutdown may have taken the policy over since the facts were read.
+            effects.lift = facts.shutdown_policy.known().filter(|policy| policy.since <= Some(shutdown.since)).cloned();
+        }
+    }
+    effects.starting = (!shutdown.is_starting && effects.lift.is_none()).then_some(shutdown.since);
+    effects
+}
+
+/// Announces the shutdown, its failure, or that no power-off has followed.
+fn notify_while_stopped(input: &Input<'_>, shutdown: &Shutdown, is_new: bool, update: &mut Update) {
+    let now = input.now;
+    if let Some(failure) = &shutdown.failure {
+        return notify_of_failure(input, shutdown, failure, update);
+    }
+    if now >= after(shutdown.since, REMINDER_SECONDS) {
         let age = duration(now.duration_since(shutdown.since).as_secs());
         let cause = format!("{} began a shutdown {age} ago, and no node has reported a new boot", shutdown.author());
-        alert(input, &mut update, "the cluster is still shut down", cause);
-    } else if is_new && !is_starting {
+        return alert(input, update, "the cluster is still shut down", cause);
+    }
+
+    // A repeated command resolves what the user was told of the one before.
+    let was_alerted = !std::mem::take(&mut update.1.check.get_or_insert_default().told).is_empty();
+    if is_new || was_alerted {
         let began = Notification::new(MessageKind::Shutdown, Severity::Info, "the cluster is being shut down")
             .line(format!("requested by {}", shutdown.author()))
             .line("after the power-on, maint lets the applications start")
             .next_step(NextStep::optional("To start them now", command!("maint start")));
-        reports::queue(&mut update, began, input);
+        reports::queue(update, began, input);
     }
+}
 
-    // A later shutdown may have taken the policy over since the facts were read.
-    let lift = facts.shutdown_policy.known().filter(|policy| is_due && policy.since <= Some(shutdown.since)).cloned();
-    Effects { report: Some(update), lift, ended: None, is_starting }
+fn notify_of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure, update: &mut Update) {
+    let headline = match input.facts.shutdown_policy {
+        Observation::Absent { .. } => "the shutdown has failed before it stopped anything",
+        _ => "the shutdown has failed, and applications are off",
+    };
+    let omitted = (failure.omitted > 0).then(|| format!("and {} more", failure.omitted));
+    let failed = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
+        .line(format!("{}; a power-off now may lose data", failure.cause))
+        .lines(failure.remaining.iter().map(|one| format!("not stopped: {one}")).chain(omitted))
+        .next_step(NextStep::required("To try again", command!("maint shutdown")));
+
+    // The failure of a repeated command is news, even if no poll has seen the time between the two.
+    send_alert(input, update, format!("failed {}", shutdown.since), failed);
 }
 
 /// When pods start whatever is missing. After a further outage, the nodes get the whole time again.
-fn release_deadline(input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckStatus) -> jiff::Timestamp {
+fn release_deadline(input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckStatus) -> Timestamp {
     let booted = || input.facts.nodes.valid().filter(|node| release::has_booted(shutdown, node));
     let seen = Boots::of(&check.boots);
     if check.round < MAX_RESTARTS && booted().any(|node| seen.has_node(node) && !seen.has_boot(node)) {
@@ -124,14 +197,18 @@ fn release_deadline(input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckSta
     check.deadline.as_ref().and_then(Time::instant).unwrap_or_else(|| after(input.now, RELEASE_SECONDS))
 }
 
-/// Tells the user once, and then reminds.
 fn alert(input: &Input<'_>, update: &mut Update, headline: &str, cause: String) {
-    let told = &mut update.1.check.get_or_insert_default().told;
-    let is_new = told.iter().all(|known| known != headline);
-    *told = vec![headline.to_owned()];
+    let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline).line(cause);
+    send_alert(input, update, headline.to_owned(), alert);
+}
 
-    let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
-        .line(cause)
+/// Tells the user of a subject once, and then reminds.
+fn send_alert(input: &Input<'_>, update: &mut Update, subject: String, alert: Notification) {
+    let told = &mut update.1.check.get_or_insert_default().told;
+    let is_new = !told.contains(&subject);
+    *told = vec![subject];
+
+    let alert = alert
         .line(format!("without maint: {}", policy::lift_command()))
         .reason(Reason::ClusterShutDown.as_str())
         .needs_action(true)

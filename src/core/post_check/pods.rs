@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::boot::{BootTimes, is_outdated};
 use super::onset::{self, Onset};
-use super::{PassResult, PostCheckInput, SHOWN, checks, record};
+use super::{PassResult, PostCheckInput, SHOWN, checks, host_data, record};
 use crate::api::{Evidence, Reason, SourceId, Status, WorkingPods};
 use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
@@ -34,6 +34,8 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
     require_readable(draft, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
     let read = if request.is_dump { read_dump(draft, input) } else { recovery::read(draft, input) };
     let Some(workloads) = read else { return String::new().into() };
+
+    host_data::check(draft, input);
 
     let before = Before { boots: BootTimes::of(input.facts), record: record::before_boot(input.facts, input.settings) };
     let mut excused = Vec::new();

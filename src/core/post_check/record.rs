@@ -1,6 +1,6 @@
 //! Reads what the service and `maint shutdown` recorded of the workloads before a boot.
 
-use crate::api::{Document as _, WorkingPods, WorkingRecord, names};
+use crate::api::{Document as _, Shutdown, WorkingPods, WorkingRecord, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 
@@ -10,12 +10,18 @@ pub(crate) fn stored(facts: &Facts, settings: &Settings) -> Option<WorkingRecord
     WorkingRecord::parse(text).ok()
 }
 
+/// The last shutdown, unless the service has recorded the workloads since. It does so only after a post-check has passed or
+/// was accepted.
+pub(super) fn unverified_shutdown(facts: &Facts, settings: &Settings) -> Option<Shutdown> {
+    let shutdown = facts.shutdown(settings).document()?.clone();
+    stored(facts, settings).is_none_or(|record| record.at <= shutdown.since).then_some(shutdown)
+}
+
 /// The workloads that worked before the last boot of a checked node, or before a shutdown. `None` without a record from
 /// that time.
 pub(super) fn before_boot(facts: &Facts, settings: &Settings) -> Option<WorkingPods> {
     crate::mutant!(IgnoresRecord => return None);
-    let (record, shutdown) = (stored(facts, settings), facts.shutdown(settings));
-    let shutdown = shutdown.document().filter(|shutdown| record.as_ref().is_none_or(|own| own.at <= shutdown.since));
+    let (record, shutdown) = (stored(facts, settings), unverified_shutdown(facts, settings));
 
     let is_from_earlier_boot = |record: &WorkingRecord| {
         let has_booted = |node: &Node| record.boots.get(&node.metadata.name).is_some_and(|boot| *boot != node.boot_id);

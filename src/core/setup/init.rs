@@ -278,9 +278,7 @@ fn add_components(file: &mut Proposal, facts: &Facts, nodes: usize) {
     } else if let Some(key) = dns {
         file.add("The namespace of the cluster's DNS.", &format!("[coredns]\n{key}"));
     }
-    let managers =
-        facts.daemon_sets.valid().filter(|set| set.metadata.name == longhorn::MANAGER && !set.metadata.is_untrusted);
-    if let Some(key) = elsewhere(managers.map(|set| &set.metadata.namespace), &file.settings.longhorn.namespace) {
+    if let Some(key) = elsewhere(longhorn::namespaces(&facts.daemon_sets), &file.settings.longhorn.namespace) {
         file.add("The namespace of Longhorn.", &format!("[longhorn]\n{key}"));
     }
 }

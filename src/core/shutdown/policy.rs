@@ -1,56 +1,178 @@
 //! The admission policy that keeps pods from being scheduled. It changes no workload, so nothing has to be restored.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::plan::keeps_running;
+use super::pod_names::{self, any_of, literal};
+use super::spared::Spared;
+use crate::api::StoppedPods;
 use crate::api::names::{ANNOTATION_SHUTDOWN, SERVICE_BINDING, SHUTDOWN_POLICY};
 use crate::command;
 use crate::command::Command;
-use crate::facts::Namespace;
+use crate::config::Settings;
+use crate::facts::{Facts, Namespace, Pod};
 
-const API_VERSION: &str = "admissionregistration.k8s.io/v1";
+pub(super) const API_VERSION: &str = "admissionregistration.k8s.io/v1";
+/// `NAMESPACE/NAME` of the pod that a Binding is for.
+pub(super) const POD: &str = "(request.namespace + '/' + object.metadata.name)";
 
 /// The command that lets pods start without maint.
 pub fn lift_command() -> Command {
     command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}")
 }
 
-/// The ValidatingAdmissionPolicy. The scheduler copies its message to each pending pod. `owner` is the UID of maint's
-/// ClusterRoleBinding, with which the garbage collector removes it when maint is uninstalled.
-pub fn policy(owner: Option<&str>) -> Value {
-    let message = format!("the cluster is shut down; to end that, run maint start, or {}", lift_command().line());
+/// Which pods the scheduler may bind during a shutdown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rules {
+    /// The start time of the shutdown. A Binding with this annotation is admitted for any pod.
+    pub since: Timestamp,
+    /// The namespaces in which it may bind all pods but the `stopped` ones.
+    spared: BTreeSet<String>,
+    /// The namespaces that have such pods, or `waiting` ones.
+    mixed: BTreeSet<String>,
+    /// Patterns for those pods.
+    stopped: BTreeSet<String>,
+    /// Patterns for the pods that it may bind in any namespace.
+    needed: BTreeSet<String>,
+    /// Patterns for single pods that it may not bind in any case, because they would take the room of stopped pods.
+    waiting: BTreeSet<String>,
+}
+
+impl Rules {
+    /// `record` has the pods that an earlier command has stopped, whose replacements may not exist.
+    pub(super) fn of(
+        since: Timestamp,
+        spared: &Spared,
+        record: &StoppedPods,
+        facts: &Facts,
+        settings: &Settings,
+    ) -> Self {
+        let (mut mixed, mut stopped, mut needed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut stop = |namespace: &String, pattern| {
+            if spared.namespaces.contains_key(namespace) {
+                mixed.insert(namespace.clone());
+                stopped.insert(pattern);
+            }
+        };
+
+        for pod in facts.target_pods.valid().filter(|pod| !pod.mirror) {
+            let Some(pattern) = pod_names::of_pod(pod) else { continue };
+            match keeps_running(pod, spared, settings) {
+                None => stop(&pod.metadata.namespace, pattern),
+                // Where the namespace is spared, only a needed pod may outweigh a similar name of one that stops.
+                Some(_) if spared.namespaces.contains_key(&pod.metadata.namespace) => {
+                    needed.extend(spared.need_of(pod, settings).map(|_| pattern));
+                }
+                Some(_) => drop(needed.insert(pattern)),
+            }
+        }
+        for pod in &record.pods {
+            if !settings.shutdown.spare_namespaces.contains(&pod.workload.namespace) {
+                stop(&pod.workload.namespace, pod_names::of_workload(&pod.workload, &pod.name));
+            }
+        }
+
+        let mut waiting = BTreeSet::new();
+        for pod in facts.target_pods.valid().filter(|pod| waits_for_room(pod, record)) {
+            if keeps_running(pod, spared, settings).is_some() && spared.need_of(pod, settings).is_none() {
+                mixed.insert(pod.metadata.namespace.clone());
+                waiting.insert(format!("{}/{}", literal(&pod.metadata.namespace), literal(&pod.metadata.name)));
+            }
+        }
+
+        Self { since, spared: spared.namespaces.keys().cloned().collect(), mixed, stopped, needed, waiting }
+    }
+
+    /// These rules with what `current` stops in addition. `None` if that is nothing.
+    pub(super) fn extended(&self, current: &Self) -> Option<Self> {
+        let spared = &self.spared & &current.spared;
+        let (mixed, stopped) = (&self.mixed | &current.mixed, &self.stopped | &current.stopped);
+        let extended = Self { spared, mixed, stopped, ..self.clone() };
+        (extended != *self).then_some(extended)
+    }
+
+    /// Whether the scheduler may bind most pods of the namespace.
+    pub(super) fn spares(&self, namespace: &str) -> bool {
+        self.spared.contains(namespace)
+    }
+
+    /// The ValidatingAdmissionPolicy. The scheduler copies its message to each pending pod. `owner` is the UID of maint's
+    /// ClusterRoleBinding, with which the garbage collector removes it when maint is uninstalled.
+    pub fn policy(&self, owner: Option<&str>) -> Value {
+        let spared: Vec<String> = self.spared.iter().map(|namespace| format!("{}/.*", literal(namespace))).collect();
+        let variables = [
+            ("since", format!("'{}'", self.since)),
+            ("needed", any_of(&self.needed)),
+            ("spared", any_of(&spared)),
+            ("stopped", any_of(&self.stopped)),
+            ("waiting", any_of(&self.waiting)),
+        ];
+        let expression = format!(
+            "object.metadata.?annotations[?'{ANNOTATION_SHUTDOWN}'].orValue('') == variables.since || \
+             (!{POD}.matches(variables.waiting) && \
+             ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
+        );
+        let message = format!(
+            "the cluster is shut down since {}; to end that, run maint start, or {}",
+            self.since,
+            lift_command().line()
+        );
+        policy_for_bindings(metadata(SHUTDOWN_POLICY, owner), &variables, &expression, &message)
+    }
+
+    /// Its binding. It leaves out the namespaces in which nothing is stopped.
+    pub fn binding(&self, owner: Option<&str>) -> Value {
+        let mut binding = binding_of(metadata(SHUTDOWN_POLICY, owner));
+        binding["metadata"]["annotations"] = json!({ANNOTATION_SHUTDOWN: self.since});
+
+        let others = json!({"key": Namespace::NAME_LABEL, "operator": "NotIn", "values": &self.spared - &self.mixed});
+        binding["spec"]["matchResources"] = json!({"namespaceSelector": {"matchExpressions": [others]}});
+        binding
+    }
+}
+
+/// Whether the pod was pending for a lack of room before the shutdown. Once there is room, it is pending because the policy of
+/// an earlier command denies it, although it replaces no stopped pod.
+fn waits_for_room(pod: &Pod, record: &StoppedPods) -> bool {
+    let lacks_room = |message: &str| message.contains("Insufficient ") || message.contains("Too many pods");
+    let is_denied = pod.node_name.is_none() && pod.conditions.iter().any(|one| one.message.contains(SHUTDOWN_POLICY));
+    (pod.unschedulable().is_some_and(lacks_room) || is_denied)
+        && !record.pods.iter().any(|stopped| stopped.is_succeeded_by(pod))
+}
+
+/// A policy with one validation for the Bindings of pods.
+pub(super) fn policy_for_bindings(
+    metadata: Value,
+    variables: &[(&str, String)],
+    expression: &str,
+    message: &str,
+) -> Value {
+    let variables: Value = variables.iter().map(|(name, value)| json!({"name": name, "expression": value})).collect();
     json!({
         "apiVersion": API_VERSION,
         "kind": "ValidatingAdmissionPolicy",
-        "metadata": metadata(owner),
+        "metadata": metadata,
         "spec": {
             "failurePolicy": "Fail",
             "matchConstraints": {"resourceRules": [
                 {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods/binding", "bindings"]},
             ]},
-            "validations": [{"expression": "false", "reason": "Forbidden", "message": message}],
+            "variables": variables,
+            "validations": [{"expression": expression, "reason": "Forbidden", "message": message}],
         },
     })
 }
 
-/// Its binding, which applies it to all namespaces but the spared ones.
-pub fn binding(owner: Option<&str>, since: Timestamp, spared: &[String]) -> Value {
-    let mut metadata = metadata(owner);
-    metadata["annotations"] = json!({ANNOTATION_SHUTDOWN: since});
-    let others = json!({"key": Namespace::NAME_LABEL, "operator": "NotIn", "values": spared});
-    json!({
-        "apiVersion": API_VERSION,
-        "kind": "ValidatingAdmissionPolicyBinding",
-        "metadata": metadata,
-        "spec": {
-            "policyName": SHUTDOWN_POLICY,
-            "validationActions": ["Deny"],
-            "matchResources": {"namespaceSelector": {"matchExpressions": [others]}},
-        },
-    })
+/// The binding of the policy with the same metadata.
+pub(super) fn binding_of(metadata: Value) -> Value {
+    let spec = json!({"policyName": metadata["name"], "validationActions": ["Deny"]});
+    json!({"apiVersion": API_VERSION, "kind": "ValidatingAdmissionPolicyBinding", "metadata": metadata, "spec": spec})
 }
 
-fn metadata(owner: Option<&str>) -> Value {
+pub(super) fn metadata(name: &str, owner: Option<&str>) -> Value {
     let reference = |uid| json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "name": SERVICE_BINDING, "uid": uid});
-    json!({"name": SHUTDOWN_POLICY, "ownerReferences": Vec::from_iter(owner.map(reference))})
+    json!({"name": name, "ownerReferences": Vec::from_iter(owner.map(reference))})
 }

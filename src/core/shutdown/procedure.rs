@@ -1,44 +1,55 @@
 //! The steps of `maint shutdown`: record, end the runs, block the scheduler, delete wave by wave, and wait for the volumes.
 //!
-//! Each step follows from fresh facts. Only the time limits and the count of replacements are in memory, so a second
-//! command resets them.
+//! Each step follows from fresh facts. Only the time limits and the counts are in memory, so a second command resets them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod document;
+mod replacements;
+mod waves;
 
 use jiff::Timestamp;
 
-use super::plan::{Plan, Position, is_primary};
+use self::replacements::Replacements;
+use self::waves::Waves;
+use super::grant::Grant;
+use super::plan::Plan;
+use super::policy::Rules;
+use super::record;
 use super::remaining::{Remaining, Stays, attached_volumes};
 use super::unread::Unread;
-use crate::api::{Phase, Shutdown, WorkingPods, after, names};
+use super::warnings::Warning;
+use crate::api::{Phase, Shutdown, ShutdownFailure, StoppedPods, after, names};
 use crate::config::Settings;
-use crate::drain::is_pinned;
-use crate::facts::{Facts, FailureKind, Metadata, Node, Observation, Pod, Restriction, cnpg};
-use crate::post_check::working_pods;
+use crate::facts::{Facts, Metadata, Observation, Restriction};
 use crate::text::{count, list};
 
 /// The runs get one part in this many of the time.
 const RUN_SHARE: i64 = 3;
-/// How many pods of a controller are deleted that were scheduled despite the policy. An API server can lag behind.
-const MAX_REPLACEMENTS: usize = 3;
 /// How long the volumes may take to detach if something else keeps the shutdown from succeeding.
 const DETACH_SECONDS: i64 = 60;
-/// The most names in a line of progress.
+/// How often the command tries to give the service its right when nothing else is left to do.
+const MAX_LAST_GRANTS: usize = 10;
+/// The most names in a line of progress, and in the record of a failure.
 const MAX_NAMES: usize = 5;
 
 /// What the command does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Stores the document, guarded by the resourceVersion of `maint-control`. That is `None` if it does not exist.
-    Record(Shutdown, Option<String>),
+    /// Stores the document, and the record of the pods if there is one. The write is guarded by the resourceVersion of
+    /// `maint-control`, which is `None` if that does not exist.
+    Record(Shutdown, Option<StoppedPods>, Option<String>),
     /// Cancels these runs.
     Cancel(Vec<String>),
-    /// Creates or updates the policy, for all namespaces but these.
-    Block(Timestamp, Vec<String>),
-    /// Tries to schedule a pod in this namespace as a dry run, and calls [`Procedure::confirm`] if the policy denies it.
-    Confirm(String),
+    /// Creates or updates the policy.
+    Block(Rules),
+    /// Updates the policy, but does not create it again.
+    Extend(Rules),
+    /// Tries to schedule a pod in this namespace as a dry run. It succeeds if the policy of the shutdown with this start
+    /// time denies that.
+    Confirm(String, Timestamp),
     /// Deletes these pods, with their own grace periods.
     Delete(Vec<Metadata>),
+    /// Gives the service the first right. It has the second already.
+    Grant(Grant, Option<Grant>),
     /// Reads again after a pause.
     Wait,
     /// Ends the command.
@@ -56,8 +67,23 @@ pub enum Ending {
     Unknown(Unread),
     /// `maint start`, the service or the removal of the policy has ended the shutdown.
     Lifted,
+    /// `maint start` or the service is returning the pods to their nodes, and will then end it.
+    Starting,
     /// Another `maint shutdown` has taken over.
     Replaced,
+}
+
+/// How far the command has come. Each time is the start time in its document.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CommandPhase {
+    /// It has changed nothing.
+    Reading,
+    /// It has sent its document. Whether that is stored shows in the next facts.
+    Recording(Timestamp),
+    /// It ends the runs, and creates the policy.
+    Blocking(Timestamp),
+    /// The policy has denied a dry run, so pods may be deleted.
+    Stopping(Timestamp),
 }
 
 /// The state of one `maint shutdown`.
@@ -67,23 +93,26 @@ pub struct Procedure {
     own_pod: Option<String>,
     runs_deadline: Timestamp,
     deadline: Timestamp,
-    /// The start time in the document of this command. Whether that is stored shows in the next facts.
-    since: Option<Timestamp>,
-    is_recorded: bool,
-    is_confirmed: bool,
-    /// The latest wave that has started, and the end of its share of the time.
-    wave: Option<(Position, Timestamp)>,
-    /// The UIDs of the pods that had a node when the policy was confirmed.
-    original: Option<BTreeSet<String>>,
-    /// By the UID of their controller, those that have got one since.
-    replacements: BTreeMap<String, BTreeSet<String>>,
+    phase: CommandPhase,
+    /// The rules of the policy, once they have been sent.
+    rules: Option<Rules>,
+    waves: Waves,
+    replacements: Option<Replacements>,
+    /// The right that the service has, and how often the end has waited for a new one.
+    granted: Option<Grant>,
+    last_grants: usize,
     /// Since when no wave has had a pod.
     emptied: Option<Timestamp>,
+    /// Whether the last step has found everything stopped.
     was_stopped: bool,
+    /// What the first complete plan warned of, including what it leaves running.
+    pub warnings: Option<Vec<Warning>>,
     /// What the last step did or waited for.
     pub progress: String,
     /// The pods that still ran, and the volumes that were still attached, when all of them were last read.
     pub unfinished: Vec<String>,
+    /// Whether the service lacks the right to return a stopped pod to its node.
+    pub lacks_grant: bool,
 }
 
 impl Procedure {
@@ -94,80 +123,84 @@ impl Procedure {
             own_pod,
             runs_deadline: after(now, seconds / RUN_SHARE),
             deadline: after(now, seconds),
-            since: None,
-            is_recorded: false,
-            is_confirmed: false,
-            wave: None,
-            original: None,
-            replacements: BTreeMap::new(),
+            phase: CommandPhase::Reading,
+            rules: None,
+            waves: Waves::default(),
+            replacements: None,
+            granted: None,
+            last_grants: 0,
             emptied: None,
             was_stopped: false,
+            warnings: None,
             progress: "reading the cluster".to_owned(),
             unfinished: Vec::new(),
+            lacks_grant: false,
         }
     }
 
     /// Whether the command has tried to change anything.
-    pub const fn has_begun(&self) -> bool {
-        self.since.is_some()
+    pub fn has_begun(&self) -> bool {
+        self.phase != CommandPhase::Reading
     }
 
-    /// Records that the policy has denied a dry run.
-    pub const fn confirm(&mut self) {
-        self.is_confirmed = true;
+    /// Whether the document is that of this command.
+    pub fn owns(&self, shutdown: &Shutdown) -> bool {
+        match self.phase {
+            CommandPhase::Reading => false,
+            CommandPhase::Recording(since) | CommandPhase::Blocking(since) | CommandPhase::Stopping(since) => {
+                shutdown.since == since && shutdown.by == self.by
+            }
+        }
+    }
+
+    /// Records that a step has succeeded.
+    pub fn on_success(&mut self, step: &Step) {
+        match step {
+            Step::Confirm(_, since) => self.phase = CommandPhase::Stopping(*since),
+            Step::Extend(rules) => self.rules = Some(rules.clone()),
+            Step::Grant(grant, _) => (self.granted, self.lacks_grant) = (Some(grant.clone()), false),
+            _ => {}
+        }
+    }
+
+    /// What the receivers are told if the command ends for this cause. `remaining` replaces the names of what is unfinished.
+    pub fn failure(&self, cause: String, remaining: &[Remaining]) -> ShutdownFailure {
+        let mut remaining = match remaining {
+            [] => self.unfinished.clone(),
+            described => described.iter().map(ToString::to_string).collect(),
+        };
+        let omitted = remaining.len().saturating_sub(MAX_NAMES);
+        remaining.truncate(MAX_NAMES);
+        ShutdownFailure { cause, remaining, omitted }
     }
 
     /// Decides the next step. The facts are the [`super::SOURCES`], and the policy as read after them.
     pub fn step(&mut self, facts: &Facts, settings: &Settings, now: Timestamp) -> Step {
         let was_stopped = std::mem::take(&mut self.was_stopped);
-        self.count_replacements(facts);
-        let plan = Plan::excluding(facts, settings, self.own_pod.as_deref(), |pod| self.returns(pod));
+        if let Some(replacements) = &mut self.replacements {
+            replacements.count(facts);
+        }
+        let plan = Plan::excluding(facts, settings, self.own_pod.as_deref(), |pod| {
+            self.replacements.as_ref().is_some_and(|replacements| replacements.keeps_returning(pod))
+        });
+
         let unread: Vec<Unread> = plan.unread.iter().cloned().chain(Unread::own(facts)).collect();
-        if let Some(forbidden) = unread.iter().find(|one| one.failure == Some(FailureKind::Forbidden)) {
+        if let Some(forbidden) = unread.iter().find(|one| one.is_forbidden()) {
             return Step::End(Ending::Unknown(forbidden.clone()));
         }
         if let Some(failed) = unread.iter().find(|one| one.failure.is_some()) {
             return self.wait(format!("waiting to read {failed}"));
         }
+        self.observe(&plan, facts, settings);
 
-        let running = plan.pods().map(|pod| format!("Pod {}", pod.metadata.full_name()));
-        let holding = plan.holding_data().map(|one| one.object.clone());
-        let attached = attached_volumes(facts);
-        self.unfinished = running.chain(holding).chain(attached.iter().map(|name| format!("Volume {name}"))).collect();
-
-        let shutdown = match self.own_document(facts, settings, now) {
-            Ok(shutdown) => shutdown,
+        let record = match self.prepare(&plan, facts, settings, now) {
+            Ok(record) => record,
             Err(step) => return *step,
         };
-        if let Some(step) = self.end_runs(facts, shutdown.has_policy, now) {
-            return step;
-        }
-        if let Some(step) = self.block_scheduler(&plan, shutdown, facts, settings) {
-            return step;
-        }
-        crate::mutant!(SkipsDetach if plan.pods().all(Pod::is_terminating) => return Step::End(Ending::Stopped));
-        if let Some(step) = self.stop_pods(&plan, facts, now) {
-            return step;
-        }
-
-        let emptied = *self.emptied.get_or_insert(now);
-        let holding: Vec<Remaining> = plan.holding_data().cloned().collect();
-        // A backup or a rebuild detaches its volume by itself.
-        let is_hopeless = holding.iter().any(|one| one.reason != Stays::AttachedWithoutPod);
-        if is_hopeless && (attached.is_empty() || now >= after(emptied, DETACH_SECONDS)) {
-            return Step::End(Ending::Incomplete(holding));
-        }
-        if !attached.is_empty() || !holding.is_empty() {
-            return self.wait(format!("waiting for volumes to detach: {}", list(&attached, MAX_NAMES)));
-        }
-
-        if let Some(malformed) = unread.into_iter().next() {
-            return Step::End(Ending::Unknown(malformed));
-        }
-
-        // The lists are not from one instant, and a replacement takes a moment to appear.
-        self.was_stopped = true;
-        if was_stopped { Step::End(Ending::Stopped) } else { Step::Wait }
+        crate::mutant!(SkipsDetach if plan.pods().all(crate::facts::Pod::is_terminating) => return Step::End(Ending::Stopped));
+        let step = self.stop_pods(&plan, facts, now);
+        let step = step.unwrap_or_else(|| self.finish(&plan, unread.into_iter().next(), was_stopped, facts, now));
+        self.grant_before(step, &record, facts)
     }
 
     fn wait(&mut self, progress: String) -> Step {
@@ -175,23 +208,71 @@ impl Procedure {
         Step::Wait
     }
 
+    /// Keeps what the result needs to say.
+    fn observe(&mut self, plan: &Plan<'_>, facts: &Facts, settings: &Settings) {
+        self.warnings.get_or_insert_with(|| {
+            let left = plan.remaining.iter().map(Warning::of_remaining);
+            left.chain(plan.warnings(facts, settings)).collect()
+        });
+
+        let running = plan.pods().map(|pod| format!("Pod {}", pod.metadata.full_name()));
+        let holding = plan.holding_data().map(|one| one.object.clone());
+        let attached = attached_volumes(facts).into_iter().map(|name| format!("Volume {name}"));
+        self.unfinished = running.chain(holding).chain(attached).collect();
+    }
+
+    /// The stored record, if the pods of the plan may be deleted. Otherwise the step that must come first.
+    fn prepare(
+        &mut self,
+        plan: &Plan<'_>,
+        facts: &Facts,
+        settings: &Settings,
+        now: Timestamp,
+    ) -> Result<StoppedPods, Box<Step>> {
+        let shutdown = self.own_document(facts, settings, now)?;
+        let stored = facts.stopped_pods(settings).unwrap_or_else(|| record::empty(shutdown.since));
+        let rules = Rules::of(shutdown.since, &plan.spared, &stored, facts, settings);
+        let step = self.end_runs(facts, shutdown.has_policy, now);
+        if let Some(step) = step.or_else(|| self.block_scheduler(rules, &shutdown, facts, settings)) {
+            return Err(Box::new(step));
+        }
+
+        let record = record::extended(&stored, plan.pods(), facts);
+        if record != stored {
+            "recording where the pods run".clone_into(&mut self.progress);
+            return Err(Box::new(Step::Record(shutdown, Some(record), control_version(facts, settings))));
+        }
+        Ok(record)
+    }
+
     /// The active document of this command, or else the step that stores it or ends the command.
     fn own_document(&mut self, facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Shutdown, Box<Step>> {
         let stored = facts.shutdown(settings);
-        let is_own = stored.document().is_some_and(|stored| Some(stored.since) == self.since && stored.by == self.by);
-        self.is_recorded |= is_own;
+        let is_own = stored.document().is_some_and(|stored| self.owns(stored));
+        if let CommandPhase::Recording(since) = self.phase
+            && is_own
+        {
+            self.phase = CommandPhase::Blocking(since);
+        }
 
+        let is_recorded = matches!(self.phase, CommandPhase::Blocking(_) | CommandPhase::Stopping(_));
         let is_lifted =
             |shutdown: &Shutdown| shutdown.has_policy && matches!(facts.shutdown_policy, Observation::Absent { .. });
         let step = match stored {
+            Restriction::Active(shutdown) if is_own && shutdown.is_starting => Step::End(Ending::Starting),
             Restriction::Active(shutdown) if is_own && !is_lifted(&shutdown) => return Ok(shutdown),
-            Restriction::Active(_) if self.is_recorded && !is_own => Step::End(Ending::Replaced),
-            _ if self.is_recorded => Step::End(Ending::Lifted),
+            Restriction::Active(_) if is_recorded && !is_own => Step::End(Ending::Replaced),
+            _ if is_recorded => Step::End(Ending::Lifted),
             earlier => {
-                let shutdown = new_document(&self.by, &earlier, facts, settings, now);
-                self.since = Some(shutdown.since);
+                let shutdown = document::new(&self.by, &earlier, facts, settings, now);
+                self.phase = CommandPhase::Recording(shutdown.since);
                 "halting maintenance".clone_into(&mut self.progress);
-                Step::Record(shutdown, control_version(facts, settings))
+
+                // While the policy has lasted, the pods of the earlier command have had no other nodes.
+                let is_continued = earlier.is_set() && facts.shutdown_policy.known().is_some();
+                let record = facts.stopped_pods(settings).filter(|_| is_continued);
+                let record = record.map(|record| StoppedPods { since: shutdown.since, ..record });
+                Step::Record(shutdown, record, control_version(facts, settings))
             }
         };
         Err(Box::new(step))
@@ -215,120 +296,106 @@ impl Procedure {
         Some(self.wait(format!("waiting for run {} on {} ({})", run.metadata.name, run.node_name, run.phase)))
     }
 
+    /// `rules` are those that the pods need now.
     fn block_scheduler(
         &mut self,
-        plan: &Plan<'_>,
-        shutdown: Shutdown,
+        rules: Rules,
+        shutdown: &Shutdown,
         facts: &Facts,
         settings: &Settings,
     ) -> Option<Step> {
-        if shutdown.has_policy && self.is_confirmed {
-            return None;
-        }
+        let has_own_policy = facts.shutdown_policy.known().is_some_and(|policy| policy.since == Some(shutdown.since));
+        let step = match self.rules.as_ref().filter(|_| has_own_policy) {
+            None => {
+                self.rules = Some(rules.clone());
+                Step::Block(rules)
+            }
+            // The node of a run has rebooted by now.
+            Some(_) if !shutdown.has_policy => {
+                let shutdown =
+                    Shutdown { has_policy: true, boots: document::boots(facts, settings), ..shutdown.clone() };
+                Step::Record(shutdown, None, control_version(facts, settings))
+            }
+            Some(sent) if matches!(self.phase, CommandPhase::Stopping(_)) => Step::Extend(sent.extended(&rules)?),
+            Some(sent) => {
+                let of_pods = facts.target_pods.valid().map(|pod| pod.metadata.namespace.as_str());
+                let blocked = of_pods.chain(["default", "kube-public"]).find(|namespace| !sent.spares(namespace))?;
+                Step::Confirm(blocked.to_owned(), shutdown.since)
+            }
+        };
 
         "keeping new pods from being scheduled".clone_into(&mut self.progress);
-        if facts.shutdown_policy.known().is_none_or(|policy| policy.since != Some(shutdown.since)) {
-            return Some(Step::Block(shutdown.since, plan.spared.keys().cloned().collect()));
-        }
-        if !shutdown.has_policy {
-            // The node of a run has rebooted by now.
-            let shutdown = Shutdown { has_policy: true, boots: boots(facts, settings), ..shutdown };
-            return Some(Step::Record(shutdown, control_version(facts, settings)));
-        }
-
-        let namespaces = facts.target_pods.valid().map(|pod| pod.metadata.namespace.as_str()).chain(["default"]);
-        let mut blocked = namespaces.filter(|namespace| !plan.spared.contains_key(*namespace));
-        blocked.next().map(|namespace| Step::Confirm(namespace.to_owned()))
+        Some(step)
     }
 
-    /// Starts the next wave when the earlier ones are empty, or when the last has used its share of the time.
+    /// `None` if no wave has a pod.
     fn stop_pods(&mut self, plan: &Plan<'_>, facts: &Facts, now: Timestamp) -> Option<Step> {
-        let scheduled = || facts.target_pods.valid().filter(|pod| pod.node_name.is_some());
-        self.original.get_or_insert_with(|| scheduled().map(|pod| pod.metadata.uid.clone()).collect());
-        let first = plan.waves.first()?;
+        self.replacements.get_or_insert_with(|| Replacements::since(facts));
+        plan.waves.first()?;
         self.emptied = None;
 
-        let later: Vec<Position> = plan
-            .waves
-            .iter()
-            .map(|wave| wave.position)
-            .filter(|position| self.wave.is_none_or(|(started, _)| *position > started))
-            .collect();
-        let is_over = self.wave.is_none_or(|(started, until)| first.position > started || now >= until);
-        if let Some(next) = later.first().filter(|_| is_over) {
-            // The volumes need a share too.
-            let shares = i64::try_from(later.len()).unwrap_or(i64::MAX).saturating_add(1);
-            self.wave = Some((*next, after(now, self.deadline.duration_since(now).as_secs() / shares)));
-        }
+        let started = self.waves.advance(plan, facts, now, self.deadline);
+        let Some(latest) = started.last() else { return Some(self.wait_for_volumes(facts)) };
+        let pods = || started.iter().flat_map(|wave| &wave.pods);
+        let names = list(pods().map(|pod| pod.metadata.full_name()), MAX_NAMES);
+        self.progress = format!("stopping {latest} ({}): {names}", count(pods().count(), "pod"));
 
-        let started =
-            || plan.waves.iter().filter(|wave| self.wave.is_some_and(|(started, _)| wave.position <= started));
-        let pods = || started().flat_map(|wave| &wave.pods);
         let due: Vec<Metadata> = pods().filter(|pod| !pod.is_terminating()).map(|pod| pod.metadata.clone()).collect();
-        let (wave, names) = (started().next_back()?, list(pods().map(|pod| pod.metadata.full_name()), MAX_NAMES));
-        self.progress = format!("stopping {wave} ({}): {names}", count(pods().count(), "pod"));
+        self.lacks_grant |= !due.is_empty();
         Some(if due.is_empty() { Step::Wait } else { Step::Delete(due) })
     }
 
-    fn count_replacements(&mut self, facts: &Facts) {
-        let Some(original) = &self.original else { return };
-        for pod in
-            facts.target_pods.valid().filter(|pod| pod.node_name.is_some() && !original.contains(&pod.metadata.uid))
-        {
-            let Some(controller) = &pod.controller else { continue };
-            let seen = self.replacements.entry(controller.uid.clone()).or_default();
-            if seen.len() < MAX_REPLACEMENTS {
-                seen.insert(pod.metadata.uid.clone());
-            }
-        }
+    fn wait_for_volumes(&mut self, facts: &Facts) -> Step {
+        self.wait(format!("waiting for volumes to detach: {}", list(attached_volumes(facts), MAX_NAMES)))
     }
 
-    fn returns(&self, pod: &Pod) -> bool {
-        let seen = pod.controller.as_ref().and_then(|controller| self.replacements.get(&controller.uid));
-        let is_new = self.original.as_ref().is_some_and(|original| !original.contains(&pod.metadata.uid));
-        is_new && seen.is_some_and(|seen| !seen.contains(&pod.metadata.uid))
+    /// Decides the result when no wave has a pod. `malformed` is an object that could not be read.
+    fn finish(
+        &mut self,
+        plan: &Plan<'_>,
+        malformed: Option<Unread>,
+        was_stopped: bool,
+        facts: &Facts,
+        now: Timestamp,
+    ) -> Step {
+        let emptied = *self.emptied.get_or_insert(now);
+        let holding: Vec<Remaining> = plan.holding_data().cloned().collect();
+        let is_detached = attached_volumes(facts).is_empty();
+
+        // A backup or a rebuild detaches its volume by itself.
+        let is_hopeless = holding.iter().any(|one| one.reason != Stays::AttachedWithoutPod);
+        if is_hopeless && (is_detached || now >= after(emptied, DETACH_SECONDS)) {
+            return Step::End(Ending::Incomplete(holding));
+        }
+        if !is_detached || !holding.is_empty() {
+            return self.wait_for_volumes(facts);
+        }
+        if let Some(malformed) = malformed {
+            return Step::End(Ending::Unknown(malformed));
+        }
+
+        // The lists are not from one instant, and a replacement takes a moment to appear.
+        self.was_stopped = true;
+        if was_stopped { Step::End(Ending::Stopped) } else { Step::Wait }
+    }
+
+    /// Uses a pause to give the service the right for the replacements that have appeared. Without that right the nodes can
+    /// still be switched off, so a failure delays no deletion, and the end only for a few attempts.
+    fn grant_before(&mut self, step: Step, record: &StoppedPods, facts: &Facts) -> Step {
+        let Some(policy) = facts.shutdown_policy.known().filter(|_| !matches!(step, Step::Delete(_))) else {
+            return step;
+        };
+        let grant = Grant::of(record, policy, facts);
+        self.lacks_grant = !record.pods.is_empty() && self.granted.as_ref() != Some(&grant);
+        if !self.lacks_grant {
+            return step;
+        }
+
+        self.last_grants += usize::from(matches!(step, Step::End(_)));
+        if self.last_grants > MAX_LAST_GRANTS { step } else { Step::Grant(grant, self.granted.clone()) }
     }
 }
 
 fn control_version(facts: &Facts, settings: &Settings) -> Option<String> {
     Some(facts.config_map(settings, names::CONTROL_CONFIG_MAP)?.metadata.resource_version.clone())
-}
-
-/// A shutdown that follows an unfinished one keeps what that knew of the pods that it has stopped.
-fn new_document(
-    by: &str,
-    earlier: &Restriction<Shutdown>,
-    facts: &Facts,
-    settings: &Settings,
-    now: Timestamp,
-) -> Shutdown {
-    let (mut workloads, mut pinned_databases) = match earlier {
-        Restriction::Active(earlier) => (earlier.workloads.clone(), earlier.pinned_databases.clone()),
-        _ => (WorkingPods::default(), BTreeMap::new()),
-    };
-    workloads = workloads.merged(&working_pods(facts, settings, now).unwrap_or_default());
-
-    for pod in facts.target_pods.valid().filter(|pod| is_primary(pod, facts)) {
-        let Some((cluster, node)) = cnpg::instance_of(pod).zip(pod.node_name.as_ref()) else { continue };
-        let name = format!("{}/{cluster}", pod.metadata.namespace);
-        if is_pinned(pod, node, facts) && pinned_databases.values().all(|names| !names.contains(&name)) {
-            pinned_databases.entry(node.clone()).or_default().push(name);
-        }
-    }
-
-    let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-    let since = earlier.document().map_or(now, |earlier| now.max(after(earlier.since, 1)));
-    let boots = boots(facts, settings);
-    Shutdown { by: by.to_owned(), since, boots, workloads, pinned_databases, has_policy: false, has_ended: false }
-}
-
-/// The reboot of a run is no power-on, so a node that still expects one is left out.
-fn boots(facts: &Facts, settings: &Settings) -> BTreeMap<String, String> {
-    let expects_reboot = |node: &Node| {
-        let mut runs = facts.maintenances.valid().filter(|run| run.in_flight() && run.node_name == node.metadata.name);
-        runs.any(|run| matches!(run.phase.effective(), Phase::Acting | Phase::Returning))
-    };
-    let expected =
-        facts.nodes.valid().filter(|node| node.is_ready() && !node.is_ignored(settings) && !expects_reboot(node));
-    expected.map(|node| (node.metadata.name.clone(), node.boot_id.clone())).collect()
 }

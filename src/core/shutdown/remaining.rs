@@ -2,7 +2,8 @@
 
 use serde::Serialize;
 
-use crate::drain::Operator;
+use crate::config::Settings;
+use crate::drain::{DeletionCheck, Operator};
 use crate::facts::longhorn::AttachState;
 use crate::facts::{Access, Facts, Pod, Storage};
 
@@ -11,14 +12,26 @@ crate::api::names! {
     Stays, "reason to stay", {
         /// Its namespace is spared.
         Spared = "spared",
+        /// The stop or the start needs it, as they need storage, the network and maint.
+        Needed = "needed",
+        /// It serves a webhook that the stop or the start needs.
+        ServesWebhook = "serves-webhook",
         /// It is a static pod, or a DaemonSet's pod without data.
         PartOfNode = "part-of-node",
         /// Nothing would recreate it.
         NoController = "no-controller",
+        /// Its controller is being deleted, or the API server may refuse its replacement.
+        NotReplaced = "not-replaced",
+        /// Its claim or its volume is being deleted, and only the pod keeps it.
+        DestroysVolume = "destroys-volume",
+        /// It is unknown whether its claims are being deleted.
+        ClaimsUnknown = "claims-unknown",
         /// Its replacement does not go through the scheduler.
         Returns = "returns",
         /// Its kubelet cannot confirm that it has stopped.
         NodeNotReady = "node-not-ready",
+        /// Its node is in `ignore_nodes`, and is off.
+        NodeOff = "node-off",
         /// It serves a volume to a pod that stays.
         ServesVolume = "serves-volume",
         /// It runs the command.
@@ -36,7 +49,15 @@ impl Stays {
     /// The cause, and what the user can do.
     pub const fn describe(self) -> &'static str {
         match self {
-            Self::Spared => "its namespace is spared; scale its workload to zero, or move it to another namespace",
+            Self::Spared => "its namespace is in spare_namespaces; remove it there, or scale the workload to zero",
+            Self::Needed => "the stop or the start needs it; stop it yourself when everything else has stopped",
+            Self::ServesWebhook => {
+                "it serves a webhook that the stop or the start needs; run the webhook in a pod that holds no data"
+            }
+            Self::NotReplaced => "it would not be replaced",
+            Self::DestroysVolume => "its deletion would destroy a volume",
+            Self::ClaimsUnknown => "its claims could not be read, so its deletion might destroy a volume",
+            Self::NodeOff => "its node is in ignore_nodes and is off",
             Self::PartOfNode => "it is a static pod; move its manifest away",
             Self::NoController => "it has no controller, so nothing would recreate it; stop it yourself",
             Self::Returns => {
@@ -62,38 +83,66 @@ pub struct Remaining {
     pub reason: Stays,
     /// Whether it can lose data. The shutdown then does not succeed.
     pub holds_data: bool,
+    /// The cause and the remedy for this object, if the drain's checks know more than the reason says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
 }
 
 impl std::fmt::Display for Remaining {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}", self.object, self.reason.describe())
+        write!(f, "{}: {}", self.object, self.detail.as_deref().unwrap_or(self.reason.describe()))
     }
 }
 
 impl Remaining {
     /// `None` for a pod that is meant to keep running, and holds no data.
-    pub(super) fn of_pod(pod: &Pod, reason: Stays) -> Option<Self> {
-        let is_infrastructure = matches!(reason, Stays::Spared | Stays::PartOfNode);
-        // Infrastructure has host paths for its sockets and logs, and an application for its data.
-        let may_write_to_host = || pod.lasting_volumes.iter().any(|volume| volume.access == Access::Writable);
-        let holds_data = matches!(reason, Stays::Rook | Stays::KubeVirt)
-            || has_volume(pod)
-            || (!is_infrastructure && may_write_to_host());
+    pub(super) fn of_pod(pod: &Pod, reason: Stays, deletion: &DeletionCheck<'_>) -> Option<Self> {
+        let detail =
+            matches!(reason, Stays::DestroysVolume | Stays::NotReplaced).then(|| match deletion.obstacle(pod) {
+                Some(obstacle) => Some(format!("it {obstacle}; {}", obstacle.remedy())),
+                None => deletion.rejection(pod).map(|rejection| format!("it {rejection}")),
+            });
 
-        let object = format!("Pod {}", pod.metadata.full_name());
-        (holds_data || !is_infrastructure).then_some(Self { object, reason, holds_data })
+        let is_meant = matches!(reason, Stays::Spared | Stays::Needed | Stays::ServesWebhook | Stays::PartOfNode);
+        let (object, holds_data) = (format!("Pod {}", pod.metadata.full_name()), holds_data(pod, reason));
+        (holds_data || !is_meant).then_some(Self { object, reason, holds_data, detail: detail.flatten() })
     }
 
-    /// The volumes of Longhorn that stay attached when their pods have stopped.
-    pub(super) fn volumes(facts: &Facts) -> impl Iterator<Item = Self> {
+    /// The volumes that stay attached when their pods have stopped, or because their node is off.
+    pub(super) fn volumes(facts: &Facts, settings: &Settings) -> Vec<Self> {
+        let volume =
+            |name: &str, reason| Self { object: format!("Volume {name}"), reason, holds_data: true, detail: None };
+
         let attachments = facts.longhorn_attachments.valid();
-        let others = attachments.filter(|one| one.tickets.iter().any(|ticket| !ticket.is_for_pod()));
-        others.map(|one| Self {
-            object: format!("Volume {}", one.volume),
-            reason: Stays::AttachedWithoutPod,
-            holds_data: true,
-        })
+        let for_tasks = attachments.filter(|one| one.tickets.iter().any(|ticket| !ticket.is_for_pod()));
+        let for_tasks = for_tasks.map(|one| volume(&one.volume, Stays::AttachedWithoutPod));
+
+        let is_off = |node: &str| facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(settings));
+        let stranded = facts.volume_attachments.valid().filter(|one| is_off(&one.node_name)).map(|one| {
+            let detail = format!("it is attached to {}, which is off; switch that node on", one.node_name);
+            let name = one.persistent_volume.as_deref().unwrap_or(&one.metadata.name);
+            Self { detail: Some(detail), ..volume(name, Stays::NodeOff) }
+        });
+        for_tasks.chain(stranded).collect()
     }
+}
+
+/// Whether a pod that stays for this reason can lose data.
+pub(super) fn holds_data(pod: &Pod, reason: Stays) -> bool {
+    match reason {
+        Stays::Rook | Stays::KubeVirt => true,
+        // Nothing writes on a node that is off. A volume that is still attached there counts by itself.
+        Stays::NodeOff => false,
+        // The host paths of infrastructure hold the state of the node.
+        Stays::Needed | Stays::PartOfNode => has_volume(pod),
+        Stays::Spared | Stays::ServesWebhook | Stays::NotReplaced => has_data(pod),
+        _ => has_volume(pod) || pod.lasting_volumes.iter().any(|volume| volume.access == Access::Writable),
+    }
+}
+
+/// Whether the pod has a volume, or writes to a host path that is not one of the system's.
+pub(super) fn has_data(pod: &Pod) -> bool {
+    has_volume(pod) || !pod.node_content.data_paths.is_empty()
 }
 
 /// Whether the pod has a claim or a network volume.

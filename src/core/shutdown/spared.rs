@@ -1,53 +1,173 @@
-//! The namespaces whose pods keep running: those that stop the others, and that let them start again.
+//! What keeps running: the workloads that stop the others and let them start again, and what they may depend on.
+//!
+//! A component such as a storage driver has more parts than maint can name. So its namespace is spared, except for the
+//! pods that hold data and are not known to be among those parts.
 
 use std::collections::BTreeMap;
 
-use crate::api::names;
+use super::order::is_controller;
+use super::remaining::{has_data, has_volume};
+use crate::api::{WorkloadName, names};
 use crate::config::Settings;
 use crate::drain::Operator;
-use crate::facts::{DaemonSet, Facts, network};
-use crate::gates::resembles_node_service;
+use crate::facts::{DaemonSet, Facts, ImageName, Pod, Webhook, network};
+use crate::gates::{announces_addresses, is_instance_manager, resembles_node_service};
+
+/// The ends of the names of the images with which the controller of a CSI driver attaches and provisions volumes.
+const CSI_SIDECARS: [&str; 4] = ["csi-attacher", "csi-provisioner", "external-attacher", "external-provisioner"];
+
+crate::api::names! {
+    /// Why a namespace or a workload is spared.
+    SparedFor, "reason to spare", {
+        /// It is `kube-system`.
+        Kubernetes = "Kubernetes",
+        /// It runs the cluster's DNS.
+        Dns = "DNS",
+        /// It stores, attaches or mounts volumes.
+        Storage = "storage",
+        /// It runs maint, or the pods of a run.
+        Maint = "maint",
+        /// Each node needs it for the network or the volumes of its pods.
+        NodeService = "network or storage",
+        /// It announces addresses, which can be that of the API.
+        Address = "announces addresses",
+        /// It serves a webhook that changes pods, or that can refuse them.
+        PodWebhook = "a webhook for pods",
+        /// It serves a webhook that can refuse maint's other writes.
+        OwnWebhook = "a webhook for maint's objects",
+        /// Users need it to stop their virtual machines.
+        KubeVirt = "KubeVirt",
+        /// The settings list it.
+        Configured = "spare_namespaces",
+    }
+}
+
+/// The namespaces and the workloads that a shutdown spares.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Spared {
+    /// The namespaces in which the pods without data keep running. In one that the settings list, all pods do.
+    pub namespaces: BTreeMap<String, SparedFor>,
+    /// The workloads that keep running wherever they are, because the stop or the start needs them.
+    pub workloads: BTreeMap<WorkloadName, SparedFor>,
+}
 
 /// Whether the pods of a node need this DaemonSet for their network or their volumes.
 pub(super) fn is_needed_by_pods(set: &DaemonSet) -> bool {
     !set.metadata.is_untrusted && (network::plugin_of(set).is_some() || resembles_node_service(set))
 }
 
-/// Each spared namespace, with its first reason.
-pub(super) fn namespaces(facts: &Facts, settings: &Settings) -> BTreeMap<String, &'static str> {
-    let mut spared = BTreeMap::new();
-    let mut spare = |namespace: &str, why| {
-        spared.entry(namespace.to_owned()).or_insert(why);
-    };
+impl Spared {
+    /// Each namespace and workload has its first reason, unless the settings list the namespace.
+    pub(super) fn of(facts: &Facts, settings: &Settings) -> Self {
+        let mut spared = Self::default();
+        spared.add_namespace("kube-system", SparedFor::Kubernetes);
+        spared.add_namespace(&settings.coredns.namespace, SparedFor::Dns);
+        spared.add_namespace(&settings.longhorn.namespace, SparedFor::Storage);
 
-    spare("kube-system", "Kubernetes");
-    spare(&settings.coredns.namespace, "DNS");
-    spare(&settings.longhorn.namespace, "storage");
-    // A run that rolls back still needs its pods.
-    let own = [&settings.namespace, &settings.action.pod.namespace, &settings.matrix.pod_log_namespace];
-    for namespace in own.map(String::as_str).into_iter().chain([names::CANARY, names::HOOKS]) {
-        spare(namespace, "maint");
+        // A run that rolls back still needs its pods.
+        let own = [&settings.namespace, &settings.action.pod.namespace, &settings.matrix.pod_log_namespace];
+        for namespace in own.map(String::as_str).into_iter().chain([names::CANARY, names::HOOKS]) {
+            spared.add_namespace(namespace, SparedFor::Maint);
+        }
+
+        for set in facts.daemon_sets.valid().filter(|set| is_needed_by_pods(set)) {
+            let (namespace, name) = (set.metadata.namespace.clone(), set.metadata.name.clone());
+            spared.add_namespace(&namespace, SparedFor::NodeService);
+            spared
+                .workloads
+                .insert(WorkloadName { namespace, kind: "DaemonSet".to_owned(), name }, SparedFor::NodeService);
+        }
+        for pod in facts.target_pods.valid() {
+            spared.add_component(pod);
+        }
+        for webhook in
+            facts.fail_closed_webhooks().filter(|webhook| webhook.affects_shutdown()).chain(facts.injectors())
+        {
+            spared.add_webhook(webhook, facts);
+        }
+
+        let configured = settings.shutdown.spare_namespaces.iter();
+        spared.namespaces.extend(configured.map(|namespace| (namespace.clone(), SparedFor::Configured)));
+        spared
     }
 
-    for set in facts.daemon_sets.valid().filter(|set| is_needed_by_pods(set)) {
-        spare(&set.metadata.namespace, "network or storage");
-    }
-    let webhooks = facts.validating_webhooks.valid().chain(facts.mutating_webhooks.valid());
-    for webhook in webhooks.flat_map(|all| &all.fail_closed).filter(|webhook| webhook.affects_pods()) {
-        spare(&webhook.namespace, "a webhook for pods");
+    fn add_namespace(&mut self, namespace: &str, reason: SparedFor) {
+        self.namespaces.entry(namespace.to_owned()).or_insert(reason);
     }
 
-    // Users need these to stop what maint cannot.
-    for pod in facts.target_pods.valid() {
-        if Operator::of_pod(pod) == Some(Operator::Rook) {
-            spare(&pod.metadata.namespace, "storage");
-        } else if Operator::KubeVirt.controllers().iter().any(|controller| controller.runs_in(pod)) {
-            spare(&pod.metadata.namespace, "KubeVirt");
+    fn add_workload(&mut self, pod: &Pod, reason: SparedFor) {
+        if let Some(workload) = pod.workload_name() {
+            self.workloads.entry(workload).or_insert(reason);
         }
     }
 
-    for namespace in &settings.shutdown.spare_namespaces {
-        spare(namespace, "spare_namespaces");
+    fn add_component(&mut self, pod: &Pod) {
+        let (namespace, images) = (&pod.metadata.namespace, || pod.node_content.all_images());
+        let is_csi_sidecar =
+            |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::of(image).repository.ends_with(name));
+
+        if is_instance_manager(pod) || Operator::of_pod(pod) == Some(Operator::Rook) {
+            self.add_namespace(namespace, SparedFor::Storage);
+        } else if Operator::KubeVirt.controllers().iter().any(|controller| controller.runs_in(pod)) {
+            self.add_namespace(namespace, SparedFor::KubeVirt);
+        } else if images().any(is_csi_sidecar) {
+            self.add_workload(pod, SparedFor::Storage);
+        } else if images().any(|image| announces_addresses(image)) {
+            self.add_workload(pod, SparedFor::Address);
+        }
     }
-    spared
+
+    fn add_webhook(&mut self, webhook: &Webhook, facts: &Facts) {
+        let reason = if webhook.affects_pods() { SparedFor::PodWebhook } else { SparedFor::OwnWebhook };
+        let backends = backends(webhook, facts);
+        for pod in backends.iter().flatten() {
+            self.add_workload(pod, reason);
+        }
+
+        // A webhook for pods leaves out its own namespace if that has what its backend needs in order to start.
+        if backends.is_none() || (webhook.affects_pods() && !webhook.may_cover(&webhook.namespace, facts)) {
+            self.add_namespace(&webhook.namespace, reason);
+        }
+    }
+
+    /// Why the stop or the start needs the pod, if it does.
+    pub(super) fn need_of(&self, pod: &Pod, settings: &Settings) -> Option<SparedFor> {
+        let namespace = pod.metadata.namespace.as_str();
+        let as_part = self.namespaces.get(namespace).filter(|_| {
+            let is_of_operator = matches!(Operator::of_pod(pod), Some(Operator::Longhorn | Operator::Rook));
+            let is_own = pod.is_own(&settings.namespace) || [names::CANARY, names::HOOKS].contains(&namespace);
+            is_of_operator || is_own || is_instance_manager(pod) || serves_its_node(pod)
+        });
+        pod.workload_name().and_then(|workload| self.workloads.get(&workload)).or(as_part).copied()
+    }
+
+    /// Whether the pod's namespace keeps it running.
+    pub(super) fn covers(&self, pod: &Pod) -> bool {
+        match self.namespaces.get(&pod.metadata.namespace) {
+            Some(SparedFor::Configured) => true,
+            Some(_) => !has_data(pod) && !is_controller(pod),
+            None => false,
+        }
+    }
+}
+
+/// Whether a pod beside a component looks like a part of it, such as a storage engine or a virtual switch. Its host paths
+/// then hold the state of the node, and not that of an application.
+fn serves_its_node(pod: &Pod) -> bool {
+    let is_critical = pod.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"));
+    (is_critical || pod.is_controlled_by("DaemonSet"))
+        && pod.violations.has_any_at_baseline(&["privileged", "hostNetwork"])
+        && !has_volume(pod)
+}
+
+/// The pods behind a webhook's Service. `None` if the Services were not read, or if it selects none by label.
+pub(super) fn backends<'a>(webhook: &Webhook, facts: &'a Facts) -> Option<Vec<&'a Pod>> {
+    facts.webhook_services.known()?;
+    let mut services = facts.webhook_services.valid();
+    let found =
+        services.find(|one| one.metadata.namespace == webhook.namespace && one.metadata.name == webhook.service);
+    let Some(service) = found.filter(|service| !service.is_external_name) else { return Some(Vec::new()) };
+
+    let is_backend = |pod: &&Pod| pod.metadata.namespace == webhook.namespace && service.selects(&pod.metadata.labels);
+    (!service.selector.is_empty()).then(|| facts.target_pods.valid().filter(is_backend).collect())
 }

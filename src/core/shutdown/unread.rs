@@ -3,7 +3,8 @@
 use std::fmt;
 
 use crate::api::SourceId;
-use crate::facts::{Facts, FailureKind, Item, Listed, Observation};
+use crate::config::Settings;
+use crate::facts::{Facts, FailureKind, Item, Listed, Observation, longhorn};
 
 /// A source that could not be read in full.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,8 +21,13 @@ impl fmt::Display for Unread {
 }
 
 impl Unread {
+    /// Whether the caller may not read it.
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.failure == Some(FailureKind::Forbidden)
+    }
+
     /// Those of the sources of a plan.
-    pub(super) fn all(facts: &Facts) -> Vec<Self> {
+    pub(super) fn all(facts: &Facts, settings: &Settings) -> Vec<Self> {
         let all = [
             Self::required(SourceId::Nodes, &facts.nodes),
             Self::required(SourceId::TargetPods, &facts.target_pods),
@@ -36,10 +42,37 @@ impl Unread {
             Self::optional(SourceId::LonghornAttachments, &facts.longhorn_attachments),
             Self::optional(SourceId::CnpgClusters, &facts.cnpg_clusters),
             Self::optional(SourceId::PersistentVolumes, &facts.persistent_volumes),
+            Self::optional(SourceId::PersistentVolumeClaims, &facts.persistent_volume_claims),
+            Self::optional(SourceId::Namespaces, &facts.namespaces),
+            Self::optional(SourceId::WebhookServices, &facts.webhook_services),
             Self::optional(SourceId::VolumeServices, &facts.volume_services),
             Self::optional(SourceId::VolumeEndpoints, &facts.volume_endpoints),
+            Self::longhorn_elsewhere(facts, settings),
         ];
         all.into_iter().flatten().collect()
+    }
+
+    /// Longhorn's volumes are read from the configured namespace, where there are none if it runs in another.
+    fn longhorn_elsewhere(facts: &Facts, settings: &Settings) -> Option<Self> {
+        let namespaces = || longhorn::namespaces(&facts.daemon_sets);
+        let actual = namespaces().next().filter(|_| namespaces().all(|name| *name != settings.longhorn.namespace))?;
+        let what =
+            format!("{}: Longhorn runs in namespace {actual}; set [longhorn] namespace", SourceId::LonghornVolumes);
+        Some(Self { failure: None, what })
+    }
+
+    /// The sources without which a start cannot return pods. It does without a malformed object.
+    pub(super) fn of_start(facts: &Facts) -> impl Iterator<Item = Self> {
+        let all = [
+            Self::required(SourceId::ConfigMaps, &facts.config_maps),
+            Self::required(SourceId::Nodes, &facts.nodes),
+            Self::required(SourceId::TargetPods, &facts.target_pods),
+            Self::required(SourceId::StatefulSets, &facts.stateful_sets),
+            Self::failed(SourceId::PersistentVolumes, &facts.persistent_volumes),
+            Self::failed(SourceId::MutatingWebhooks, &facts.mutating_webhooks),
+            Self::failed(SourceId::WebhookServices, &facts.webhook_services),
+        ];
+        all.into_iter().flatten().filter(|one| one.failure.is_some())
     }
 
     /// Those of maint's own objects, which only the procedure needs.

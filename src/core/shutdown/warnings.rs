@@ -1,92 +1,95 @@
-//! What a user should know before confirming a shutdown.
+//! What a user should know before confirming a shutdown. The cost of deleting a pod comes from the drain's checks.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod access;
+mod losses;
 
+use std::collections::BTreeSet;
+
+use super::plan::Plan;
+use super::remaining::Remaining;
 use crate::config::Settings;
-use crate::drain::workload_of;
-use crate::facts::{Facts, ImageName, Pod, cnpg};
+use crate::facts::{Facts, Node, Observation, Pod, cnpg};
 use crate::text::{duration, list};
 
-/// The most names in one warning.
-const MAX_NAMES: usize = 10;
-const DNS_PORT: i64 = 53;
+/// A sentence, which may list objects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Warning {
+    before: String,
+    names: Vec<String>,
+    after: String,
+}
 
-/// The last parts of the names of images that can be on the way to the API, to a receiver or to other images: tunnels,
-/// the DNS server of a LAN, and registries.
-const ON_THE_WAY: [&str; 16] = [
-    "cloudflared",
-    "tailscale",
-    "headscale",
-    "netbird",
-    "wireguard",
-    "wg-easy",
-    "teleport",
-    "rancher",
-    "kube-vip",
-    "pihole",
-    "adguardhome",
-    "blocky",
-    "dns-server",
-    "registry",
-    "harbor-core",
-    "zot",
-];
+impl Warning {
+    /// The most names that the text of a plan has in one warning.
+    pub const MAX_NAMES: usize = 10;
 
-/// `stopped` are the pods of all waves.
-pub(super) fn of(
-    stopped: &[&Pod],
-    spared: &BTreeMap<String, &'static str>,
-    facts: &Facts,
-    settings: &Settings,
-) -> Vec<String> {
-    let names = |is_named: &dyn Fn(&Pod) -> bool| {
-        let name = |pod: &&Pod| {
-            format!(
-                "{}/{}",
-                pod.metadata.namespace,
-                workload_of(pod).map_or(pod.metadata.name.as_str(), |(_, name)| name)
-            )
-        };
-        let found: BTreeSet<String> = stopped.iter().filter(|pod| is_named(pod)).map(name).collect();
-        (!found.is_empty()).then(|| list(found, MAX_NAMES))
-    };
-
-    let cuts_off = names(&|pod| may_cut_off(pod, settings)).map(|names| {
-        format!(
-            "stopping {names} may cut off this command, notifications or image pulls; if so, add the namespace to \
-             [shutdown] spare_namespaces"
-        )
-    });
-    let jobs = names(&|pod| pod.is_controlled_by("Job"))
-        .map(|names| format!("the interruption counts as a failure of Job {names}"));
-    let has_empty_dir =
-        |pod: &Pod| cnpg::cluster_of(pod).is_none() && pod.placement.empty_dirs.iter().any(|one| !one.in_memory);
-    let empty_dirs = names(&has_empty_dir).map(|names| format!("the emptyDir volumes of {names} are lost"));
-
-    let mut warnings: Vec<String> = [cuts_off, jobs, empty_dirs].into_iter().flatten().collect();
-    if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
-        warnings.extend(of_databases(spared, facts));
+    /// A sentence without a list.
+    pub const fn new(sentence: String) -> Self {
+        Self { before: sentence, names: Vec::new(), after: String::new() }
     }
-    warnings.extend(of_finished_jobs(spared, facts).into_iter().chain(of_runs(facts)));
 
-    let is_down = |node: &&crate::facts::Node| !node.is_ready() && !node.is_ignored(settings);
-    let down = list(facts.nodes.valid().filter(is_down).map(|node| &node.metadata.name), MAX_NAMES);
-    warnings.extend((!down.is_empty()).then(|| format!("not Ready, and so not waited for after the power-on: {down}")));
+    pub(super) fn of_remaining(remaining: &Remaining) -> Self {
+        let data = if remaining.holds_data { ", and holds data" } else { "" };
+        Self::new(format!("not stopped{data}: {remaining}"))
+    }
+
+    /// `None` without a name. Each one is listed once, in the given order.
+    fn listing(before: &str, names: impl IntoIterator<Item = String>, after: &str) -> Option<Self> {
+        let mut seen = BTreeSet::new();
+        let names: Vec<String> = names.into_iter().filter(|name| seen.insert(name.clone())).collect();
+        (!names.is_empty()).then(|| Self { before: before.to_owned(), names, after: after.to_owned() })
+    }
+
+    /// The sentence with at most `limit` names.
+    pub fn text(&self, limit: usize) -> String {
+        format!("{}{}{}", self.before, list(&self.names, limit), self.after)
+    }
+}
+
+/// The sentence with all names.
+impl std::fmt::Display for Warning {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.text(usize::MAX))
+    }
+}
+
+impl serde::Serialize for Warning {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// `namespace/name` of the pod's workload.
+fn name_of(pod: &Pod) -> String {
+    let workload = pod.workload_name();
+    format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
+}
+
+pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Vec<Warning> {
+    let stopped: Vec<&Pod> = plan.pods().collect();
+    let mut warnings = losses::of(&stopped, facts, settings);
+
+    warnings.extend(access::of(&stopped, facts, settings));
+    if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
+        warnings.extend(of_databases(&stopped, facts));
+    }
+    warnings.extend(of_finished_jobs(plan, facts).into_iter().chain(of_runs(facts)));
+
+    let is_down = |node: &&Node| !node.is_ready() && !node.is_ignored(settings);
+    let down = facts.nodes.valid().filter(is_down).map(|node| node.metadata.name.clone());
+    warnings.extend(Warning::listing("not Ready, and so not waited for after the power-on: ", down, ""));
+
+    let has_claims = stopped.iter().any(|pod| pod.placement.lasting_claims().next().is_some());
+    if has_claims && matches!(facts.persistent_volume_claims, Observation::NotQueried) {
+        let sentence = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
+        warnings.push(Warning::new(sentence.to_owned()));
+    }
+
+    warnings.extend(losses::of_scratch_volumes(&stopped));
     warnings
 }
 
-fn may_cut_off(pod: &Pod, settings: &Settings) -> bool {
-    let is_on_the_way = |image: &String| {
-        let last = ImageName::of(image).repository.rsplit('/').next();
-        last.is_some_and(|name| ON_THE_WAY.contains(&name))
-    };
-    let mut providers = settings.workloads.identity_providers.iter();
-    pod.node_content.images.iter().chain(pod.node_content.pulled_images.keys()).any(is_on_the_way)
-        || pod.host_ports.contains(&DNS_PORT)
-        || providers.any(|provider| provider.selector().matches(&pod.metadata.labels))
-}
-
-fn of_databases(spared: &BTreeMap<String, &'static str>, facts: &Facts) -> impl Iterator<Item = String> {
+fn of_databases(stopped: &[&Pod], facts: &Facts) -> impl Iterator<Item = Warning> {
     let longest =
         facts.cnpg_clusters.valid().map(|cluster| cluster.smart_shutdown_seconds).max().filter(|seconds| *seconds > 0);
     let connections = longest.map(|seconds| {
@@ -96,34 +99,37 @@ fn of_databases(spared: &BTreeMap<String, &'static str>, facts: &Facts) -> impl 
         )
     });
 
-    let is_spared_operator =
-        |pod: &&Pod| cnpg::is_operator(&pod.metadata) && spared.contains_key(&pod.metadata.namespace);
-    let operator = facts.target_pods.valid().find(is_spared_operator).map(|pod| {
+    let keeps_running = |pod: &&Pod| {
+        pod.node_name.is_some() && !pod.is_finished() && !stopped.iter().any(|other| std::ptr::eq(*other, *pod))
+    };
+    let mut operators = facts.target_pods.valid().filter(|pod| cnpg::is_operator(&pod.metadata));
+    let operator = operators.find(keeps_running).map(|pod| {
         format!(
             "CloudNativePG's operator keeps running in namespace {}, and may start a failover",
             pod.metadata.namespace
         )
     });
-    connections.into_iter().chain(operator)
+    connections.into_iter().chain(operator).map(Warning::new)
 }
 
 /// maint does not read CronJobs, but their finished Jobs show what the next ones will be.
-fn of_finished_jobs(spared: &BTreeMap<String, &'static str>, facts: &Facts) -> Option<String> {
-    let bound =
-        facts.jobs.valid().filter(|job| job.node_name.is_some() && !spared.contains_key(&job.metadata.namespace));
-    let names = list(bound.filter(|job| job.is_finished()).map(|job| job.metadata.full_name()), MAX_NAMES);
-    (!names.is_empty()).then(|| {
-        format!("a Job with nodeName starts even during a shutdown; if one of these is from a CronJob, suspend that: {names}")
-    })
+fn of_finished_jobs(plan: &Plan<'_>, facts: &Facts) -> Option<Warning> {
+    let is_stopped = |namespace: &String| !plan.spared.namespaces.contains_key(namespace);
+    let bound = facts.jobs.valid().filter(|job| job.node_name.is_some() && is_stopped(&job.metadata.namespace));
+    Warning::listing(
+        "a Job with nodeName starts even during a shutdown; if one of these is from a CronJob, suspend that: ",
+        bound.filter(|job| job.is_finished()).map(|job| job.metadata.full_name()),
+        "",
+    )
 }
 
-fn of_runs(facts: &Facts) -> impl Iterator<Item = String> {
+fn of_runs(facts: &Facts) -> impl Iterator<Item = Warning> {
     facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| {
         let (name, node) = (&run.metadata.name, &run.node_name);
-        if run.phase.effective().is_committed() {
+        Warning::new(if run.phase.effective().is_committed() {
             format!("run {name} on {node} is committed, and continues after the start")
         } else {
             format!("run {name} on {node} is cancelled first")
-        }
+        })
     })
 }

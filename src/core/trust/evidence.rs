@@ -150,7 +150,6 @@ impl<'a> Evidence<'a> {
 
     /// Whether a webhook configuration, which is cluster-scoped, names a Service in the namespace.
     fn serves_webhook(&self, namespace: &str) -> bool {
-        let configurations = self.facts.validating_webhooks.valid().chain(self.facts.mutating_webhooks.valid());
-        configurations.flat_map(|webhooks| &webhooks.fail_closed).any(|webhook| webhook.namespace == namespace)
+        self.facts.fail_closed_webhooks().any(|webhook| webhook.namespace == namespace)
     }
 }

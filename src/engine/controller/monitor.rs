@@ -57,8 +57,9 @@ pub struct Monitor {
 impl Monitor {
     /// Runs until it is dropped.
     pub async fn run(self) {
-        let servers_changed = Notify::new();
-        tokio::join!(biased; self.watch_servers(&servers_changed), Box::pin(self.poll_loop(&servers_changed)));
+        let changed = Notify::new();
+        let polls = Box::pin(self.poll_loop(&changed));
+        tokio::join!(biased; self.watch_servers(&changed), self.watch_shutdown(&changed), polls);
     }
 
     /// Triggers a poll when the EndpointSlice `kubernetes` changes. An API server is missing from it while stopped or
@@ -74,7 +75,19 @@ impl Monitor {
         .await;
     }
 
-    async fn poll_loop(&self, servers_changed: &Notify) {
+    /// Triggers a poll when the document of a shutdown changes. On a battery, the nodes go off seconds after its failure.
+    async fn watch_shutdown(&self, changed: &Notify) {
+        let Some(watches) = &self.watches else { return };
+        let mut known = None;
+        watch(&**watches, &self.context.clock, &WatchTarget::Control(self.settings.namespace.clone()), |control| {
+            if std::mem::replace(&mut known, control.shutdown) != known {
+                changed.notify_one();
+            }
+        })
+        .await;
+    }
+
+    async fn poll_loop(&self, changed: &Notify) {
         let (clock, mut memory, mut outboxes) =
             (&self.context.clock, MonitorState::default(), ReportOutboxes::default());
         let (mut housekeeping, mut run_delay) = (Housekeeping::default(), MIN_POLL_INTERVAL);
@@ -95,7 +108,7 @@ impl Monitor {
                 tokio::select! {
                     biased;
                     () = clock.sleep_until(next) => break,
-                    () = servers_changed.notified() => next = soonest,
+                    () = changed.notified() => next = soonest,
                     () = self.sinks.run_changed.notified() => {
                         is_busy |= clock.instant() < after_run;
                         next = next.min(after_run);
@@ -166,7 +179,7 @@ impl Monitor {
             self.write(report, status).await?;
         }
         *memory = next;
-        Box::pin(self.store_and_lift(&step, &facts)).await;
+        Box::pin(self.store_and_start(&step, &facts)).await;
         if !step.reports.is_empty() {
             self.reports(outboxes).await?;
         }
@@ -191,7 +204,7 @@ impl Monitor {
     }
 
     /// Performs the writes that the next poll repeats if they fail.
-    async fn store_and_lift(&self, step: &Step, facts: &Facts) {
+    async fn store_and_start(&self, step: &Step, facts: &Facts) {
         let ReportContext { reports, guard, .. } = &self.context;
         if !step.state.is_empty() {
             let stored = facts.config_map(&self.settings, names::STATE_CONFIG_MAP);
@@ -201,6 +214,16 @@ impl Monitor {
                 Ok(()) | Err(WriteError::Conflict(_)) => {}
                 Err(error) => {
                     tracing::warn!(category = error.category(), %error, "failed to store the monitor's state");
+                }
+            }
+        }
+
+        for binding in &step.bindings {
+            let (pod, node) = (binding.pod.full_name(), &binding.node);
+            match reports.bind(guard, binding).await {
+                Ok(()) => tracing::info!(pod, node, "returned the pod to its node"),
+                Err(error) => {
+                    tracing::warn!(pod, node, category = error.category(), %error, "failed to return the pod to its node");
                 }
             }
         }

@@ -188,6 +188,7 @@ mod tests {
             annotations: BTreeMap::new(),
             node: NodeState::default(),
             slice: None,
+            shutdown: None,
         }
     }
 

@@ -8,11 +8,12 @@ use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::BodyExt;
 use k8s_openapi::api::apps::v1::DaemonSet;
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::WatchParams;
 use kube::client::Body;
 use kube::core::Request;
+use maint_core::api::names;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::facts::{EndpointSlice, Item, Source};
 use serde_json::Value;
@@ -53,6 +54,8 @@ pub struct WatchEvent {
     pub node: NodeState,
     /// The complete EndpointSlice; `None` for other kinds.
     pub slice: Option<Box<Item<EndpointSlice>>>,
+    /// For `maint-control`, the document of the last shutdown.
+    pub shutdown: Option<String>,
 }
 
 /// The Node fields whose change triggers an immediate refresh. Others, such as taints and heartbeats, wait for the next
@@ -84,6 +87,8 @@ pub enum WatchTarget {
     DaemonSets,
     /// The EndpointSlices of this namespace.
     SlicesIn(String),
+    /// The ConfigMap `maint-control` of this namespace.
+    Control(String),
 }
 
 /// A stream of the existing objects, followed by each change. It ends when the server closes the watch.
@@ -208,6 +213,9 @@ impl Watches for KubeWatches {
             WatchTarget::Budgets => (api::all::<PodDisruptionBudget>(), None),
             WatchTarget::DaemonSets => (api::all::<DaemonSet>(), None),
             WatchTarget::SlicesIn(namespace) => (slices_in(namespace), None),
+            WatchTarget::Control(namespace) => {
+                (api::namespaced::<ConfigMap>(namespace), Some(format!("metadata.name={}", names::CONTROL_CONFIG_MAP)))
+            }
         };
         self.request(&objects, field_selector, limit)
     }
@@ -273,7 +281,10 @@ impl WatchEvent {
         let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
         let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
         let (node, slice) = (NodeState::of(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
-        Some(Self { name, uid, gone, revision: (generation, deleting), allows, finished, annotations, node, slice })
+        let shutdown = object["data"][names::CONTROL_SHUTDOWN_KEY].as_str().map(str::to_owned);
+
+        let revision = (generation, deleting);
+        Some(Self { name, uid, gone, revision, allows, finished, annotations, node, slice, shutdown })
     }
 }
 

@@ -15,6 +15,7 @@ use maint_core::history::thin_reports;
 use maint_core::jiff::Timestamp;
 use maint_core::monitor::{ConditionChange, VerifiedBoot};
 use maint_core::scheduling::requests::TriggerMarks;
+use maint_core::shutdown::Binding;
 use serde_json::Value;
 
 use super::{
@@ -97,7 +98,10 @@ pub trait Reports: Send + Sync {
     /// Reads the policy of a shutdown.
     fn shutdown_policy(&self, now: Timestamp) -> BoxFuture<'_, Observation<ShutdownPolicy>>;
 
-    /// Removes that policy, guarded by its resourceVersion.
+    /// Returns a pod to its node, guarded by its uid.
+    fn bind<'a>(&'a self, guard: &'a LeaseGuard, binding: &'a Binding) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Removes the policy of a shutdown, guarded by its resourceVersion.
     fn lift<'a>(&'a self, guard: &'a LeaseGuard, policy: &'a ShutdownPolicy) -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Deletes a finished Maintenance, guarded by its uid.
@@ -240,6 +244,10 @@ impl Reports for KubeReports {
 
     fn shutdown_policy(&self, now: Timestamp) -> BoxFuture<'_, Observation<ShutdownPolicy>> {
         Box::pin(shutdown_policy::read(&*self.calls, now))
+    }
+
+    fn bind<'a>(&'a self, guard: &'a LeaseGuard, binding: &'a Binding) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move { fenced(&*self.calls, guard, shutdown_policy::bind_request(binding)?).await.map(drop) })
     }
 
     fn lift<'a>(&'a self, guard: &'a LeaseGuard, policy: &'a ShutdownPolicy) -> BoxFuture<'a, Result<(), WriteError>> {

@@ -16,7 +16,7 @@ use super::patch::PatchType;
 use super::request::{Payload, Request, ServerResponse, Target};
 use super::select::{Fields, Labels, selectable};
 use super::watch::WatchRequest;
-use super::{Context, ListOptions, Listing, Part, Store, object, table};
+use super::{Context, ListOptions, Listing, ObjectKey, Part, Store, object, table};
 
 /// One API server's view of the store.
 #[derive(Debug, Clone, Copy)]
@@ -81,11 +81,7 @@ pub fn perform(store: &mut Store, request: &Request, view: &ServerView) -> Resul
         ("get", "status") if call.kind.status => call.get(store),
         ("create", "") if name.is_empty() => call.create(store),
         ("create", "eviction") if resource == "pods" => return call.evict(store),
-        // The scheduler writes to the store, so this is a dry run for a pod that does not exist.
-        ("create", "binding") if resource == "pods" => Err(match super::binding::denial(store, namespace) {
-            Some(message) => StatusError::new(403, "Forbidden", &message),
-            None => StatusError::new(404, "NotFound", format!("pods \"{name}\" not found")),
-        }),
+        ("create", "binding") if resource == "pods" => call.bind(store),
         ("update", "") => call.update(store, Part::Main),
         ("update", "status") if call.kind.status => call.update(store, Part::Status),
         ("patch", "") => call.patch(store, Part::Main),
@@ -228,6 +224,12 @@ impl Call<'_> {
             }
             other => Dispatched::Object(200, Arc::clone(other.object())),
         })
+    }
+
+    fn bind(&self, store: &mut Store) -> Result<Dispatched, StatusError> {
+        let (key, context) = (ObjectKey::pod(self.namespace, self.name), self.context());
+        super::binding::bind(store, &key, &self.request.json()?, context.dry_run, context.now)?;
+        Ok(Dispatched::Success(201, Value::Null))
     }
 
     fn evict(&self, store: &mut Store) -> Result<Dispatched, EvictionRefused> {

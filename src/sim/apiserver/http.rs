@@ -238,6 +238,11 @@ impl Inner {
             return Err(forbidden(user, request));
         }
         match &request.target {
+            Target::Resource { namespace, name, subresource, .. }
+                if subresource == "binding" && crate::scenarios::REPLICAS.contains(&user) =>
+            {
+                super::binding::refusal_of_service(&self.store, namespace, name, &request.json()?).map_or(Ok(()), Err)
+            }
             Target::Resource { group, resource, .. }
                 if !self.initializing.is_empty()
                     && !request.is_mutating()

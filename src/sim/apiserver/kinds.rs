@@ -106,6 +106,8 @@ const BUILT_IN: &[(&str, &str, &str, &str, &str)] = &[
     ),
     ("rbac.authorization.k8s.io", "v1", "ClusterRole", "clusterroles", ""),
     ("rbac.authorization.k8s.io", "v1", "ClusterRoleBinding", "clusterrolebindings", ""),
+    ("rbac.authorization.k8s.io", "v1", "Role", "roles", "n"),
+    ("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", "n"),
     ("apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", "sg"),
 ];
 

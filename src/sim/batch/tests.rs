@@ -91,7 +91,9 @@ fn regression_seeds_pass() {
 /// In this night, a Node is replaced after a boot has updated its kubelet to v1.34.8. Its next boot updates it again.
 #[test]
 fn a_replaced_node_keeps_the_version_of_its_kubelet() {
-    let outcome = simulate(Transport::Typed, &SimulationCase::of(17), true).expect("a runtime");
+    let case =
+        SimulationCase { kinds: [FaultKind::PowerCut, FaultKind::NodeReplaced].into(), ..SimulationCase::of(478) };
+    let outcome = simulate(Transport::Typed, &case, true).expect("a runtime");
 
     assert_eq!(outcome.failures, Vec::new(), "{}", outcome.details);
     assert!(outcome.hits.contains_key(&FaultKind::NodeReplaced), "{}", outcome.details);

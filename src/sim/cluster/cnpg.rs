@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::fixture::DATABASE_OPERATOR;
+use super::fixture::{self, DATABASE_OPERATOR};
 use super::{ClusterEvent, START_ANNOTATION, State, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
@@ -203,16 +203,9 @@ fn instance(cluster: &Value, name: &str, role: &str) -> Value {
     pod
 }
 
-/// The claim of an instance, and its volume, which any node can attach.
+/// The claim of an instance, and its volume.
 fn storage(namespace: &str, name: &str) -> [Value; 2] {
-    let (claim, volume) = (json!({"name": name, "namespace": namespace}), format!("pv-{namespace}-{name}"));
-    [
-        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": claim,
-            "spec": {"accessModes": ["ReadWriteOnce"], "volumeName": volume}, "status": {"phase": "Bound"}}),
-        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume},
-            "spec": {"accessModes": ["ReadWriteOnce"], "claimRef": claim, "fc": {"wwids": [volume]}},
-            "status": {"phase": "Bound"}}),
-    ]
+    fixture::bound_claim(namespace, name, &format!("pv-{namespace}-{name}"))
 }
 
 fn budget(cluster: &Value, role: &str, least: usize) -> Value {

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::{ClusterEvent, State, Write, deployments, observe};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
-use crate::apiserver::{ObjectKey, Store, object};
+use crate::apiserver::{ObjectKey, Store, binding, object};
 
 /// After this time, a pod in `disruptedPods` is assumed not to have been evicted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
@@ -79,13 +79,26 @@ fn stateful_set(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec
     let members =
         [("replicas", living), ("readyReplicas", ready), ("availableReplicas", ready), ("currentReplicas", living)];
     let mut writes = vec![put_status(key, found, &members)];
+
+    // Objects are stored without the API's defaults, so a set is ordered only if it says so.
+    let is_ordered = object::text(found, "/spec/podManagementPolicy") == "OrderedReady";
     for index in 0..found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1) {
         let name = format!("{}-{index}", key.name);
-        if !all.iter().any(|pod| object::name(pod) == name) {
+        let member = all.iter().find(|pod| object::name(pod) == name);
+        if member.is_none() {
             writes.push(Write::Create(from_template(found, &name)));
+        }
+        if is_ordered && !member.is_some_and(|pod| is_active(pod) && object::is_true(pod, "Ready")) {
+            break;
         }
     }
     writes
+}
+
+/// The node that the pod of a DaemonSet is on, or waits for.
+fn node_of_daemon(pod: &Value) -> &str {
+    let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    pod["spec"]["nodeName"].as_str().unwrap_or(object::text(required, "/nodeSelectorTerms/0/matchFields/0/values/0"))
 }
 
 /// One pod on each node that the template selects, cordoned or not. Of several pods on a node, the oldest stays.
@@ -107,10 +120,17 @@ fn daemon_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, 
         }
         desired += 1;
         let name = object::name(node);
-        let here: Vec<_> = pods.iter().filter(|pod| object::text(pod, "/spec/nodeName") == name).collect();
+        let here: Vec<_> = pods.iter().filter(|pod| node_of_daemon(pod) == name).collect();
         if here.is_empty() {
             let mut pod = from_template(found, &format!("{}-{}", key.name, state.random.suffix(5)));
-            object::map(&mut pod, "spec").insert("nodeName".to_owned(), json!(name));
+            // The scheduler's part shows only while a shutdown keeps it from binding the pod.
+            if binding::denial(store, &key.namespace, object::name(&pod)).is_some() {
+                let field = json!({"key": "metadata.name", "operator": "In", "values": [name]});
+                pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] =
+                    json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
+            } else {
+                object::map(&mut pod, "spec").insert("nodeName".to_owned(), json!(name));
+            }
             changes.push(Write::Create(pod));
         }
         let mut active: Vec<_> = here.iter().filter(|pod| is_active(pod)).collect();

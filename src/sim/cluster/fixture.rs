@@ -253,3 +253,15 @@ pub fn application(namespace: &str, name: &str, labels: &Value, replicas: i64) -
             "spec": {"maxUnavailable": 1, "selector": {"matchLabels": labels}}}),
     ]
 }
+
+/// A claim and its volume, which any node can attach.
+pub fn bound_claim(namespace: &str, name: &str, volume: &str) -> [Value; 2] {
+    let claim = json!({"name": name, "namespace": namespace});
+    [
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": claim,
+            "spec": {"accessModes": ["ReadWriteOnce"], "volumeName": volume}, "status": {"phase": "Bound"}}),
+        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume},
+            "spec": {"accessModes": ["ReadWriteOnce"], "claimRef": claim, "fc": {"wwids": [volume]}},
+            "status": {"phase": "Bound"}}),
+    ]
+}

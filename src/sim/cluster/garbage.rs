@@ -1,11 +1,12 @@
 //! Garbage collection of orphaned objects, and of pods on deleted or long-unreachable nodes.
 
 use jiff::Timestamp;
+use serde_json::Value;
 
 use super::{State, Write, nodes, observe};
 use crate::apiserver::{ObjectKey, Store, object};
 
-/// The garbage collector for ReplicaSets and pods, and the pod garbage collector.
+/// The garbage collector for ReplicaSets, pods and roles, and the pod garbage collector.
 pub fn collect(store: &Store) -> Vec<Write> {
     let mut writes = Vec::new();
     for (group, resource) in [("apps", "replicasets"), ("", "pods")] {
@@ -19,7 +20,23 @@ pub fn collect(store: &Store) -> Vec<Write> {
             }
         }
     }
+    writes.extend(orphaned_roles(store).map(Write::Remove));
     writes
+}
+
+/// The Roles and RoleBindings that belong to the binding of an admission policy that is gone.
+fn orphaned_roles(store: &Store) -> impl Iterator<Item = ObjectKey> {
+    const RBAC: &str = "rbac.authorization.k8s.io";
+    let is_orphaned = |role: &Value| {
+        let owner = object::text(role, "/metadata/ownerReferences/0/uid");
+        let mut bindings = store.all("admissionregistration.k8s.io", "validatingadmissionpolicybindings");
+        !owner.is_empty() && !bindings.any(|binding| object::uid(binding) == owner)
+    };
+
+    ["roles", "rolebindings"].into_iter().flat_map(move |resource| {
+        let orphaned = store.all(RBAC, resource).filter(move |role| is_orphaned(role));
+        orphaned.map(move |role| ObjectKey::new(RBAC, resource, object::namespace(role), object::name(role)))
+    })
 }
 
 /// Taint-based eviction. Pods on a node that stays unreachable are deleted, but terminate only when its kubelet

@@ -36,7 +36,9 @@ pub fn triggered_events(
         ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],
         ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, ClusterEvent::Budgets)],
         ("admissionregistration.k8s.io", "validatingadmissionpolicybindings") => {
-            vec![(settings.reaction, ClusterEvent::Schedule)]
+            let mut found = vec![(settings.reaction, ClusterEvent::Schedule)];
+            found.extend(after.is_none().then_some((settings.reaction, ClusterEvent::Garbage)));
+            found
         }
         ("", "services") => vec![(settings.slice_lag, ClusterEvent::Slices)],
         _ => Vec::new(),

@@ -38,11 +38,11 @@ fn schedulable(pod: &Value, node: &Value) -> bool {
 fn selects(pod: &Value, node: &Value) -> bool {
     let wanted = pod.at("/spec/nodeSelector").and_then(Value::as_object);
     let labels = node.at("/metadata/labels");
-    // Of node affinity, only the exclusion of nodes by name is modeled.
+    // Of node affinity, only the selection and the exclusion of nodes by name are modeled.
     let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     let field = &required["nodeSelectorTerms"][0]["matchFields"][0];
     let is_named = field["values"].as_array().is_some_and(|names| names.contains(&node["metadata"]["name"]));
-    !(is_named && field["operator"] == "NotIn")
+    field["operator"] != if is_named { "NotIn" } else { "In" }
         && wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
 }
 
@@ -54,6 +54,17 @@ fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -
         let mut here = placed.iter().filter(|(_, host)| *host == node);
         !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && selector.matches(other))
     })
+}
+
+/// Whether the node has the memory that the pod requests. Only the first container's request in `Gi` is modeled.
+pub(crate) fn has_room<'a>(pod: &Value, node: &Value, pods: impl Iterator<Item = &'a Value>) -> bool {
+    let gibibytes = |object: &Value, pointer| object::text(object, pointer).strip_suffix("Gi")?.parse::<u64>().ok();
+    let request = |pod: &Value| gibibytes(pod, "/spec/containers/0/resources/requests/memory");
+
+    let Some((needed, allocatable)) = request(pod).zip(gibibytes(node, "/status/allocatable/memory")) else {
+        return true;
+    };
+    needed + pods.filter_map(request).sum::<u64>() <= allocatable
 }
 
 /// Binds every pending pod. Where the real scheduler breaks a tie at random, this one takes the first node by name.
@@ -68,25 +79,30 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
     }
     let mut writes = Vec::new();
     for pod in waiting {
-        let mut candidates = Vec::new();
+        let (mut candidates, mut lacks_room) = (Vec::new(), false);
         for node in store.all("", "nodes") {
             let name = object::name(node);
             if schedulable(pod, node) && selects(pod, node) && satisfies_anti_affinity(pod, name, &placed) {
-                let pods = placed.iter().filter(|(_, host)| *host == name).map(|(pod, _)| *pod).collect();
-                candidates.push(Candidate { node, pods });
+                let pods: Vec<_> = placed.iter().filter(|(_, host)| *host == name).map(|(pod, _)| *pod).collect();
+                if has_room(pod, node, pods.iter().copied()) {
+                    candidates.push(Candidate { node, pods });
+                } else {
+                    lacks_room = true;
+                }
             }
         }
         let names = candidates.iter().map(|candidate| object::name(candidate.node));
         let best = scores::of(pod, &candidates).into_iter().map(Reverse).zip(names).min();
         let mut new = Value::clone(pod);
-        if let Some(message) = binding::denial(store, object::namespace(pod)) {
+        if let Some(message) = binding::denial(store, object::namespace(pod), object::name(pod)) {
             object::set_condition(&mut new, "PodScheduled", "False", "SchedulerError", &message, now);
         } else if let Some((_, name)) = best {
             placed.push((pod, name));
             object::map(&mut new, "spec").insert("nodeName".to_owned(), json!(name));
             object::set_condition(&mut new, "PodScheduled", "True", "", "", now);
         } else {
-            object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
+            let message = if lacks_room { "no node is available: Insufficient memory" } else { "no node is available" };
+            object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", message, now);
         }
         writes.push(Write::Put(ObjectKey::pod(object::namespace(pod), object::name(pod)), new));
     }

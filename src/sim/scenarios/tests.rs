@@ -14,6 +14,7 @@ mod hosts;
 mod metrics;
 mod one_server;
 mod plain_drain;
+mod power_cycle;
 mod queries;
 mod recoveries;
 mod request_counts;

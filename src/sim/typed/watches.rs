@@ -81,6 +81,7 @@ impl OpenWatch {
             WatchTarget::Budgets => ("policy", "v1", "poddisruptionbudgets"),
             WatchTarget::DaemonSets => ("apps", "v1", "daemonsets"),
             WatchTarget::SlicesIn(_) => ("discovery.k8s.io", "v1", "endpointslices"),
+            WatchTarget::Control(_) => ("", "v1", "configmaps"),
         }
     }
 
@@ -92,11 +93,12 @@ impl OpenWatch {
             WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => String::new(),
             WatchTarget::PodsOn(node) => format!("spec.nodeName={node}"),
             WatchTarget::ApiServers => "metadata.name=kubernetes".to_owned(),
+            WatchTarget::Control(_) => "metadata.name=maint-control".to_owned(),
             WatchTarget::Node(name) => format!("metadata.name={name}"),
         };
         Ok(WatchRequest {
             kind,
-            namespace: if let WatchTarget::SlicesIn(namespace) = &self.watched {
+            namespace: if let WatchTarget::SlicesIn(namespace) | WatchTarget::Control(namespace) = &self.watched {
                 namespace.clone()
             } else {
                 String::new()

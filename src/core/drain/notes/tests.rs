@@ -135,6 +135,25 @@ fn a_webhook_whose_backends_are_all_on_the_node_is_noted() {
 }
 
 #[test]
+fn an_injector_that_goes_down_with_the_pods_that_it_changes_is_warned_of() {
+    for (other_node, resource, is_warned) in [("n1", "pods", true), ("n2", "pods", false), ("n1", "secrets", false)] {
+        let endpoints = ["n1", other_node].map(|node| json!({"addresses": ["10.42.0.1"], "nodeName": node}));
+        let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": [resource]});
+        let facts = Facts {
+            mutating_webhooks: known(&[
+                json!({"webhooks": [{"name": "vault", "rules": [rule], "failurePolicy": "Ignore",
+                "clientConfig": {"service": {"namespace": "shop", "name": "hook"}}}]}),
+            ]),
+            webhook_endpoints: known(&[json!({"endpoints": endpoints,
+                "metadata": {"name": "x", "namespace": "shop", "labels": {"kubernetes.io/service-name": "hook"}}})]),
+            ..facts(&[("web", json!({}))])
+        };
+        let text = plan(&facts).to_string();
+        assert_eq!(text.contains("can start without what the webhook adds"), is_warned, "{text}");
+    }
+}
+
+#[test]
 fn the_budget_of_a_healthy_instance_manager_is_routine() {
     let labels = json!({"longhorn.io/component": "instance-manager"});
     for (desired, is_routine) in [(1, true), (2, false)] {

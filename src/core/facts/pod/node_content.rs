@@ -49,6 +49,11 @@ pub struct NodeContent {
 }
 
 impl NodeContent {
+    /// The images of all containers.
+    pub fn all_images(&self) -> impl Iterator<Item = &String> {
+        self.images.iter().chain(self.pulled_images.keys())
+    }
+
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
         let mut content = Self {

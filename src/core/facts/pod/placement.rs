@@ -31,6 +31,8 @@ pub struct Placement {
     pub node_selector: Labels,
     /// The tolerations without a time limit. The others only delay an eviction.
     tolerations: Shared<Vec<Toleration>>,
+    /// Whether it has scheduling gates, or names a scheduler other than the default one.
+    pub has_own_scheduling: bool,
 }
 
 /// An entry of `spec.tolerations`. A field that is not set is empty.
@@ -103,6 +105,8 @@ impl Placement {
         let (ephemeral, tolerations) = (ephemeral.into(), tolerations(spec)?.into());
         let companions = pod_terms(spec, "podAffinity")?.into_iter().flatten().collect();
         let (inline_drivers, avoided) = (drivers.into(), pod_terms(spec, "podAntiAffinity")?.into());
+        let has_own_scheduling = !spec.objects("schedulingGates")?.is_empty()
+            || spec.optional_str("schedulerName")?.is_some_and(|name| name != "default-scheduler");
         Ok(Self {
             empty_dirs,
             claims,
@@ -114,7 +118,13 @@ impl Placement {
             node_terms,
             node_selector,
             tolerations,
+            has_own_scheduling,
         })
+    }
+
+    /// The names of the `ephemeral` volumes, whose claims are deleted with the pod.
+    pub fn ephemeral_volumes(&self) -> impl Iterator<Item = &String> {
+        self.ephemeral.iter().filter_map(|at| self.claims.get(*at))
     }
 
     /// The claims that the pod's replacement would also use. It gets new ephemeral volumes.

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Pods;
 use crate::api::{Action, Evidence, Reason, SourceId, names};
 use crate::drain::{PodEntry, is_only_node, is_pinned};
-use crate::facts::{Endpoint, EndpointSlice, FailClosedWebhook, Namespace, Pod};
+use crate::facts::{Endpoint, EndpointSlice, Namespace, Pod, Webhook};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
 use crate::meta::selector::Labels;
 
 /// The fail-closed webhooks that have a rule for pods or nodes.
-pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a FailClosedWebhook> {
+pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a Webhook> {
     let validating = required(draft, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
     let mutating = required(draft, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
     let all = validating.into_iter().chain(mutating).flatten().flat_map(|configuration| &configuration.fail_closed);
@@ -21,16 +21,11 @@ pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&
 /// A Service and the webhooks that it serves.
 struct Backend<'a> {
     object: String,
-    webhooks: Vec<&'a FailClosedWebhook>,
+    webhooks: Vec<&'a Webhook>,
     ready: Vec<&'a Endpoint>,
 }
 
-pub(super) fn check<'a>(
-    draft: &mut Draft<'a>,
-    input: &'a GateInput<'a>,
-    webhooks: &[&'a FailClosedWebhook],
-    pods: Pods<'_, 'a>,
-) {
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, webhooks: &[&'a Webhook], pods: Pods<'_, 'a>) {
     if webhooks.is_empty() {
         return;
     }
@@ -51,8 +46,8 @@ pub(super) fn check<'a>(
     }
 }
 
-fn backends<'a>(webhooks: &[&'a FailClosedWebhook], slices: &[&'a EndpointSlice]) -> Vec<Backend<'a>> {
-    let mut services: BTreeMap<(&String, &String), Vec<&FailClosedWebhook>> = BTreeMap::new();
+fn backends<'a>(webhooks: &[&'a Webhook], slices: &[&'a EndpointSlice]) -> Vec<Backend<'a>> {
+    let mut services: BTreeMap<(&String, &String), Vec<&Webhook>> = BTreeMap::new();
     for &webhook in webhooks {
         services.entry((&webhook.namespace, &webhook.service)).or_default().push(webhook);
     }
@@ -75,7 +70,7 @@ fn is_external(input: &GateInput<'_>, backend: &Backend<'_>) -> bool {
 }
 
 /// Whether the webhook is called for the cordon of the target.
-fn intercepts_cordon(input: &GateInput<'_>, webhook: &FailClosedWebhook) -> bool {
+fn intercepts_cordon(input: &GateInput<'_>, webhook: &Webhook) -> bool {
     let mut target = input.facts.nodes.valid().filter(|node| node.metadata.name == input.target);
     webhook.on_cordon && target.any(|node| webhook.object_selector.matches(&node.metadata.labels))
 }
@@ -102,7 +97,7 @@ fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, 
         };
         Some((webhook, effect))
     });
-    let describe = |webhook: &FailClosedWebhook| {
+    let describe = |webhook: &Webhook| {
         format!("webhook {} fails closed, and its {} has no ready endpoint", webhook.name, backend.object)
     };
     let evidence = Evidence::new(&backend.object, "ready endpoints", "none", ">= 1");
@@ -131,8 +126,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
         }
     }
     for _ in 0..lost.len() {
-        let down: Vec<&'a FailClosedWebhook> =
-            lost.iter().flat_map(|(backend, _)| backend.webhooks.iter().copied()).collect();
+        let down: Vec<&'a Webhook> = lost.iter().flat_map(|(backend, _)| backend.webhooks.iter().copied()).collect();
         lost.retain(|(_, pods)| {
             !pods.iter().any(|pod| can_move(pod) && !down.iter().any(|&webhook| matcher.admits(webhook, pod)))
         });
@@ -217,19 +211,19 @@ struct Matcher<'d, 'a> {
 
 impl<'a> Matcher<'_, 'a> {
     /// Whether the webhook must admit the replacement of this pod.
-    fn admits(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
+    fn admits(&mut self, webhook: &'a Webhook, pod: &Pod) -> bool {
         webhook.on_create
             && webhook.object_selector.matches(&pod.metadata.labels)
             && self.covers(webhook, &pod.metadata.namespace)
     }
 
     /// Whether the webhook is called for any request between the eviction and the start of the replacement.
-    fn intercepts(&mut self, webhook: &'a FailClosedWebhook, pod: &Pod) -> bool {
+    fn intercepts(&mut self, webhook: &'a Webhook, pod: &Pod) -> bool {
         webhook.selects(&pod.metadata.labels) && self.covers(webhook, &pod.metadata.namespace)
     }
 
     /// Whether the webhook applies to pods that did not opt in, in at least one namespace.
-    fn intercepts_unlabeled_pods(&mut self, webhook: &'a FailClosedWebhook) -> bool {
+    fn intercepts_unlabeled_pods(&mut self, webhook: &'a Webhook) -> bool {
         if !webhook.object_selector.matches(&Labels::default()) {
             return false;
         }
@@ -240,7 +234,7 @@ impl<'a> Matcher<'_, 'a> {
                 .any(|namespace| webhook.namespace_selector.matches(&namespace.metadata.labels))
     }
 
-    fn covers(&mut self, webhook: &'a FailClosedWebhook, namespace: &str) -> bool {
+    fn covers(&mut self, webhook: &'a Webhook, namespace: &str) -> bool {
         if webhook.excludes_namespace(namespace) {
             return false;
         }
@@ -253,7 +247,7 @@ impl<'a> Matcher<'_, 'a> {
         matches.unwrap_or(matches!(self.namespaces, Some(Read::Known(_))))
     }
 
-    fn namespaces(&mut self, webhook: &'a FailClosedWebhook) -> &[&'a Namespace] {
+    fn namespaces(&mut self, webhook: &'a Webhook) -> &[&'a Namespace] {
         let (draft, listed) = (&mut *self.draft, &self.input.facts.namespaces);
         match self.namespaces.get_or_insert_with(|| draft.read(SourceId::Namespaces, listed)) {
             Read::Known(namespaces) => namespaces,

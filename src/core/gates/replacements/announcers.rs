@@ -7,11 +7,14 @@ use crate::gates::{Draft, GateInput};
 /// Parts of the image names of kube-vip and of MetalLB's speaker.
 const IMAGES: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
 
+/// Whether the image is that of kube-vip or of MetalLB's speaker.
+pub(crate) fn announces_addresses(image: &str) -> bool {
+    IMAGES.iter().any(|name| image.contains(name))
+}
+
 /// The announcing DaemonSets of which one pod is Ready, although there should be more.
 pub(super) fn down_to_one(facts: &Facts) -> impl Iterator<Item = &DaemonSet> {
-    let announces = |set: &&DaemonSet| {
-        set.containers.iter().any(|container| IMAGES.iter().any(|image| container.image.contains(image)))
-    };
+    let announces = |set: &&DaemonSet| set.containers.iter().any(|container| announces_addresses(&container.image));
     facts.daemon_sets.valid().filter(|set| set.ready == 1 && set.lacks_pods()).filter(announces)
 }
 

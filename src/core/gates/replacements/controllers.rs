@@ -75,7 +75,7 @@ fn check_replica_set(draft: &mut Draft<'_>, set: &ReplicaSet, evicted: &[&PodEnt
     let (Some(entry), Some(failure)) = (evicted.iter().find(is_member), &set.failure) else { return };
     // An eviction frees the quota that the replacement needs, but a drain does not evict the last Ready replica.
     let is_kept = entry.guarded && !entry.pinned && set.replicas > 1 && set.ready_replicas == 1;
-    if failure.contains("exceeded quota") && !is_kept {
+    if set.exceeds_quota() && !is_kept {
         return;
     }
     let name = entry.pod.metadata.full_name();

@@ -1,22 +1,26 @@
-//! The release of the pods after a power-on that one node misses.
+//! The failure of a shutdown, and the release of the pods after a power-on that one node misses.
 
 use super::*;
 use crate::api::{GateId, SelfResolving};
 use crate::health::{HealthInput, ProblemKind, assess};
 
-/// A leader that has seen `worker1` and `worker2` boot after a shutdown.
-fn starting() -> Leader {
+/// The leader of a cluster that is shut down. `failure` is that of the command, or null.
+fn shut_down(failure: &Value) -> Leader {
     let mut leader = Leader::new();
     let boots: serde_json::Map<String, Value> =
         NODES.iter().map(|name| ((*name).to_owned(), json!(format!("boot-{name}")))).collect();
-    let shutdown = json!({"by": "anna", "since": ago(100), "boots": boots, "hasPolicy": true}).to_string();
-    let metadata = json!({"name": "maint-control", "namespace": "maint"});
-    leader.world.of(SourceId::ConfigMaps).push(json!({"metadata": metadata, "data": {"shutdown": shutdown}}));
+    let shutdown = json!({"by": "anna", "since": ago(100), "boots": boots, "hasPolicy": true, "failure": failure});
+    leader.set_control(&json!({"shutdown": shutdown.to_string()}));
     leader.mutate = |case| {
-        let value = ShutdownPolicy { resource_version: "1".to_owned(), since: None };
+        let value = ShutdownPolicy { uid: "uid".to_owned(), resource_version: "1".to_owned(), since: None };
         case.facts.shutdown_policy = Observation::Known { value, at: now() };
     };
+    leader
+}
 
+/// A leader that has seen `worker1` and `worker2` boot after a shutdown.
+fn starting() -> Leader {
+    let mut leader = shut_down(&Value::Null);
     leader.boots("worker1");
     leader.boots("worker2");
     assert_eq!(leader.poll().lift, None);
@@ -44,7 +48,7 @@ fn the_service_says_that_it_cannot_remove_the_policy_only_after_it_has_tried() {
     assert!(lifts_after(&mut leader, 3_600));
     assert_eq!(leader.notifications(), [""; 0]);
 
-    assert!(lifts_after(&mut leader, 5));
+    assert!(lifts_after(&mut leader, 60));
     assert!(leader.notifications().concat().contains("cannot remove the policy"), "{:?}", leader.notifications());
 }
 
@@ -73,4 +77,18 @@ fn the_status_and_the_gates_say_that_the_shutdown_ends_by_itself() {
     let finding = |gate| case.evaluate(spec_of(gate).unwrap());
     assert_eq!(finding(GateId::Control).outlook.unwrap().heals, SelfResolving::Perhaps);
     assert_eq!(finding(GateId::Replacements).message, "only the shutdown prevents new pods from starting");
+}
+
+#[test]
+fn a_failed_shutdown_is_notified_at_once_and_only_once() {
+    let mut leader =
+        shut_down(&json!({"cause": "its deadline has passed", "remaining": ["Pod shop/db-0"], "omitted": 2}));
+    leader.poll();
+    leader.poll();
+
+    let sent = leader.notifications();
+    let parts =
+        ["applications are off", "its deadline has passed", "not stopped: Pod shop/db-0", "2 more", "maint start"];
+    assert!(matches!(sent[..], [only] if parts.iter().all(|part| only.contains(part))), "{sent:?}");
+    assert_eq!(leader.open(), ["critical"]);
 }

@@ -157,3 +157,42 @@ fn a_failover_is_named_and_a_switchover_is_not() {
         assert_eq!(check(&world.case(), &[], false).damage.headline(), expected, "{row}");
     }
 }
+
+#[test]
+fn a_pod_that_has_started_away_from_its_host_data_blocks_until_the_workloads_are_recorded_again() {
+    let photos = |node: &str, pinned_to: Option<&str>| {
+        let mut pod = pod("photos");
+        pod["spec"] = json!({"nodeName": node, "volumes": [{"name": "a", "hostPath": {"path": "/srv"}}],
+            "containers": [{"volumeMounts": [{"name": "a"}]}],
+            "nodeSelector": pinned_to.map(|node| json!({"kubernetes.io/hostname": node}))});
+        pod
+    };
+    // The pod, the age of the service's record in seconds, and the result. The shutdown began 900 seconds ago.
+    let rows = [
+        (photos("worker2", None), 1_000, Pass),
+        (photos("worker1", None), 1_000, Block),
+        (photos("worker1", Some("worker1")), 1_000, Pass),
+        (photos("worker1", None), 60, Pass),
+    ];
+    for (pod, age, status) in rows {
+        let workload = json!({"namespace": "shop", "kind": "ReplicaSet", "name": "web-1"});
+        let stopped =
+            json!({"workload": workload, "name": "old", "node": "worker2", "template": "", "dataPaths": ["/srv"]});
+        let control = json!({
+            "shutdown": json!({"by": "anna", "since": ago(900), "boots": {}, "hasEnded": true}).to_string(),
+            "shutdown-pods": json!({"since": ago(900), "pods": [stopped]}).to_string(),
+        });
+        let state = json!({"working": json!({"at": ago(age), "boots": {}, "workloads": {}}).to_string()});
+
+        let mut world = cycled(&[pod]);
+        for (name, data) in [("maint-control", control), ("maint-state", state)] {
+            world.of(ConfigMaps).push(json!({"metadata": {"name": name, "namespace": "maint"}, "data": data}));
+        }
+        let (found, message) = status_of(&mut world, "pods");
+        assert_eq!(found, status, "{message}");
+        assert_eq!(
+            message.contains("its data is in /srv on worker2") && message.contains("To bring it back"),
+            status == Block
+        );
+    }
+}

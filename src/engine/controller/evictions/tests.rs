@@ -126,6 +126,7 @@ impl Watches for Script {
                     annotations,
                     node: NodeState::default(),
                     slice: None,
+                    shutdown: None,
                 })
             }
         });

@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::shutdown::{Ending, Procedure};
-use maint_engine::execute::WriteError;
 use maint_engine::observe::Observer;
-use maint_engine::request::{Outcome, Shutdowns};
+use maint_engine::request::{Outcome, Shutdowns, StartError};
 use maint_engine::runtime::Clock;
 
 use super::Person;
@@ -20,6 +19,17 @@ impl Person<'_> {
         Observer::new(sim.reader(self.name, vec![2, 1, 0], &clock), servers, Arc::clone(&sim.settings), clock)
     }
 
+    /// The verdict and the warnings of `maint shutdown --dry-run`.
+    #[cfg(test)]
+    pub(crate) async fn plan_shutdown(&self) -> (maint_core::api::Verdict, Vec<String>) {
+        use maint_core::shutdown::{Plan, SOURCES};
+
+        let (observer, settings) = (self.observer(), &self.sim.settings);
+        let facts = Shutdowns { stops: self.stops(), observe: &observer, settings }.facts(&SOURCES).await;
+        let plan = Plan::of(&facts, settings, None);
+        (plan.verdict(), plan.warnings(&facts, settings).iter().map(ToString::to_string).collect())
+    }
+
     /// `maint shutdown --yes --deadline`
     pub(crate) async fn shut_down(&self, seconds: u32) -> Outcome {
         let (observer, command) = (self.observer(), self.command());
@@ -29,11 +39,13 @@ impl Person<'_> {
         let limit = Duration::from_secs(seconds.into());
         let outcome = shutdowns.shut_down(&mut procedure, limit, &|_| command.clone(), &mut |_| {}).await;
         self.record(self.last_step(), (outcome == Outcome::Ended(Ending::Stopped)).then_some(Statement::Stopped));
+        drop(shutdowns.store_failure(&procedure, Some(&outcome)).await);
         outcome
     }
 
     /// `maint start`
-    pub(crate) async fn start(&self) -> Result<bool, WriteError> {
-        Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings }.start().await
+    pub(crate) async fn start(&self) -> Result<bool, StartError> {
+        let shutdowns = Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings };
+        Ok(shutdowns.start(&mut |_| {}).await?.was_shut_down)
     }
 }

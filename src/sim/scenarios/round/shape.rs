@@ -171,7 +171,9 @@ impl Shape {
         // One replica and no budget, as in k3s.
         let metrics = fixture::application("kube-system", METRICS_SERVER, &json!({"k8s-app": METRICS_SERVER}), 1);
         objects.extend(metrics.into_iter().take(1));
-        objects.extend((0..self.volumes.len()).map(|index| user_of(&format!("data{index}"))));
+        let volumes = || (0..self.volumes.len()).map(|index| format!("data{index}"));
+        objects.extend(volumes().map(|volume| user_of(&volume)));
+        objects.extend(volumes().flat_map(|volume| fixture::bound_claim("default", &volume, &format!("pv-{volume}"))));
         for object in objects {
             inner.store.seed(object, now);
         }

@@ -1,0 +1,91 @@
+//! The right to return the stopped pods to their nodes, which `maint shutdown` gives the service.
+//!
+//! A Role in each namespace names the pods, and belongs to the binding of the shutdown's policy. A second policy confines
+//! the service to the recorded nodes. The service cannot delete that one, so it also holds if the Roles are orphaned.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::pod_names::{any_of, literal, of_successor};
+use super::policy::{API_VERSION, POD, binding_of, metadata, policy_for_bindings};
+use crate::api::StoppedPods;
+use crate::api::names::{ANNOTATION_SHUTDOWN, SERVICE_BINDING, SHUTDOWN_POLICY, SHUTDOWN_SERVICE_POLICY};
+use crate::facts::{Facts, ShutdownPolicy};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// The pods that the service may bind, and where.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Grant {
+    /// The UID of the binding of the shutdown's policy.
+    owner: String,
+    /// The names of the pods, by namespace. No set is empty, because a Role without names would allow all pods.
+    pods: BTreeMap<String, BTreeSet<String>>,
+    /// Patterns for `NAMESPACE/POD@NODE`.
+    placements: BTreeSet<String>,
+}
+
+impl Grant {
+    /// The right for the replacements that exist, and for those whose names are known beforehand.
+    pub(super) fn of(record: &StoppedPods, policy: &ShutdownPolicy, facts: &Facts) -> Self {
+        let pending: Vec<_> = facts.target_pods.valid().filter(|pod| pod.node_name.is_none()).collect();
+        let mut pods = BTreeMap::<String, BTreeSet<String>>::new();
+        for stopped in &record.pods {
+            let replacements = pending.iter().filter(|pod| stopped.is_succeeded_by(pod)).map(|pod| &pod.metadata.name);
+            for name in replacements.chain(stopped.keeps_name().then_some(&stopped.name)) {
+                pods.entry(stopped.workload.namespace.clone()).or_default().insert(name.clone());
+            }
+        }
+
+        let placements = record.pods.iter().map(|pod| format!("{}@{}", of_successor(pod), literal(&pod.node)));
+        Self { owner: policy.uid.clone(), pods, placements: placements.collect() }
+    }
+
+    /// Whether the policy of an earlier grant serves this one too.
+    pub fn is_confined_by(&self, earlier: Option<&Self>) -> bool {
+        earlier.is_some_and(|earlier| earlier.placements == self.placements)
+    }
+
+    /// The policy that confines the service, and its binding. `namespace` is the service's, and `owner` is as for
+    /// [`super::policy::Rules::policy`].
+    pub fn policy(&self, namespace: &str, owner: Option<&str>) -> [Value; 2] {
+        // The API server copies the annotations and the labels of a Binding to the pod, and adds the node's topology.
+        let expression = format!(
+            "request.userInfo.username != variables.service || \
+             (({POD} + '@' + object.target.name).matches(variables.recorded) && \
+             object.metadata.?annotations.orValue({{}}).all(key, key == '{ANNOTATION_SHUTDOWN}') && \
+             object.metadata.?labels.orValue({{}}).all(key, key.startsWith('topology.kubernetes.io/')))"
+        );
+        let variables = [
+            ("service", format!("'system:serviceaccount:{}:{SERVICE_BINDING}'", literal(namespace))),
+            ("recorded", any_of(&self.placements)),
+        ];
+        let message = "maint may only return a pod to the node on which a shutdown has stopped it";
+
+        let metadata = metadata(SHUTDOWN_SERVICE_POLICY, owner);
+        [policy_for_bindings(metadata.clone(), &variables, &expression, message), binding_of(metadata)]
+    }
+
+    /// The Role and the RoleBinding of each namespace in which `earlier` has other pods. `namespace` is the service's.
+    pub fn roles<'a>(&'a self, earlier: Option<&Self>, namespace: &str) -> Vec<(&'a str, [Value; 2])> {
+        let is_changed = |(name, pods): &(&String, &BTreeSet<String>)| {
+            earlier.is_none_or(|earlier| earlier.owner != self.owner || earlier.pods.get(*name) != Some(pods))
+        };
+        let owner = json!({"apiVersion": API_VERSION, "kind": "ValidatingAdmissionPolicyBinding",
+            "name": SHUTDOWN_POLICY, "uid": self.owner});
+
+        let objects = |(name, pods): (&'a String, &BTreeSet<String>)| {
+            let metadata = json!({"name": SHUTDOWN_POLICY, "namespace": name, "ownerReferences": [owner]});
+            let rule =
+                json!({"apiGroups": [""], "resources": ["pods/binding"], "verbs": ["create"], "resourceNames": pods});
+            let role =
+                json!({"apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": metadata, "rules": [rule]});
+            let binding = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": metadata,
+                "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": SHUTDOWN_POLICY},
+                "subjects": [{"kind": "ServiceAccount", "namespace": namespace, "name": SERVICE_BINDING}]});
+            (name.as_str(), [role, binding])
+        };
+        self.pods.iter().filter(is_changed).map(objects).collect()
+    }
+}

@@ -1,0 +1,72 @@
+//! Builds the record of where the pods of a shutdown ran.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use crate::api::{StoppedPod, StoppedPods};
+use crate::drain::{NodeDependencies, is_pinned, workload_of};
+use crate::facts::{Facts, Node, Pod, TaintEffect};
+
+/// The most bytes of JSON for the pods, which are about 600. An expression of a policy has at most 100,000 characters, and
+/// the pattern of a pod is shorter than its entry.
+const MAX_BYTES: usize = 96_000;
+
+/// A record without pods.
+pub(super) const fn empty(since: Timestamp) -> StoppedPods {
+    StoppedPods { since, taints: std::collections::BTreeMap::new(), pods: Vec::new() }
+}
+
+/// Adds those of the pods that the record lacks, while there is room. What it has is never changed, because a replacement
+/// that was scheduled despite the policy is on any node.
+pub(super) fn extended<'a>(record: &StoppedPods, pods: impl Iterator<Item = &'a Pod>, facts: &Facts) -> StoppedPods {
+    let occupancy = record.occupancy(pods);
+    let is_replacement = |pod: &Pod| occupancy.vacant.iter().any(|stopped| stopped.is_succeeded_by(pod));
+    let is_new = |pod: &&&Pod| is_recordable(pod) && !is_replacement(pod);
+
+    let mut new: Vec<(bool, StoppedPod)> = Vec::new();
+    for pod in occupancy.others.iter().filter(is_new) {
+        new.extend(entry(pod, facts).map(|entry| (is_pinned(pod, &entry.node, facts), entry)));
+    }
+    new.sort_by_key(|(is_pinned, entry)| (!entry.needs_node, !is_pinned));
+
+    let size = |entry: &StoppedPod| serde_json::json!(entry).to_string().len() + 1;
+    let (mut bytes, mut record) = (record.pods.iter().map(size).sum::<usize>(), record.clone());
+    for (_, entry) in new {
+        bytes += size(&entry);
+        if bytes > MAX_BYTES {
+            break;
+        }
+
+        let is_first_of_node = record.pods.iter().all(|known| known.node != entry.node);
+        let taints = facts.nodes.named(&entry.node).filter(|_| is_first_of_node).map(lasting_taints);
+        record.taints.extend(taints.filter(|keys| !keys.is_empty()).map(|keys| (entry.node.clone(), keys)));
+        record.pods.push(entry);
+    }
+    record
+}
+
+/// A terminating or a released pod has been replaced already, and each run of a Job can be on another node anyway.
+fn is_recordable(pod: &Pod) -> bool {
+    pod.is_recreated() && !pod.is_released() && workload_of(pod).is_some()
+}
+
+fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
+    let dependencies = NodeDependencies::of(pod, facts);
+    Some(StoppedPod {
+        workload: pod.workload_name()?,
+        name: pod.metadata.name.clone(),
+        node: pod.node_name.clone()?,
+        template: pod.template_digest(),
+        needs_node: !dependencies.is_empty(),
+        data_paths: dependencies.data_paths,
+    })
+}
+
+/// A plain power cycle leaves pods on a node despite its cordon and these taints. The kubelet would refuse a pod because of
+/// the others, which follow the node's conditions.
+fn lasting_taints(node: &Node) -> BTreeSet<String> {
+    let taints = node.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
+    let lasting = taints.map(|taint| taint.key.as_str()).filter(|key| !key.starts_with("node.kubernetes.io/"));
+    lasting.chain(node.is_cordoned().then_some(Node::UNSCHEDULABLE_TAINT)).map(str::to_owned).collect()
+}

@@ -1,0 +1,178 @@
+//! Tests the steps of `maint shutdown`.
+
+use super::*;
+
+/// A command whose writes take effect at once, except its deletions.
+struct Command {
+    world: World,
+    procedure: Procedure,
+    policy: Observation<ShutdownPolicy>,
+    seconds: i64,
+}
+
+impl Command {
+    /// Runs until the policy is confirmed.
+    fn blocking(pods: &[Value]) -> Self {
+        let procedure = Procedure::new("anna".to_owned(), None, now(), 300);
+        let mut command = Self { world: world(pods), procedure, policy: Observation::Absent { at: now() }, seconds: 0 };
+        let steps: Vec<Step> = (0..4).map(|_| command.next(|_| {})).collect();
+        assert!(
+            matches!(steps[..], [Step::Record(..), Step::Block(..), Step::Record(..), Step::Confirm(..)]),
+            "{steps:?}"
+        );
+        command
+    }
+
+    fn step(&mut self) -> Step {
+        self.step_with(|_| {})
+    }
+
+    /// The next step that neither records pods nor grants a right.
+    fn step_with(&mut self, change: fn(&mut Case)) -> Step {
+        let mut steps = (0..3).map(|_| self.next(change));
+        steps.find(|step| !matches!(step, Step::Record(..) | Step::Grant(..))).expect("another step")
+    }
+
+    fn next(&mut self, change: fn(&mut Case)) -> Step {
+        let step = self.decide(change);
+        match &step {
+            Step::Record(shutdown, pods, _) => {
+                let stored = self.world.of(ConfigMaps).pop();
+                let mut map =
+                    stored.unwrap_or_else(|| json!({"metadata": {"name": "maint-control", "namespace": "maint"}}));
+                map["data"]["shutdown"] = json!(json!(shutdown).to_string());
+                if let Some(pods) = pods {
+                    map["data"]["shutdown-pods"] = json!(json!(pods).to_string());
+                }
+                self.world.of(ConfigMaps).push(map);
+            }
+            Step::Block(rules) => self.policy = Observation::Known { value: policy_of(rules.since), at: now() },
+            _ => {}
+        }
+        self.procedure.on_success(&step);
+        step
+    }
+
+    /// The next step, which is not performed.
+    fn decide(&mut self, change: fn(&mut Case)) -> Step {
+        let mut case = self.world.case();
+        case.facts.shutdown_policy = self.policy.clone();
+        change(&mut case);
+        self.procedure.step(&case.facts, &case.settings, after(now(), self.seconds))
+    }
+
+    /// The recorded pods, each as `name@node`.
+    fn recorded(&mut self) -> Vec<String> {
+        let case = self.world.case();
+        let record = case.facts.stopped_pods(&case.settings).expect("a record");
+        record.pods.iter().map(|pod| format!("{}@{}", pod.name, pod.node)).collect()
+    }
+
+    fn deleted(&mut self) -> Vec<String> {
+        match self.step() {
+            Step::Delete(pods) => pods.into_iter().map(|pod| pod.name).collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+#[test]
+fn a_wave_waits_for_the_one_before_for_its_share_of_the_time() {
+    let mut command = Command::blocking(&[pod("web"), instance("db-1", "primary")]);
+    assert_eq!(command.deleted(), ["web"]);
+    command.world.named(TargetPods, "web")["metadata"]["deletionTimestamp"] = json!(now());
+
+    command.seconds = 99;
+    assert_eq!(command.step(), Step::Wait);
+    command.seconds = 100;
+    assert_eq!(command.deleted(), ["db-1"]);
+}
+
+#[test]
+fn success_needs_two_complete_reads_without_a_volume() {
+    let mut command = Command::blocking(&[]);
+    command.world.of(VolumeAttachments).push(volume_attachment("pv", "worker1"));
+    assert_eq!([command.step(), command.step()], [Step::Wait, Step::Wait]);
+    assert_eq!(command.procedure.unfinished, ["Volume pv"]);
+
+    command.world.of(VolumeAttachments).clear();
+    assert_eq!(command.step(), Step::Wait);
+    assert_eq!(command.step_with(|case| case.facts.volume_attachments = failed(FailureKind::Timeout)), Step::Wait);
+    assert_eq!([command.step(), command.step()], [Step::Wait, Step::End(Ending::Stopped)]);
+}
+
+#[test]
+fn a_pod_that_keeps_returning_is_left_and_prevents_success() {
+    let mut command = Command::blocking(&[with_claim(pod("web-0"))]);
+    for number in 0..4 {
+        assert_eq!(command.deleted(), [format!("web-{number}")]);
+        command.world.set(TargetPods, &[with_claim(pod(&format!("web-{}", number + 1)))]);
+    }
+    let Step::End(Ending::Incomplete(remaining)) = command.step() else { panic!("it does not end") };
+    assert_eq!((remaining[0].object.as_str(), remaining[0].reason), ("Pod shop/web-4", Stays::Returns));
+}
+
+#[test]
+fn nothing_is_deleted_once_the_policy_is_gone() {
+    let mut command = Command::blocking(&[pod("web")]);
+    command.policy = Observation::Absent { at: now() };
+    assert_eq!(command.step(), Step::End(Ending::Lifted));
+}
+
+#[test]
+fn a_malformed_pod_prevents_only_the_success_and_a_missing_permission_everything() {
+    let mut command = Command::blocking(&[pod("web"), with(pod("odd"), json!({"spec": {"priority": "high"}}))]);
+    assert_eq!(command.deleted(), ["web"]);
+    let forbidden = command.step_with(|case| case.facts.shutdown_policy = failed(FailureKind::Forbidden));
+    assert!(matches!(forbidden, Step::End(Ending::Unknown(_))), "{forbidden:?}");
+    let tickets = command.step_with(|case| case.facts.longhorn_attachments = failed(FailureKind::Forbidden));
+    assert!(matches!(tickets, Step::End(Ending::Unknown(_))), "{tickets:?}");
+
+    command.world.of(TargetPods).remove(0);
+    assert!(matches!(command.step(), Step::End(Ending::Unknown(unread)) if unread.to_string().contains("odd")));
+}
+
+#[test]
+fn no_pod_is_deleted_before_its_node_is_recorded() {
+    let mut command = Command::blocking(&[pod("web")]);
+    for _ in 0..2 {
+        assert!(matches!(command.decide(|_| {}), Step::Record(_, Some(_), _)));
+    }
+    assert_eq!(command.deleted(), ["web"]);
+    assert_eq!(command.recorded(), ["web@worker2"]);
+}
+
+#[test]
+fn a_repeated_command_keeps_the_nodes_of_the_pods_that_the_first_has_stopped() {
+    let mut command = Command::blocking(&[on("worker1", app("web", "aaaaa")), member("cache", 0)]);
+    assert_eq!(command.deleted(), ["web-5d8f7c9b6-aaaaa"]);
+    command.world.of(TargetPods).remove(0);
+
+    command.seconds = 60;
+    command.procedure = Procedure::new("anna".to_owned(), None, after(now(), 60), 300);
+    let deleted: Vec<String> = (0..4).flat_map(|_| command.deleted()).take(1).collect();
+    assert_eq!(deleted, ["cache-0"]);
+    assert_eq!(command.recorded(), ["web-5d8f7c9b6-aaaaa@worker1", "cache-0@worker2"]);
+}
+
+#[test]
+fn a_right_that_cannot_be_granted_delays_the_success_only_briefly() {
+    let mut command = Command::blocking(&[member("cache", 0)]);
+    assert_eq!(command.deleted(), ["cache-0"]);
+    command.world.of(TargetPods).clear();
+
+    let end = (0..30).map(|_| command.decide(|_| {})).find(|step| !matches!(step, Step::Grant(..)));
+    assert_eq!((end, command.procedure.lacks_grant), (Some(Step::End(Ending::Stopped)), true));
+}
+
+#[test]
+fn pods_beside_a_driver_wait_for_the_volumes_of_the_others() {
+    let mut command = Command::blocking(&[pod("web"), within("kube-system", with_host_path(pod("notes"), "/srv"))]);
+    command.world.of(VolumeAttachments).push(volume_attachment("pv", "worker2"));
+    assert_eq!(command.deleted(), ["web"]);
+    command.world.of(TargetPods).remove(0);
+    assert_eq!(command.step(), Step::Wait);
+
+    command.world.of(VolumeAttachments).clear();
+    assert_eq!(command.deleted(), ["notes"]);
+}

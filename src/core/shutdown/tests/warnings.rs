@@ -1,0 +1,91 @@
+//! Tests what the plan says before the confirmation.
+
+use super::*;
+
+fn warnings(world: &mut World) -> Vec<String> {
+    let case = world.case();
+    plan(&case).warnings(&case.facts, &case.settings).iter().map(ToString::to_string).collect()
+}
+
+fn with_empty_dir(pod: Value, name: &str) -> Value {
+    with(pod, json!({"spec": {"volumes": [{"name": name, "emptyDir": {}}]}}))
+}
+
+#[test]
+fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
+    let photos = || app("photos", "aaaaa");
+    let imported = json!({"spec": {"containers": [{"name": "a", "image": "mine:1", "imagePullPolicy": "Never"}]}});
+    let pinned = json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "worker2"}}});
+    let rows = [
+        (with_host_path(photos(), "/srv"), Some("shop/photos needs host path /srv on worker2; maint returns it")),
+        (
+            with_host_path(photos(), "/dev/ttyUSB0"),
+            Some("shop/photos needs device /dev/ttyUSB0 on worker2; maint returns"),
+        ),
+        (with(photos(), imported), Some("shop/photos needs image mine:1 on worker2; maint returns it")),
+        (
+            with(with_host_path(photos(), "/srv"), json!({"spec": {"schedulerName": "other"}})),
+            Some("shop/photos needs host path /srv on worker2, but can start on another node"),
+        ),
+        (with(with_host_path(photos(), "/srv"), pinned), None),
+        (with_host_path(photos(), "/var/log"), None),
+    ];
+    for (pod, expected) in rows {
+        let found = warnings(&mut world(&[pod]));
+        let is_right = match expected {
+            Some(start) => matches!(&found[..], [only] if only.starts_with(start)),
+            None => found.is_empty(),
+        };
+        assert!(is_right, "{expected:?}: {found:?}");
+    }
+}
+
+#[test]
+fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
+    let mut pods: Vec<Value> = (0..12).map(|at| with_empty_dir(app(&format!("a{at}"), "aaaaa"), "tmp")).collect();
+    pods.push(with_empty_dir(app("wiki", "aaaaa"), "uploads"));
+    pods.push(owned_by("StatefulSet", "mongo", with_empty_dir(pod("mongo-0"), "data")));
+    let case = world(&pods).case();
+
+    let found = plan(&case).warnings(&case.facts, &case.settings);
+    let [state, others] = &found[..] else { panic!("{found:?}") };
+    assert!(state.to_string().starts_with("StatefulSet shop/mongo loses the data"), "{state}");
+    let text = others.text(Warning::MAX_NAMES);
+    assert!(text.contains("volumes of shop/wiki (uploads), shop/a0 (tmp)") && text.contains("3 more"), "{text}");
+    assert_eq!(json!(others).to_string().matches("(tmp)").count(), 12);
+}
+
+#[test]
+fn an_ordered_set_with_several_members_is_named() {
+    for (replicas, policy, is_named) in [(3, "OrderedReady", true), (1, "OrderedReady", false), (3, "Parallel", false)]
+    {
+        let mut world = world(&[member("cache", 0)]);
+        world.of(StatefulSets).push(stateful_set("cache", replicas, policy));
+        let found = warnings(&mut world).concat();
+        assert_eq!(found.contains("first member needs peers"), is_named, "{found}");
+    }
+}
+
+#[test]
+fn a_tunnel_and_an_identity_provider_are_named_before_the_confirmation() {
+    let pods = [
+        (with_image(pod("a"), "registry.example:5000/cloudflare/cloudflared:1"), true),
+        (labeled("a", json!({"app.kubernetes.io/name": "dex"})), true),
+        (with_image(pod("a"), "registry:5000/web:1"), false),
+    ];
+    for (pod, is_named) in pods {
+        let found = warnings(&mut world(&[pod])).concat();
+        assert_eq!(found.contains("may cut off this command"), is_named, "{found}");
+    }
+}
+
+#[test]
+fn sparing_a_namespace_is_not_advised_if_it_holds_data() {
+    for (neighbor, is_advised) in
+        [(pod("b"), true), (with_claim(pod("b")), false), (with_host_path(pod("b"), "/srv"), false)]
+    {
+        let found = warnings(&mut world(&[with_image(pod("a"), "pihole/pihole:6"), neighbor])).concat();
+        assert!(found.contains("may cut off this command"), "{found}");
+        assert_eq!(found.contains("spare_namespaces"), is_advised, "{found}");
+    }
+}

@@ -1,0 +1,71 @@
+//! Warns about the pods that the command, the notifications or the image pulls may go through, and about the setting that
+//! spares them.
+
+use super::{Warning, name_of};
+use crate::config::Settings;
+use crate::facts::{Facts, ImageName, Pod};
+use crate::shutdown::remaining::has_data;
+
+const DNS_PORT: i64 = 53;
+const EFFECT: &str = " may cut off this command, notifications or image pulls";
+
+/// The last parts of the names of images that can be on the way to the API, to a receiver or to other images: tunnels,
+/// the DNS server of a LAN, and registries.
+const ON_THE_WAY: [&str; 15] = [
+    "cloudflared",
+    "tailscale",
+    "headscale",
+    "netbird",
+    "wireguard",
+    "wg-easy",
+    "teleport",
+    "rancher",
+    "pihole",
+    "adguardhome",
+    "blocky",
+    "dns-server",
+    "registry",
+    "harbor-core",
+    "zot",
+];
+
+/// `stopped` are the pods of all waves.
+pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
+    // Sparing a namespace with data would keep every shutdown from succeeding.
+    let can_be_spared = |pod: &&Pod| {
+        let mut neighbors =
+            facts.target_pods.valid().filter(|other| other.metadata.namespace == pod.metadata.namespace);
+        !neighbors.any(has_data)
+    };
+    let (sparable, others): (Vec<&Pod>, Vec<&Pod>) =
+        stopped.iter().copied().filter(|pod| may_cut_off(pod, settings)).partition(can_be_spared);
+
+    let warning = |pods: Vec<&Pod>, advice: &str| {
+        Warning::listing("stopping ", pods.into_iter().map(name_of), &format!("{EFFECT}; {advice}"))
+    };
+    let cut_off = [
+        warning(sparable, "if so, add the namespace to [shutdown] spare_namespaces"),
+        warning(
+            others,
+            "the namespace holds data, so the command and the nodes need a way that does not go through it",
+        ),
+    ];
+
+    let is_unknown = |name: &&String| {
+        facts.namespaces.named(name).is_none() && facts.target_pods.valid().all(|pod| pod.metadata.namespace != **name)
+    };
+    let unknown = settings.shutdown.spare_namespaces.iter().filter(is_unknown).cloned();
+    let misspelled = Warning::listing("[shutdown] spare_namespaces has entries that match nothing: ", unknown, "");
+    cut_off.into_iter().chain([misspelled]).flatten().collect()
+}
+
+fn may_cut_off(pod: &Pod, settings: &Settings) -> bool {
+    let is_on_the_way = |image: &String| {
+        let last = ImageName::of(image).repository.rsplit('/').next();
+        last.is_some_and(|name| ON_THE_WAY.contains(&name))
+    };
+    let mut providers = settings.workloads.identity_providers.iter();
+    pod.node_content.all_images().any(is_on_the_way)
+        || pod.host_ports.contains(&DNS_PORT)
+        || providers.any(|provider| provider.selector().matches(&pod.metadata.labels))
+}

@@ -1,0 +1,107 @@
+//! Warns about what the stopped pods lose or risk, which a plain power cycle would leave them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Warning, name_of};
+use crate::config::Settings;
+use crate::drain::{DeletionCheck, NodeDependencies, lost_volumes, node_selector};
+use crate::facts::{Facts, Pod};
+use crate::post_check::pods_away_from_data;
+use crate::shutdown::record;
+use crate::shutdown::start::needs_scheduler;
+use crate::text::list;
+
+/// Words in the name of a volume that show scratch space.
+const SCRATCH_WORDS: [&str; 10] = ["tmp", "temp", "cache", "scratch", "run", "socket", "log", "logs", "shm", "certs"];
+
+/// The warnings about data and about pods that may not come back. `stopped` are the pods of all waves.
+pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
+    let deletion = DeletionCheck::new(facts, settings);
+    let rejected = stopped.iter().filter_map(|pod| Some(format!("{} {}", name_of(pod), deletion.rejection(pod)?)));
+
+    let away =
+        pods_away_from_data(facts, settings).into_iter().map(|away| format!("{away}; the start will leave it there"));
+
+    let lost = stopped.iter().filter(|pod| keeps_state(pod)).filter_map(|pod| {
+        let volumes = Some(lost_volumes(pod)).filter(|volumes| !volumes.is_empty())?;
+        let volumes = list(volumes, usize::MAX);
+        Some(format!("StatefulSet {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
+    });
+
+    let (unreturned, returned) = dependencies(stopped, facts);
+    let mut seen = BTreeSet::new();
+    let sentences = away.chain(rejected).chain(lost).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
+    let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
+
+    let jobs = stopped.iter().filter(|pod| pod.is_controlled_by("Job")).map(|pod| name_of(pod));
+    warnings.extend(Warning::listing("the interruption counts as a failure of Job ", jobs, ""));
+    warnings.extend(of_ordered_sets(stopped, facts));
+    warnings.extend(returned.into_iter().map(Warning::new));
+    warnings
+}
+
+/// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
+fn keeps_state(pod: &Pod) -> bool {
+    let has_claim = pod.placement.lasting_claims().next().is_some();
+    pod.is_controlled_by("StatefulSet") && !has_claim && pod.node_content.data_paths.is_empty()
+}
+
+/// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
+fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<String>) {
+    let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
+    let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
+
+    for pod in stopped {
+        let dependencies = NodeDependencies::of(pod, facts);
+        let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
+        let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
+            Some(_) => needs_scheduler(pod).map(|what| format!("it has {what}")),
+            None if pod.is_controlled_by("Job") => Some("it is a Job".to_owned()),
+            None => Some("the record of the shutdown has no place for it".to_owned()),
+        };
+
+        match obstacle {
+            Some(obstacle) => unreturned.push(format!(
+                "{} needs {dependencies} on {node}, but can start on another node, because {obstacle}; give the pod the \
+                 nodeSelector {}",
+                name_of(pod),
+                node_selector(node, facts)
+            )),
+            None => drop(returned.entry((name_of(pod), dependencies.to_string())).or_default().insert(node)),
+        }
+    }
+
+    let sentence = |((name, dependencies), nodes): ((String, String), BTreeSet<&str>)| {
+        format!(
+            "{name} needs {dependencies} on {}; maint returns it there if the node is back",
+            list(nodes, usize::MAX)
+        )
+    };
+    (unreturned, returned.into_iter().map(sentence).collect())
+}
+
+/// Kubernetes creates a member of such a set only while those before it are Ready.
+fn of_ordered_sets(stopped: &[&Pod], facts: &Facts) -> Option<Warning> {
+    let sets = stopped.iter().filter_map(|pod| facts.stateful_sets.controlling(pod));
+    Warning::listing(
+        "a StatefulSet with podManagementPolicy OrderedReady may not start again if its first member needs peers to be Ready; \
+         if so, recreate it with Parallel: ",
+        sets.filter(|set| set.is_ordered && set.replicas > 1).map(|set| set.metadata.full_name()),
+        "",
+    )
+}
+
+/// The other volumes that are deleted with their pods. Those whose names show scratch space come last.
+pub(super) fn of_scratch_volumes(stopped: &[&Pod]) -> Option<Warning> {
+    let is_scratch = |name: &&str| name.split(['-', '_']).any(|word| SCRATCH_WORDS.contains(&word));
+    let mut found: Vec<(bool, String)> = Vec::new();
+    for pod in stopped.iter().filter(|pod| !keeps_state(pod)) {
+        let volumes = lost_volumes(pod);
+        if !volumes.is_empty() {
+            found.push((volumes.iter().all(is_scratch), format!("{} ({})", name_of(pod), list(volumes, usize::MAX))));
+        }
+    }
+
+    found.sort();
+    Warning::listing("the emptyDir and ephemeral volumes of ", found.into_iter().map(|(_, name)| name), " are lost")
+}

@@ -1,0 +1,164 @@
+//! The invariant on where pods start after a shutdown.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use maint_core::api::names::SHUTDOWN_POLICY;
+use serde_json::Value;
+
+use super::views::{self, all, changes, node_of};
+use super::{History, Objects, Rules, Violation};
+use crate::apiserver::object;
+use crate::trace::Step;
+
+const ADMISSION: &str = "admissionregistration.k8s.io";
+const BINDINGS: &str = "validatingadmissionpolicybindings";
+
+/// What has happened since the policy of the last shutdown was created.
+#[derive(Default)]
+struct Shutdown {
+    /// By [`identity`], the nodes on which a client has deleted a pod.
+    stopped: BTreeMap<String, BTreeSet<String>>,
+    /// The pods whose Binding the API server has refused or has not received.
+    unbound: BTreeSet<String>,
+}
+
+/// What a pod and its replacement have in common: the ReplicaSet or DaemonSet, or else the name.
+fn identity(pod: &Value) -> String {
+    let name = match object::text(pod, "/metadata/ownerReferences/0/kind") {
+        "ReplicaSet" | "DaemonSet" => object::text(pod, "/metadata/ownerReferences/0/name"),
+        _ => object::name(pod),
+    };
+    format!("{}/{name}", object::namespace(pod))
+}
+
+/// `pods-return`: a client binds a pod only to a node on which the last shutdown has stopped a predecessor. The service
+/// removes the policy only when it has tried that for each pod whose node is healthy and has no successor yet.
+pub fn pods_return(rules: &Rules, history: &History) -> Vec<Violation> {
+    let (mut shutdown, mut found) = (Shutdown::default(), Vec::new());
+    // When each node last changed its readiness, its cordon or its taints.
+    let mut changed = BTreeMap::<String, Timestamp>::new();
+
+    history.replay(|objects, step| {
+        let mut report = |what| found.push(Violation { invariant: "pods-return", step: step.number, what });
+        for change in changes(step, "", "nodes") {
+            if change.before.as_deref().map(is_healthy) != change.after.as_deref().map(is_healthy) {
+                changed.insert(change.key.name.clone(), step.at);
+            }
+        }
+        shutdown.observe(step).into_iter().for_each(&mut report);
+
+        let Some(policy) = changes(step, ADMISSION, BINDINGS).find(|one| one.key.name == SHUTDOWN_POLICY) else {
+            return;
+        };
+        if policy.before.is_none() {
+            shutdown = Shutdown::default();
+        } else if policy.after.is_none() && rules.is_by_maint(step) {
+            let was_seen = |at: Option<Timestamp>| at.is_none_or(|at| at + rules.notice < step.sent);
+            let is_usable =
+                |node: &str| views::node(objects, node).is_some_and(is_healthy) && was_seen(changed.get(node).copied());
+            shutdown.left_behind(objects, is_usable, was_seen).into_iter().for_each(report);
+        }
+    });
+    found
+}
+
+fn is_healthy(node: &Value) -> bool {
+    let is_tainted = views::taints(node).iter().any(|taint| !views::is_steering(taint));
+    object::is_true(node, "Ready") && !views::is_cordoned(node) && !is_tainted
+}
+
+impl Shutdown {
+    /// Returns the Bindings of the step that are wrong.
+    fn observe(&mut self, step: &Step) -> Vec<String> {
+        if step.subresource == "binding" && step.changes.is_empty() {
+            self.unbound.insert(format!("{}/{}", step.namespace, step.name));
+        }
+
+        let mut wrong = Vec::new();
+        for change in changes(step, "", "pods").filter(|_| !["world", "outside"].contains(&step.client.as_str())) {
+            let Some(before) = change.before.as_deref() else { continue };
+            let nodes = self.stopped.entry(identity(before)).or_default();
+            match change.after.as_deref() {
+                Some(after) if node_of(before).is_empty() && !node_of(after).is_empty() => {
+                    if !nodes.contains(node_of(after)) {
+                        let (pod, node) = (object::name(after), node_of(after));
+                        wrong.push(format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}"));
+                    }
+                }
+                after if after.is_none_or(object::is_deleting) => drop(nodes.insert(node_of(before).to_owned())),
+                _ => {}
+            }
+        }
+        wrong
+    }
+
+    /// The pending pods that could have returned to their nodes.
+    fn left_behind(
+        &self,
+        objects: &Objects,
+        is_usable: impl Fn(&str) -> bool,
+        was_seen: impl Fn(Option<Timestamp>) -> bool,
+    ) -> Vec<String> {
+        let pods = || all(objects, "", "pods").map(|(_, pod)| pod);
+        let is_waiting = |pod: &&Value| {
+            // Only the scheduler can place a pod whose volume does not exist yet.
+            let volumes = pod["spec"]["volumes"].as_array();
+            node_of(pod).is_empty()
+                && was_seen(object::time(pod, "/metadata/creationTimestamp"))
+                && !volumes.into_iter().flatten().any(|volume| volume.get("ephemeral").is_some())
+                && !self.unbound.contains(&format!("{}/{}", object::namespace(pod), object::name(pod)))
+        };
+
+        let vacant_node = |pod: &Value| {
+            let name = identity(pod);
+            let is_taken = |node: &str| pods().any(|other| node_of(other) == node && identity(other) == name);
+            self.stopped.get(&name)?.iter().find(|node| is_usable(node) && !is_taken(node))
+        };
+        let describe = |pod| Some(format!("pod {} was not returned to {}", object::name(pod), vacant_node(pod)?));
+        pods().filter(is_waiting).filter_map(describe).collect()
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use serde_json::json;
+
+    use super::super::testing::{HistoryBuilder, Row};
+    use super::*;
+    use crate::apiserver::ObjectKey;
+
+    /// Stops `web-n1`, binds its replacement to the node if there is one, and lets the service remove the policy.
+    fn start(history: &mut HistoryBuilder, node: Option<&str>) {
+        let policy = json!({"apiVersion": format!("{ADMISSION}/v1"), "kind": "ValidatingAdmissionPolicyBinding",
+            "metadata": {"name": SHUTDOWN_POLICY}});
+        history.seed("person", vec![policy]);
+        history.remove("person", &ObjectKey::pod("default", "web-n1"));
+
+        let owners = json!([{"kind": "ReplicaSet", "name": "web", "uid": "web", "controller": true}]);
+        let replacement = json!({"apiVersion": "v1", "kind": "Pod", "spec": {},
+            "metadata": {"name": "web-new", "namespace": "default", "ownerReferences": owners}});
+        history.seed("world", vec![replacement]);
+        history.wait(600);
+
+        if let Some(node) = node {
+            history.change_pod("maint-1", "web-new", |pod| pod["spec"]["nodeName"] = json!(node));
+        }
+        history.remove("maint-1", &ObjectKey::new(ADMISSION, BINDINGS, "", SHUTDOWN_POLICY));
+    }
+
+    pub(crate) const PODS_RETURN: &[Row] = &[
+        ("to its node", false, |history| start(history, Some("n1"))),
+        ("to another", true, |history| start(history, Some("n2"))),
+        ("without a shutdown", true, |history| {
+            let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {}, "metadata": {"name": "a", "namespace": "default"}});
+            history.seed("world", vec![pod]);
+            history.change_pod("maint-1", "a", |pod| pod["spec"]["nodeName"] = json!("n1"));
+        }),
+        ("it is left to the scheduler", true, |history| start(history, None)),
+        ("its node is not Ready", false, |history| {
+            history.not_ready("n1");
+            start(history, None);
+        }),
+    ];
+}
