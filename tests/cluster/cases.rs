@@ -33,6 +33,7 @@ mod run_roll;
 mod run_steering;
 mod run_stops;
 mod run_users;
+mod shutdown;
 mod surge;
 mod tenant;
 
@@ -85,6 +86,7 @@ pub const PER_COMMIT: &[&str] = &[
     "deploy::user_roles_are_minimal",
     "policies::bound_the_service",
     "surge::under_a_budget",
+    "shutdown::pods_return_to_their_nodes",
     "authors::names_are_real",
     "installation::look_alike_does_not_divert_the_halt",
     "retention::deletes_only_expired_records",
@@ -112,6 +114,7 @@ pub fn all() -> Vec<Case> {
         authors::cases(),
         installation::cases(),
         power::cases(),
+        shutdown::cases(),
         retention::cases(),
         pod_log::cases(),
         kured_night::cases(),

@@ -63,6 +63,8 @@ pub enum Volume {
     Waiting(usize),
     /// Healthy, configured with a single replica on this node.
     SingleReplica(usize),
+    /// Healthy, and used by no pod.
+    Detached,
     /// All replicas have failed.
     Faulted,
 }
@@ -207,7 +209,7 @@ fn installation(states: &States) -> Result<Vec<Value>> {
     for (name, attached) in VOLUMES {
         let (state, since) =
             states.get(name).map_or((Volume::Healthy, LONG_AGO), |(state, since)| (*state, since.as_str()));
-        let attached = attached.filter(|_| state != Volume::Faulted);
+        let attached = attached.filter(|_| !matches!(state, Volume::Detached | Volume::Faulted));
         all.extend(volume(name, attached, state, since, long_ago));
         if let Some(node) = attached {
             engines.entry(node).or_default().push(format!("{name}-e-0"));

@@ -1,6 +1,7 @@
 //! Restores the cluster to a healthy state between cases.
 
 use anyhow::{Result, bail};
+use maint_core::api::names::{SHUTDOWN_POLICY, SHUTDOWN_SERVICE_POLICY};
 use serde_json::{Value, json};
 
 use super::client::Client;
@@ -149,6 +150,12 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
     let of_cases = format!("labelSelector={}", CASE_LABEL.replace('/', "%2F"));
     // Delete webhooks first, because they could deny the other requests.
     client.delete(&format!("{}?{of_cases}", admission::WEBHOOKS), None).await?;
+    // The policies of a shutdown could keep the pods of the next case pending.
+    for kind in ["validatingadmissionpolicybindings", "validatingadmissionpolicies"] {
+        for name in [SHUTDOWN_POLICY, SHUTDOWN_SERVICE_POLICY] {
+            client.delete(&format!("/apis/admissionregistration.k8s.io/v1/{kind}/{name}"), None).await?;
+        }
+    }
     for namespace in client.list(&format!("/api/v1/namespaces?{of_cases}")).await? {
         let name = namespace["metadata"]["name"].as_str().unwrap_or("");
         empty_namespace(client, name, &immediately).await?;
