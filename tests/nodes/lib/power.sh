@@ -125,10 +125,12 @@ cycle_failovers() {
   failovers | jq --arg before "$PRIMARY" --arg now "$primary" '[., if $before == $now then 0 else 1 end] | max'
 }
 
-# When an API server received the service's request to remove the policy in this cycle. A cut can break off a line.
+# When an API server received the service's first request in this cycle that lets a pod start: a Binding, or the removal of
+# the policy. A cut can break off a line.
 released_at() {
-  grep -ah validatingadmissionpolicybindings "$STATE"/worker?/log/audit/*.log | jq -Rne --argjson since "$BEGAN" '
-    [inputs | fromjson? | select(.verb == "delete").requestReceivedTimestamp[:19] + "Z" | fromdate | select(. > $since)] | min'
+  grep -ah binding "$STATE"/worker?/log/audit/*.log | jq -Rne --argjson since "$BEGAN" '
+    def releases: .objectRef.subresource == "binding" or (.verb == "delete" and .objectRef.resource == "validatingadmissionpolicybindings");
+    [inputs | fromjson? | select(releases).requestReceivedTimestamp[:19] + "Z" | fromdate | select(. > $since)] | min'
 }
 
 # clear_seconds RELEASED: from then to the last change of a volume, of the database or of a pod that still exists.
