@@ -68,7 +68,7 @@ impl Shutdown {
     /// Fails if the cluster or the dump cannot be read, or the user declines.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         if self.dry_run {
-            let report = self.plan(common).await?;
+            let report = Box::pin(self.plan(common)).await?;
             common.print(&report, output::shutdown_plan)?;
             return Ok(report.verdict.into());
         }
@@ -81,7 +81,7 @@ impl Shutdown {
         let session = Session::open_for_writes(common).await?;
         if !self.yes {
             terminal::stderr(&output::shutdown_plan(
-                &self.plan(common).await?,
+                &Box::pin(self.plan(common)).await?,
                 terminal::Style { color: false, ..common.style() },
             ))?;
             let prompt = format!("\nType \"{CONFIRMATION}\" to stop the applications of {}: ", session.cluster());
@@ -140,7 +140,7 @@ impl Shutdown {
         let mut report = ShutdownPlanReport::new(&plan, &gathered.facts, &settings, gathered.origin, gathered.now);
 
         if self.input.is_live() {
-            let service = service_start(&Session::open(common).await?, SERVICE_TIMEOUT).await;
+            let service = Box::pin(service_start(&Session::open(common).await?, SERVICE_TIMEOUT)).await;
             report.warnings.splice(..0, (service == ServiceStart::Lifts).then(|| Warning::new(OLD_SERVICE.to_owned())));
         }
         Ok(report)

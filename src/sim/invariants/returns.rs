@@ -81,10 +81,9 @@ impl Shutdown {
             let nodes = self.stopped.entry(identity(before)).or_default();
             match change.after.as_deref() {
                 Some(after) if node_of(before).is_empty() && !node_of(after).is_empty() => {
-                    if !nodes.contains(node_of(after)) {
-                        let (pod, node) = (object::name(after), node_of(after));
-                        wrong.push(format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}"));
-                    }
+                    let (pod, node) = (object::name(after), node_of(after));
+                    let message = format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}");
+                    wrong.extend((!nodes.contains(node)).then_some(message));
                 }
                 after if after.is_none_or(object::is_deleting) => drop(nodes.insert(node_of(before).to_owned())),
                 _ => {}
