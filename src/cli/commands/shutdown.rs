@@ -48,7 +48,7 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Args)]
 #[command(after_help = HELP, mut_arg("from", |from| from.requires("dry_run")))]
 pub struct Shutdown {
-    /// The longest time for the stop. Each wave gets a share, after which the next one starts
+    /// The longest time for the stop. Each wave gets a share, after which the next one starts unless that endangers data
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = time::parse_duration)]
     deadline: SignedDuration,
     /// Show the plan and change nothing
@@ -137,7 +137,9 @@ impl Shutdown {
         let gathered = self.input.gather(common, &settings, SOURCES.into(), None).await?;
         let own_pod = own_pod().filter(|_| self.input.is_live());
         let plan = Plan::of(&gathered.facts, &settings, own_pod.as_deref());
-        let mut report = ShutdownPlanReport::new(&plan, &gathered.facts, &settings, gathered.origin, gathered.now);
+        let seconds = self.deadline.as_secs();
+        let mut report =
+            ShutdownPlanReport::new(&plan, &gathered.facts, &settings, seconds, gathered.origin, gathered.now);
 
         if self.input.is_live() {
             let service = Box::pin(service_start(&Session::open(common).await?, SERVICE_TIMEOUT)).await;

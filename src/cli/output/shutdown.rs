@@ -58,8 +58,15 @@ struct SparedWorkload {
 }
 
 impl ShutdownPlanReport {
-    /// Builds the report.
-    pub fn new(plan: &Plan<'_>, facts: &Facts, settings: &Settings, source: Origin, now: Timestamp) -> Self {
+    /// Builds the report. `seconds` is the time for the stop.
+    pub fn new(
+        plan: &Plan<'_>,
+        facts: &Facts,
+        settings: &Settings,
+        seconds: i64,
+        source: Origin,
+        now: Timestamp,
+    ) -> Self {
         let waves = plan.waves.iter().map(|wave| Wave {
             name: wave.to_string(),
             pods: wave.pods.iter().map(|pod| pod.metadata.full_name()).collect(),
@@ -80,7 +87,7 @@ impl ShutdownPlanReport {
             spared: spared.collect(),
             spared_workloads: workloads.collect(),
             remaining: plan.remaining.clone(),
-            warnings: plan.warnings(facts, settings),
+            warnings: plan.warnings(facts, settings, seconds),
             unread: plan.unread.iter().map(ToString::to_string).collect(),
         }
     }

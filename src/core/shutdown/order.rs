@@ -111,8 +111,13 @@ pub(super) fn is_primary(pod: &Pod, facts: &Facts) -> bool {
     cnpg::has_primary_role(pod) || clusters.any(|cluster| Database::new(cluster, []).is_primary(pod))
 }
 
-/// Moves each pod that serves a volume behind its clients, which cannot unmount without it.
-pub(super) fn order_servers(pods: &[&Pod], places: &mut [Result<Position, Stays>], facts: &Facts) {
+/// Moves each pod that serves a volume behind its clients, which cannot unmount without it. Returns the indexes of each
+/// client and its server.
+pub(super) fn order_servers(
+    pods: &[&Pod],
+    places: &mut [Result<Position, Stays>],
+    facts: &Facts,
+) -> Vec<(usize, usize)> {
     let nodes: BTreeSet<&str> = pods.iter().filter_map(|pod| pod.node_name.as_deref()).collect();
     let mut pairs: Vec<(usize, usize)> = Vec::new();
     for node in nodes {
@@ -133,4 +138,16 @@ pub(super) fn order_servers(pods: &[&Pod], places: &mut [Result<Position, Stays>
             });
         }
     }
+    pairs
+}
+
+/// The indexes of each primary and of each of its standbys. A standby that stops first misses the last commits, and can be
+/// promoted without them.
+pub(super) fn replications(pods: &[&Pod], facts: &Facts) -> Vec<(usize, usize)> {
+    let database = |at: usize| Some((&pods[at].metadata.namespace, cnpg::instance_of(pods[at])?));
+    let instances = (0..pods.len()).filter(|at| database(*at).is_some());
+    let (primaries, standbys): (Vec<usize>, Vec<usize>) = instances.partition(|at| is_primary(pods[*at], facts));
+
+    let pairs = primaries.iter().flat_map(|primary| standbys.iter().map(move |standby| (*primary, *standby)));
+    pairs.filter(|(primary, standby)| database(*primary) == database(*standby)).collect()
 }

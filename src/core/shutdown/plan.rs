@@ -1,15 +1,15 @@
 //! Decides which pods a shutdown stops.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::order::{Position, order_servers};
+use super::order::{Position, order_servers, replications};
 use super::remaining::{self, Remaining, Stays, has_data};
 use super::spared::{Spared, SparedFor};
 use super::unread::Unread;
 use super::warnings::{self, Warning};
 use crate::api::Verdict;
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, Obstacle};
+use crate::drain::{DeletionCheck, Obstacle, precedes};
 use crate::facts::{Facts, Pod};
 
 /// Pods that are deleted together.
@@ -37,6 +37,8 @@ pub struct Plan<'a> {
     pub remaining: Vec<Remaining>,
     /// The sources that could not be read in full.
     pub unread: Vec<Unread>,
+    /// The UIDs of the pods that protect the data of another pod in a wave.
+    needed_by_others: BTreeSet<&'a str>,
 }
 
 impl<'a> Plan<'a> {
@@ -63,7 +65,14 @@ impl<'a> Plan<'a> {
             None => Ok(Position::of(pod, spared.namespaces.contains_key(&pod.metadata.namespace), facts, settings)),
         };
         let mut places: Vec<Result<Position, Stays>> = pods.iter().map(classify).collect();
-        order_servers(&pods, &mut places, facts);
+        let mut pairs = order_servers(&pods, &mut places, facts);
+        for (primary, standby) in replications(&pods, facts) {
+            if !precedes(&pairs, standby, primary) {
+                pairs.push((primary, standby));
+            }
+        }
+        let of_waves = pairs.into_iter().filter(|(first, _)| places[*first].is_ok());
+        let needed_by_others = of_waves.map(|(_, later)| pods[later].metadata.uid.as_str()).collect();
 
         let (mut waves, mut remaining) = (BTreeMap::<Position, Vec<&Pod>>::new(), Vec::new());
         for (pod, place) in pods.into_iter().zip(places) {
@@ -76,7 +85,7 @@ impl<'a> Plan<'a> {
         remaining.extend(Remaining::volumes(facts, settings));
 
         let waves = waves.into_iter().map(|(position, pods)| PlannedWave { position, pods }).collect();
-        Self { spared, waves, remaining, unread: Unread::all(facts, settings) }
+        Self { spared, waves, remaining, unread: Unread::all(facts, settings), needed_by_others }
     }
 
     /// Clear if the shutdown is expected to succeed.
@@ -98,9 +107,15 @@ impl<'a> Plan<'a> {
         self.waves.iter().flat_map(|wave| wave.pods.iter().copied())
     }
 
-    /// What the user should know before the confirmation, the most serious first.
-    pub fn warnings(&self, facts: &Facts, settings: &Settings) -> Vec<Warning> {
-        warnings::of(self, facts, settings)
+    /// Whether the pod must wait for another, whatever the deadline: a standby for its primary, and the server of a volume for
+    /// its clients.
+    pub(super) fn must_wait(&self, pod: &Pod) -> bool {
+        self.needed_by_others.contains(pod.metadata.uid.as_str())
+    }
+
+    /// What the user should know before the confirmation, the most serious first. `seconds` is the time for the stop.
+    pub fn warnings(&self, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
+        warnings::of(self, facts, settings, seconds)
     }
 }
 

@@ -19,7 +19,7 @@ use super::unread::Unread;
 use super::warnings::Warning;
 use crate::api::{Phase, Shutdown, ShutdownFailure, StoppedPods, after, names};
 use crate::config::Settings;
-use crate::facts::{Facts, Metadata, Observation, Restriction};
+use crate::facts::{Facts, Metadata, Observation, Pod, Restriction};
 use crate::text::{count, list};
 
 /// The runs get one part in this many of the time.
@@ -191,7 +191,7 @@ impl Procedure {
         if let Some(failed) = unread.iter().find(|one| one.failure.is_some()) {
             return self.wait(format!("waiting to read {failed}"));
         }
-        self.observe(&plan, facts, settings);
+        self.observe(&plan, facts, settings, now);
 
         let record = match self.prepare(&plan, facts, settings, now) {
             Ok(record) => record,
@@ -209,10 +209,11 @@ impl Procedure {
     }
 
     /// Keeps what the result needs to say.
-    fn observe(&mut self, plan: &Plan<'_>, facts: &Facts, settings: &Settings) {
+    fn observe(&mut self, plan: &Plan<'_>, facts: &Facts, settings: &Settings, now: Timestamp) {
+        let seconds = self.deadline.duration_since(now).as_secs();
         self.warnings.get_or_insert_with(|| {
             let left = plan.remaining.iter().map(Warning::of_remaining);
-            left.chain(plan.warnings(facts, settings)).collect()
+            left.chain(plan.warnings(facts, settings, seconds)).collect()
         });
 
         let running = plan.pods().map(|pod| format!("Pod {}", pod.metadata.full_name()));
@@ -335,8 +336,14 @@ impl Procedure {
         self.emptied = None;
 
         let started = self.waves.advance(plan, facts, now, self.deadline);
-        let Some(latest) = started.last() else { return Some(self.wait_for_volumes(facts)) };
-        let pods = || started.iter().flat_map(|wave| &wave.pods);
+        if started.is_empty() {
+            return Some(self.wait_for_volumes(facts));
+        }
+        let may_stop = |pod: &&&Pod| !plan.must_wait(pod);
+        let Some(latest) = started.iter().rfind(|wave| wave.pods.iter().any(|pod| may_stop(&pod))) else {
+            return Some(self.wait("waiting for the next wave".to_owned()));
+        };
+        let pods = || started.iter().flat_map(|wave| &wave.pods).filter(may_stop);
         let names = list(pods().map(|pod| pod.metadata.full_name()), MAX_NAMES);
         self.progress = format!("stopping {latest} ({}): {names}", count(pods().count(), "pod"));
 

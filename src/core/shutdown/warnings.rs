@@ -65,13 +65,13 @@ fn name_of(pod: &Pod) -> String {
     format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
 }
 
-pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Vec<Warning> {
+pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
     let stopped: Vec<&Pod> = plan.pods().collect();
     let mut warnings = losses::of(&stopped, facts, settings);
 
     warnings.extend(access::of(&stopped, facts, settings));
     if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
-        warnings.extend(of_databases(&stopped, facts));
+        warnings.extend(of_deadline(facts, seconds).into_iter().chain(of_databases(&stopped, facts)));
     }
     warnings.extend(of_finished_jobs(plan, facts).into_iter().chain(of_runs(facts)));
 
@@ -87,6 +87,16 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Vec<War
 
     warnings.extend(losses::of_scratch_volumes(&stopped));
     warnings
+}
+
+/// The other waves and the volumes need their time too, so a database may take half.
+fn of_deadline(facts: &Facts, seconds: i64) -> Option<Warning> {
+    let slow = facts.cnpg_clusters.valid().filter(|cluster| cluster.smart_shutdown_seconds > seconds / 2);
+    Warning::listing(
+        "with an open connection, a database may not stop within the deadline; lower spec.smartShutdownTimeout of ",
+        slow.map(|cluster| cluster.metadata.full_name()),
+        "",
+    )
 }
 
 fn of_databases(stopped: &[&Pod], facts: &Facts) -> impl Iterator<Item = Warning> {

@@ -176,3 +176,29 @@ fn pods_beside_a_driver_wait_for_the_volumes_of_the_others() {
     command.world.of(VolumeAttachments).clear();
     assert_eq!(command.deleted(), ["notes"]);
 }
+
+#[test]
+fn no_deadline_stops_a_standby_before_its_primary_or_a_server_before_its_client() {
+    let client = with(pod("first"), json!({"spec": {"volumes": [{"name": "a", "nfs": {"server": "10.42.0.9"}}]}}));
+    let server = with(on("worker1", pod("last")), json!({"status": {"podIP": "10.42.0.9"}}));
+    for pods in [[instance("first", "primary"), instance("last", "replica")], [client, server]] {
+        let mut command = Command::blocking(&pods);
+        assert_eq!(command.deleted(), ["first"]);
+        command.world.named(TargetPods, "first")["metadata"]["deletionTimestamp"] = json!(now());
+
+        for seconds in [150, 250, 299] {
+            command.seconds = seconds;
+            assert_eq!(command.step(), Step::Wait, "{}", command.procedure.progress);
+            assert!(!command.procedure.progress.contains("last"), "{}", command.procedure.progress);
+        }
+        command.world.of(TargetPods).remove(0);
+        assert_eq!(command.deleted(), ["last"]);
+    }
+}
+
+#[test]
+fn a_standby_does_not_wait_for_a_primary_whose_node_is_down() {
+    let mut command = Command::blocking(&[on("worker1", instance("db-1", "primary")), instance("db-2", "replica")]);
+    command.world.switch_off_worker("worker1");
+    assert_eq!(command.deleted(), ["db-2"]);
+}

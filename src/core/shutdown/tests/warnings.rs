@@ -4,7 +4,7 @@ use super::*;
 
 fn warnings(world: &mut World) -> Vec<String> {
     let case = world.case();
-    plan(&case).warnings(&case.facts, &case.settings).iter().map(ToString::to_string).collect()
+    plan(&case).warnings(&case.facts, &case.settings, 900).iter().map(ToString::to_string).collect()
 }
 
 fn with_empty_dir(pod: Value, name: &str) -> Value {
@@ -47,7 +47,7 @@ fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
     pods.push(owned_by("StatefulSet", "mongo", with_empty_dir(pod("mongo-0"), "data")));
     let case = world(&pods).case();
 
-    let found = plan(&case).warnings(&case.facts, &case.settings);
+    let found = plan(&case).warnings(&case.facts, &case.settings, 900);
     let [state, others] = &found[..] else { panic!("{found:?}") };
     assert!(state.to_string().starts_with("StatefulSet shop/mongo loses the data"), "{state}");
     let text = others.text(Warning::MAX_NAMES);
@@ -87,5 +87,20 @@ fn sparing_a_namespace_is_not_advised_if_it_holds_data() {
         let found = warnings(&mut world(&[with_image(pod("a"), "pihole/pihole:6"), neighbor])).concat();
         assert!(found.contains("may cut off this command"), "{found}");
         assert_eq!(found.contains("spare_namespaces"), is_advised, "{found}");
+    }
+}
+
+#[test]
+fn a_database_that_can_outlast_the_deadline_is_named() {
+    for (timeout, seconds, is_named) in [(None, 180, true), (None, 900, false), (Some(15), 180, false)] {
+        let mut world = world(&[instance("db-1", "primary")]);
+        let spec = json!({"instances": 1, "smartShutdownTimeout": timeout});
+        world
+            .of(SourceId::CnpgClusters)
+            .push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": spec, "status": {}}));
+
+        let case = world.case();
+        let found = json!(plan(&case).warnings(&case.facts, &case.settings, seconds)).to_string();
+        assert_eq!(found.contains("lower spec.smartShutdownTimeout of shop/db"), is_named, "{found}");
     }
 }
