@@ -114,7 +114,7 @@ pub struct MonitorState {
     dns: dns::DnsChecks,
     warnings: warnings::Warnings,
     samples: working::Samples,
-    starting: Option<shutdown::Starting>,
+    shutdown: shutdown::Memory,
 }
 
 impl MonitorState {
@@ -129,7 +129,7 @@ impl MonitorState {
         required.extend(self.samples.sources(now));
         if open(reports, ReportKind::Shutdown).is_some() {
             required.extend(crate::shutdown::release::SOURCES);
-            required.extend(self.starting.iter().flat_map(|_| Start::SOURCES));
+            required.extend(Start::SOURCES.into_iter().filter(|_| self.shutdown.is_starting()));
             return required;
         }
 
@@ -146,7 +146,7 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
-        let shutdown = shutdown::step(input, &mut next.starting);
+        let shutdown = shutdown::step(input, &mut next.shutdown);
         // Without the ConfigMaps, an open report is the only sign of a shutdown.
         let may_be_shut_down = open(input.reports, ReportKind::Shutdown).is_some() && !shutdown::has_just_ended(input);
         if may_be_shut_down || input.facts.shutdown(input.settings).is_set() {

@@ -111,6 +111,11 @@ impl Shutdown {
         Author::new(&self.by, None)
     }
 
+    /// Whether the node is expected to return with another boot ID.
+    pub fn awaits(&self, node: &str) -> bool {
+        self.boots.contains_key(node)
+    }
+
     /// The halt that the shutdown implies.
     pub fn halt(&self) -> Halt {
         let reason = "the cluster is shut down".to_owned();

@@ -43,7 +43,7 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let state = if shutdown.is_starting { "applications are starting again" } else { "applications may not start" };
     let summary = format!("SHUT DOWN by {}: {state}", shutdown.author());
 
-    // The service stores a deadline when it has seen a new boot.
+    // The service stores a deadline when no node runs in its old boot any longer.
     let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
     let mut statuses = reports.filter_map(|report| report.status.as_ref());
     let starting = statuses.find(|status| status.check.as_ref().is_some_and(|check| check.deadline.is_some()));

@@ -4,14 +4,14 @@
 //! next closes the report and starts the post-check. So the removal of the policy by a user has the same effect, and a new
 //! leader can continue anywhere.
 
+mod watch;
+
 use jiff::Timestamp;
 
+use self::watch::{RELEASE_SECONDS, Wait, Watch};
 use super::Input;
-use super::boots::{Boots, MAX_BOOTS, digest};
 use super::reports::{self, Update};
-use crate::api::{
-    CheckStatus, MessageKind, NextStep, Reason, ReportKind, Shutdown, ShutdownFailure, Time, Verdict, after,
-};
+use crate::api::{MessageKind, NextStep, Reason, ReportKind, Shutdown, ShutdownFailure, Verdict, after};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
@@ -19,15 +19,11 @@ use crate::notification::{self, Notification};
 use crate::shutdown::{Binding, Start, StartStep, policy, release};
 use crate::text::{duration, list};
 
-/// How long after a leader has seen the first new boot pods start even if a node or the storage is missing.
-const RELEASE_SECONDS: i64 = 600;
-/// How often a further outage restarts that time. A node that keeps rebooting must not keep the applications stopped.
-const MAX_RESTARTS: i64 = 3;
 /// For how long the service tries to remove the policy before it tells the user.
 const LIFT_SECONDS: i64 = 60;
 /// How long after the shutdown the user is told that no node has rebooted.
 const REMINDER_SECONDS: i64 = 1_800;
-/// The most databases that a notification names.
+/// The most nodes or databases that a notification names.
 const MAX_NAMES: usize = 10;
 
 /// What one poll does about the shutdown.
@@ -46,11 +42,25 @@ pub(super) struct Effects {
     pub has_booted: bool,
 }
 
+/// What this leader knows of the active shutdown.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Memory {
+    /// The start time of that shutdown.
+    since: Option<Timestamp>,
+    watch: Watch,
+    starting: Option<Starting>,
+}
+
+impl Memory {
+    /// Whether this leader performs the start.
+    pub(super) const fn is_starting(&self) -> bool {
+        self.starting.is_some()
+    }
+}
+
 /// The start that this leader performs.
-#[derive(Debug, Clone)]
-pub(super) struct Starting {
-    /// The start time of its shutdown.
-    since: Timestamp,
+#[derive(Debug, Clone, Default)]
+struct Starting {
     start: Start,
     /// When it first tried to remove the policy.
     lifting_since: Option<Timestamp>,
@@ -63,14 +73,15 @@ pub(super) fn has_just_ended(input: &Input<'_>) -> bool {
         && reports::open(input.reports, ReportKind::Shutdown).is_some()
 }
 
-pub(super) fn step(input: &Input<'_>, starting: &mut Option<Starting>) -> Effects {
+pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
     let stored = input.facts.shutdown(input.settings);
-    if input.facts.config_maps.known().is_some() {
-        starting.take_if(|own| !stored.is_set() || stored.document().map(|one| one.since) != Some(own.since));
+    let since = stored.document().filter(|_| stored.is_set()).map(|shutdown| shutdown.since);
+    if input.facts.config_maps.known().is_some() && since != memory.since {
+        *memory = Memory { since, ..Memory::default() };
     }
 
     match stored {
-        Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, starting),
+        Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, memory),
         Restriction::Unreadable { error, .. } => {
             let mut update = reports::open_or_new(input, ReportKind::Shutdown);
             (update.1.verdict, update.1.message) = (Verdict::Unknown.to_string(), format!("the shutdown {error}"));
@@ -84,21 +95,20 @@ pub(super) fn step(input: &Input<'_>, starting: &mut Option<Starting>) -> Effect
     }
 }
 
-fn active(input: &Input<'_>, shutdown: &Shutdown, starting: &mut Option<Starting>) -> Effects {
+fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effects {
     let Input { facts, settings, now, .. } = *input;
-    let has_booted = facts.nodes.valid().any(|node| release::has_booted(shutdown, node));
     let awaited = release::awaited(shutdown, facts, settings);
 
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
     reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
     let is_new = update.1.check.is_none();
     let check = update.1.check.get_or_insert_default();
-    let deadline = release_deadline(input, shutdown, check);
-    check.deadline = has_booted.then(|| Time::from(deadline));
+    let wait = memory.watch.observe(input, shutdown, check);
+    let has_booted = wait != Wait::ForPowerOff;
 
     // Once a pod may have started, waiting protects nothing.
-    let is_overdue = has_booted && now >= deadline;
-    let is_due = shutdown.is_starting || starting.is_some() || is_overdue || (has_booted && awaited.is_none());
+    let is_overdue = matches!(wait, Wait::Until(deadline) if now >= deadline);
+    let is_due = shutdown.is_starting || memory.is_starting() || is_overdue || (has_booted && awaited.is_none());
     let is_lifted = matches!(facts.shutdown_policy, Observation::Absent { .. }) && (shutdown.has_policy || is_due);
     if is_lifted {
         return Effects { ended: Some(shutdown.since), report: Some(update), has_booted: true, ..Effects::default() };
@@ -107,22 +117,26 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, starting: &mut Option<Starting
     // The cause is what pods start without, if the deadline is why they do.
     check.cause = awaited.clone().filter(|_| is_overdue).unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
-    update.1.message = match awaited.filter(|_| has_booted) {
-        _ if is_due => format!("shut down by {}; letting the applications start", shutdown.author()),
-        Some(awaited) => {
-            format!("shut down by {}; waiting for {awaited}, at most until {deadline:.0}", shutdown.author())
-        }
-        None => format!("shut down by {}", shutdown.author()),
+    let state = match (awaited, wait) {
+        _ if is_due => "; letting the applications start".to_owned(),
+        (Some(awaited), Wait::Until(deadline)) => format!("; waiting for {awaited}, until about {deadline:.0}"),
+        (Some(awaited), Wait::ForOtherNodes { .. }) => format!("; waiting for {awaited}"),
+        _ => String::new(),
     };
+    update.1.message = format!("shut down by {}{state}", shutdown.author());
 
-    if is_due {
-        let new = || Starting { since: shutdown.since, start: Start::default(), lifting_since: None };
-        return start(input, shutdown, starting.get_or_insert_with(new), update);
+    match wait {
+        _ if is_due => return start(input, shutdown, memory.starting.get_or_insert_default(), update),
+        Wait::ForPowerOff => notify_while_stopped(input, shutdown, is_new, &mut update),
+        Wait::ForOtherNodes { is_long: true } => {
+            let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
+            let cause =
+                format!("applications start when all nodes were switched off and on, and {nodes} never went off");
+            alert(input, &mut update, "the cluster is still shut down", cause);
+        }
+        _ => return Effects { report: Some(update), has_booted, ..Effects::default() },
     }
-    if !has_booted {
-        notify_while_stopped(input, shutdown, is_new, &mut update);
-    }
-    Effects { report: Some(update), has_booted, ..Effects::default() }
+    Effects { report: Some(update), ..Effects::default() }
 }
 
 /// Returns the pods to their nodes, and then removes the policy.
@@ -185,18 +199,6 @@ fn notify_of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownF
     send_alert(input, update, format!("failed {}", shutdown.since), failed);
 }
 
-/// When pods start whatever is missing. After a further outage, the nodes get the whole time again.
-fn release_deadline(input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckStatus) -> Timestamp {
-    let booted = || input.facts.nodes.valid().filter(|node| release::has_booted(shutdown, node));
-    let seen = Boots::of(&check.boots);
-    if check.round < MAX_RESTARTS && booted().any(|node| seen.has_node(node) && !seen.has_boot(node)) {
-        (check.deadline, check.round) = (None, check.round + 1);
-    }
-
-    check.boots = booted().take(MAX_BOOTS).map(digest).collect();
-    check.deadline.as_ref().and_then(Time::instant).unwrap_or_else(|| after(input.now, RELEASE_SECONDS))
-}
-
 fn alert(input: &Input<'_>, update: &mut Update, headline: &str, cause: String) {
     let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline).line(cause);
     send_alert(input, update, headline.to_owned(), alert);
@@ -237,6 +239,7 @@ fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
             )
             .needs_action(true)
             .line(waited)
+            .line("it is no longer safe to switch a node off without another shutdown")
             .lines(shutdown.and_then(|shutdown| stranded_databases(input, shutdown)))
             .next_step(NextStep::required("To see what is missing", command!("maint post-check --timeout 0s")))
         }

@@ -313,8 +313,11 @@ impl Procedure {
             }
             // The node of a run has rebooted by now.
             Some(_) if !shutdown.has_policy => {
-                let shutdown =
-                    Shutdown { has_policy: true, boots: document::boots(facts, settings), ..shutdown.clone() };
+                let shutdown = Shutdown {
+                    has_policy: true,
+                    boots: document::boots(Some(shutdown), facts, settings),
+                    ..shutdown.clone()
+                };
                 Step::Record(shutdown, None, control_version(facts, settings))
             }
             Some(sent) if matches!(self.phase, CommandPhase::Stopping(_)) => Step::Extend(sent.extended(&rules)?),

@@ -26,9 +26,16 @@ pub fn has_booted(shutdown: &Shutdown, node: &Node) -> bool {
     shutdown.boots.get(&node.metadata.name).is_some_and(|boot| *boot != node.boot_id && !node.boot_id.is_empty())
 }
 
+/// The nodes of the shutdown that are Ready and have not booted since.
+pub fn nodes_in_old_boot<'a>(shutdown: &Shutdown, facts: &'a Facts, settings: &Settings) -> Vec<&'a str> {
+    let expected = facts.nodes.valid().filter(|node| shutdown.awaits(&node.metadata.name));
+    let running = expected.filter(|node| node.is_ready() && !has_booted(shutdown, node) && !node.is_ignored(settings));
+    running.map(|node| node.metadata.name.as_str()).collect()
+}
+
 /// The nodes of the shutdown that are not Ready in a new boot. One that was deleted is not waited for.
 pub fn missing_nodes<'a>(shutdown: &Shutdown, facts: &'a Facts) -> Vec<&'a str> {
-    let expected = facts.nodes.valid().filter(|node| shutdown.boots.contains_key(&node.metadata.name));
+    let expected = facts.nodes.valid().filter(|node| shutdown.awaits(&node.metadata.name));
     expected
         .filter(|node| !node.is_ready() || !has_booted(shutdown, node))
         .map(|node| node.metadata.name.as_str())

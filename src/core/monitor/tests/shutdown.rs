@@ -21,34 +21,74 @@ fn shut_down(failure: &Value) -> Leader {
 /// A leader that has seen `worker1` and `worker2` boot after a shutdown.
 fn starting() -> Leader {
     let mut leader = shut_down(&Value::Null);
+    leader.world.switch_off_worker("worker3");
     leader.boots("worker1");
     leader.boots("worker2");
     assert_eq!(leader.poll().lift, None);
     leader
 }
 
+/// Polls every ten seconds for at most this time.
 fn lifts_after(leader: &mut Leader, seconds: i64) -> bool {
-    leader.seconds += seconds;
-    leader.poll().lift.is_some()
+    (0..seconds / 10).any(|_| {
+        leader.seconds += 9;
+        leader.poll().lift.is_some()
+    })
 }
 
 #[test]
-fn a_further_outage_restarts_the_wait_a_few_times() {
-    let mut leader = starting();
-    for expected in [false, false, false, true] {
-        leader.boots("worker1");
-        assert_eq!(lifts_after(&mut leader, 3_600), expected);
+fn a_further_outage_or_a_new_leader_restarts_the_wait_a_few_times() {
+    let interruptions: [fn(&mut Leader); 2] =
+        [|leader| leader.boots("worker1"), |leader| leader.memory = MonitorState::default()];
+    for interrupt in interruptions {
+        let mut leader = starting();
+        for expected in [false, false, false, true] {
+            interrupt(&mut leader);
+            assert_eq!(lifts_after(&mut leader, 500), expected);
+        }
     }
+}
+
+#[test]
+fn a_clock_that_is_set_neither_ends_nor_prolongs_the_wait() {
+    for jump in [8 * 3_600, -8 * 3_600] {
+        let mut leader = starting();
+        leader.seconds += jump;
+        assert!(!lifts_after(&mut leader, 500), "{jump}");
+        assert!(lifts_after(&mut leader, 120), "{jump}");
+    }
+}
+
+#[test]
+fn no_pod_starts_while_a_node_runs_in_its_old_boot() {
+    let mut leader = shut_down(&Value::Null);
+    leader.boots("worker3");
+    assert!(!lifts_after(&mut leader, 500));
+    assert_eq!(leader.notifications(), [""; 0]);
+
+    assert!(!lifts_after(&mut leader, 3_600));
+    assert!(
+        leader.notifications().concat().contains("worker1, worker2 never went off"),
+        "{:?}",
+        leader.notifications()
+    );
+
+    // A node that stays off then gets the whole time.
+    leader.boots("worker1");
+    leader.world.switch_off_worker("worker2");
+    assert!(!lifts_after(&mut leader, 590));
+    assert!(lifts_after(&mut leader, 30));
 }
 
 #[test]
 fn the_service_says_that_it_cannot_remove_the_policy_only_after_it_has_tried() {
     let mut leader = starting();
     assert!(!lifts_after(&mut leader, 590));
-    assert!(lifts_after(&mut leader, 3_600));
+    assert!(lifts_after(&mut leader, 10));
     assert_eq!(leader.notifications(), [""; 0]);
 
-    assert!(lifts_after(&mut leader, 60));
+    leader.seconds += 60;
+    assert!(lifts_after(&mut leader, 10));
     assert!(leader.notifications().concat().contains("cannot remove the policy"), "{:?}", leader.notifications());
 }
 
@@ -61,6 +101,7 @@ fn a_start_without_a_node_needs_the_user() {
 
     let text = leader.notifications().concat();
     assert!(text.contains("Action needed") && text.contains("a new boot of worker3"), "{text}");
+    assert!(text.contains("no longer safe to switch a node off"), "{text}");
 }
 
 #[test]

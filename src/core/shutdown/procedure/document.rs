@@ -35,7 +35,7 @@ pub(super) fn new(
 
     let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
     let since = earlier.document().map_or(now, |earlier| now.max(after(earlier.since, 1)));
-    let boots = boots(facts, settings);
+    let boots = boots(earlier.document().filter(|_| earlier.is_set()), facts, settings);
     Shutdown {
         by: by.to_owned(),
         since,
@@ -49,13 +49,16 @@ pub(super) fn new(
     }
 }
 
-/// The reboot of a run is no power-on, so a node that still expects one is left out.
-pub(super) fn boots(facts: &Facts, settings: &Settings) -> BTreeMap<String, String> {
+/// The reboot of a run is no power-on, so a node that still expects one is left out. A node of the `active` shutdown stays,
+/// also if the user has switched it off already.
+pub(super) fn boots(active: Option<&Shutdown>, facts: &Facts, settings: &Settings) -> BTreeMap<String, String> {
     let expects_reboot = |node: &Node| {
         let mut runs = facts.maintenances.valid().filter(|run| run.in_flight() && run.node_name == node.metadata.name);
         runs.any(|run| matches!(run.phase.effective(), Phase::Acting | Phase::Returning))
     };
-    let expected =
-        facts.nodes.valid().filter(|node| node.is_ready() && !node.is_ignored(settings) && !expects_reboot(node));
+    let is_awaited = |node: &Node| active.is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
+    let is_expected =
+        |node: &&Node| (node.is_ready() || is_awaited(node)) && !node.is_ignored(settings) && !expects_reboot(node);
+    let expected = facts.nodes.valid().filter(is_expected);
     expected.map(|node| (node.metadata.name.clone(), node.boot_id.clone())).collect()
 }

@@ -202,3 +202,14 @@ fn a_standby_does_not_wait_for_a_primary_whose_node_is_down() {
     command.world.switch_off_worker("worker1");
     assert_eq!(command.deleted(), ["db-2"]);
 }
+
+#[test]
+fn a_repeated_command_keeps_a_node_that_is_off_by_now() {
+    let mut command = Command::blocking(&[]);
+    command.world.switch_off_worker("worker3");
+    command.procedure = Procedure::new("anna".to_owned(), None, now(), 300);
+    assert!((0..4).any(|_| command.step() == Step::End(Ending::Stopped)));
+
+    let case = command.world.case();
+    assert!(case.facts.shutdown(&case.settings).document().is_some_and(|shutdown| shutdown.awaits("worker3")));
+}

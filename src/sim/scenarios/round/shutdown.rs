@@ -121,6 +121,26 @@ fn a_node_that_stays_off_delays_the_start_by_ten_minutes() {
 }
 
 #[test]
+fn nodes_can_be_switched_off_and_on_one_by_one_with_long_pauses() {
+    run_script(Transport::Typed, async |sim| {
+        let before = serving(sim);
+        assert_eq!(Person::new(sim, "person").shut_down(DEADLINE).await, STOPPED);
+        for (node, pause) in [("n3", 15), ("n1", 2), ("n2", 0)] {
+            assert_eq!(serving(sim), 0, "before {node} goes off");
+            sim.with(|world, inner, now| world.power_off(inner, node, now));
+            sleep(MINUTE).await;
+            sim.with(|world, _, now| world.power_on(node, now));
+            sleep(pause * MINUTE).await;
+        }
+
+        wait_until_serving(sim, before).await;
+        wait_until_verified(sim).await;
+        sleep(MINUTE).await;
+        assert!(headlines(sim).contains(&"the cluster is still shut down".to_owned()), "{:?}", headlines(sim));
+    });
+}
+
+#[test]
 fn a_shutdown_without_a_reboot_is_reported_and_ends_with_kubectl_alone() {
     run_script(Transport::Typed, async |sim| {
         let (person, before) = (Person::new(sim, "person"), serving(sim));
