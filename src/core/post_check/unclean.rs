@@ -146,5 +146,12 @@ fn has_failed_over(database: &Database<'_>, boots: &[Timestamp]) -> bool {
 
     // The former primary went down, and was replaced while it was off.
     let precedes = |boot| promoted > after(boot, -NEAR_SECONDS);
-    on_return || (database.standbys().filter_map(booted).any(precedes) && database.standbys().all(ran_before))
+    let while_off = database.standbys().filter_map(booted).any(precedes) && database.standbys().all(ran_before);
+
+    // The same during a start, in which the operator creates the other instances only later.
+    let is_new = |pod: &Pod| pod.metadata.created >= Some(began);
+    let is_near = |boot| precedes(boot) && promoted < after(boot, PROMOTION_SECONDS);
+    let during_start = database.standbys().filter(|pod| ran_before(pod)).filter_map(booted).any(is_near)
+        && database.standbys().all(|pod| ran_before(pod) || is_new(pod));
+    on_return || while_off || during_start
 }

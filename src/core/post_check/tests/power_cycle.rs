@@ -159,6 +159,32 @@ fn a_failover_is_named_and_a_switchover_is_not() {
 }
 
 #[test]
+fn a_failover_is_named_although_the_other_instances_were_created_after_it_began() {
+    let created = |name: &str, age: i64| {
+        let mut pod = pod(name);
+        pod["metadata"]["creationTimestamp"] = json!(ago(age));
+        pod["status"]["containerStatuses"] =
+            json!([{"restartCount": 0, "state": {"running": {"startedAt": ago(age)}}}]);
+        pod
+    };
+    // The age of the promotion. The later one is the switchover of a run, which has replaced the former primary.
+    for (promoted, is_named) in [(BOOT + 60, true), (BOOT - 1_000, false)] {
+        let mut pods = [created("db-1", promoted + 30), restarted(pod("db-2")), created("db-3", promoted - 20)];
+        for pod in &mut pods {
+            pod["metadata"]["labels"] = json!({"cnpg.io/cluster": "db"});
+        }
+        let mut world = cycled(&pods);
+        world.set(CnpgPods, &pods);
+        world.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 3},
+            "status": {"currentPrimary": "db-1", "targetPrimary": "db-1", "currentPrimaryTimestamp": ago(promoted),
+                "targetPrimaryTimestamp": ago(promoted + 5)}}));
+
+        let found = check(&world.case(), &[], false).damage.headline();
+        assert_eq!(found.is_some_and(|headline| headline.contains("shop/db failed over")), is_named, "{promoted}");
+    }
+}
+
+#[test]
 fn a_pod_that_has_started_away_from_its_host_data_blocks_until_the_workloads_are_recorded_again() {
     let photos = |node: &str, pinned_to: Option<&str>| {
         let mut pod = pod("photos");
