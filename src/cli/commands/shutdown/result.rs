@@ -38,7 +38,9 @@ pub(super) fn describe(
     match outcome {
         Some(Outcome::Ended(Ending::Stopped)) => {
             let stopped = "STOPPED: the nodes can be switched off in any order".to_owned();
-            let switch_off = "maint switches nothing off: use your own command now".to_owned();
+            let switch_off =
+                "maint switches nothing off: shut each operating system down now, so that it flushes its disks"
+                    .to_owned();
             (Exit::Success, "stopped", vec![stopped, switch_off, after_power_on(service, procedure)])
         }
         Some(Outcome::Ended(Ending::Incomplete(remaining))) => {
