@@ -114,8 +114,9 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
         return Effects { ended: Some(shutdown.since), report: Some(update), has_booted: true, ..Effects::default() };
     }
 
-    // The cause is what pods start without, if the deadline is why they do.
-    check.cause = awaited.clone().filter(|_| is_overdue).unwrap_or_default();
+    // The cause is what pods start without, if the deadline is why they do. A new leader has a later one.
+    let is_forced = is_overdue || (shutdown.is_starting && !check.cause.is_empty());
+    check.cause = awaited.clone().filter(|_| is_forced).unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
     let state = match (awaited, wait) {
         _ if is_due => "; letting the applications start".to_owned(),

@@ -96,7 +96,14 @@ fn the_service_says_that_it_cannot_remove_the_policy_only_after_it_has_tried() {
 fn a_start_without_a_node_needs_the_user() {
     let mut leader = starting();
     assert!(lifts_after(&mut leader, 600));
-    leader.world.of(SourceId::ConfigMaps).pop();
+
+    // Another leader finishes the start.
+    let state = json!({"shutdown-starting": ago(100)});
+    leader.world.of(SourceId::ConfigMaps).push(json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": state}));
+    leader.memory = MonitorState::default();
+    assert!(lifts_after(&mut leader, 10));
+
+    leader.world.of(SourceId::ConfigMaps).clear();
     leader.poll();
 
     let text = leader.notifications().concat();
