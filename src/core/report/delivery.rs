@@ -18,7 +18,7 @@ mod title;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::v1alpha1::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
-use crate::api::{MessageKind, Time};
+use crate::api::{MessageKind, Reason, Time};
 use crate::config::Severity;
 
 pub use crate::notification::is_resolved;
@@ -40,7 +40,7 @@ pub enum Subscription {
     Messages(Severity),
     /// Those of at least this severity, and all that follow one, since each may end an alert.
     Alerts(Severity),
-    /// Window reports.
+    /// Window reports, as a sign of life. A cluster that is shut down sends none.
     Reports,
 }
 
@@ -51,7 +51,10 @@ impl Subscription {
                 urgency(entry) >= min || earlier.iter().any(|other| urgency(other) >= min && resolves(entry, other))
             }
             Self::Alerts(min) => earlier.iter().chain([entry]).any(|other| urgency(other) >= min),
-            Self::Reports => entry.kind == MessageKind::Report.as_str(),
+            Self::Reports => {
+                let reason = entry.content.as_ref().map(|content| content.reason.as_str());
+                entry.kind == MessageKind::Report.as_str() && reason != Some(Reason::ClusterShutDown.as_str())
+            }
         }
     }
 }

@@ -39,7 +39,7 @@ crate::api::names! {
         Waiting = "waiting",
         /// The mode is `observe`, so no runs were started.
         Observed = "observed",
-        /// A node's last run is held, failed or ended without verification.
+        /// A node's last run is held, failed or ended without verification, or the cluster is shut down.
         Attention = "attention",
     }
 }
@@ -100,6 +100,8 @@ struct Results<'a> {
     /// Oldest first.
     skipped: Vec<Skipped>,
     notes: Vec<String>,
+    /// The applications are stopped, so that no result is good news.
+    is_shut_down: bool,
 }
 
 impl<'a> Results<'a> {
@@ -125,6 +127,7 @@ impl<'a> Results<'a> {
     fn verdict(&self, mode: Mode) -> WindowVerdict {
         match self.last_runs().iter().map(|run| NodeResult::of(&run.reported)).min() {
             Some(NodeResult::Held | NodeResult::Failed | NodeResult::Unverified) => WindowVerdict::Attention,
+            _ if self.is_shut_down => WindowVerdict::Attention,
             _ if mode == Mode::Observe => WindowVerdict::Observed,
             None if self.skipped.is_empty() => WindowVerdict::Quiet,
             Some(NodeResult::Verified) if self.skipped.is_empty() => WindowVerdict::Done,
@@ -160,7 +163,8 @@ fn was_evaluated_in(span: &WindowSpan, maintenance: &Maintenance) -> bool {
 pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport, facts: &Facts) -> MaintenanceReportStatus {
     let runs = runs(input);
     let notes = if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() };
-    let results = Results { runs, skipped: skipped::find(input), notes };
+    let is_shut_down = facts.is_shut_down(input.settings);
+    let results = Results { runs, skipped: skipped::find(input), notes, is_shut_down };
     let verdict = results.verdict(input.settings.mode);
     let next = input.settings.schedule().next(input.now, 1).pop();
     let mut outbox = Vec::new();

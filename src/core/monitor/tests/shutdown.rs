@@ -99,7 +99,10 @@ fn a_start_without_a_node_needs_the_user() {
 
     // Another leader finishes the start.
     let state = json!({"shutdown-starting": ago(100)});
-    leader.world.of(SourceId::ConfigMaps).push(json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": state}));
+    leader
+        .world
+        .of(SourceId::ConfigMaps)
+        .push(json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": state}));
     leader.memory = MonitorState::default();
     assert!(lifts_after(&mut leader, 10));
 

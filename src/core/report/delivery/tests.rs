@@ -286,6 +286,14 @@ fn a_subscription_selects_notifications() {
 }
 
 #[test]
+fn a_cluster_that_is_shut_down_sends_no_heartbeat() {
+    let content = Content { reason: "ClusterShutDown".to_owned(), ..Content::default() };
+    let outbox = vec![with("report", "report", "warning", content)];
+    assert_eq!(sent(outbox.clone(), Subscription::Reports), [""; 0]);
+    assert_eq!(sent(outbox, Subscription::Messages(Severity::Warning)), ["report"]);
+}
+
+#[test]
 fn only_routine_messages_are_edited() {
     let shown = |entry, id: &str| marked(entry, &[("bot", Attempt::Delivered(Some(id.to_owned())), 0)]);
     let mut stored = [entry("1", 0)];

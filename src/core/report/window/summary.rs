@@ -17,6 +17,7 @@ use crate::windows::{self, Occurrence};
 const MAX_NOTIFIED: usize = 8;
 /// A longer headline counts the nodes instead of naming them.
 const MAX_HEADLINE_CHARS: usize = 60;
+const SHUT_DOWN: &str = "the cluster is shut down";
 
 impl NodeResult {
     const fn label(self) -> &'static str {
@@ -69,6 +70,7 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     if parts.is_empty() {
         parts.push("no maintenance was requested".to_owned());
     }
+    parts.extend(results.is_shut_down.then(|| SHUT_DOWN.to_owned()));
     let new_problems = regressions(results).count();
     parts.extend((new_problems > 0).then(|| count(new_problems, "new problem")));
     parts.extend(results.downtime().and_then(|downtime| downtime.summary()));
@@ -89,6 +91,7 @@ fn headline(results: &Results<'_>) -> String {
         format!("window report: {}", parts.collect::<Vec<_>>().join("; "))
     };
     match with(|nodes| list(nodes, MAX_NOTIFIED)) {
+        _ if results.is_shut_down => format!("window report: {SHUT_DOWN}"),
         _ if groups.is_empty() => "window report: nothing to do".to_owned(),
         named if named.chars().count() <= MAX_HEADLINE_CHARS => named,
         _ => with(|nodes| nodes.len().to_string()),
@@ -145,6 +148,9 @@ pub(super) fn notification(
     };
     let report = if others.iter().any(is_stranded) { report.attention(Attention::Now) } else { report };
     match step {
+        _ if results.is_shut_down => report
+            .reason(Reason::ClusterShutDown.as_str())
+            .next_step(NextStep::required("To start the applications", command!("maint start"))),
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
         None => report.command(command!("maint report {}", window_report_name(input.span))),

@@ -107,6 +107,23 @@ fn the_report_names_a_blackout_that_delays_the_next_window() {
 }
 
 #[test]
+fn a_window_that_ends_during_a_shutdown_needs_the_user() {
+    let settings = settings("auto");
+    let shutdown = serde_json::json!({"by": "anna", "since": at("00:00:00"), "boots": {}}).to_string();
+    let control = serde_json::json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"shutdown": shutdown}});
+    let facts = Facts { config_maps: crate::testing::valid(&[control]), ..Facts::default() };
+
+    let input = WindowInput { span: &span(), settings: &settings, maintenances: &[], term: 3, now: at("06:00:00") };
+    let status = window_report(&input, &MaintenanceReport::default(), &facts);
+    let content = status.outbox[0].content.clone().expect("content");
+    assert_eq!(
+        (status.verdict.as_str(), content.headline.as_str()),
+        ("attention", "window report: the cluster is shut down")
+    );
+    assert_eq!((content.reason.as_str(), content.needs_action), ("ClusterShutDown", true));
+}
+
+#[test]
 fn the_report_adds_up_the_downtime_of_its_runs() {
     let measured = |node: &str, seconds: i64| {
         let web = WorkloadDowntime { namespace: "shop".into(), name: "web".into(), seconds, ..Default::default() };

@@ -71,6 +71,7 @@ fn a_tunnel_and_an_identity_provider_are_named_before_the_confirmation() {
     let pods = [
         (with_image(pod("a"), "registry.example:5000/cloudflare/cloudflared:1"), true),
         (labeled("a", json!({"app.kubernetes.io/name": "dex"})), true),
+        (with_image(pod("a"), "binwiederhier/ntfy:v2"), true),
         (with_image(pod("a"), "registry:5000/web:1"), false),
     ];
     for (pod, is_named) in pods {

@@ -10,8 +10,8 @@ const DNS_PORT: i64 = 53;
 const EFFECT: &str = " may cut off this command, notifications or image pulls";
 
 /// The last parts of the names of images that can be on the way to the API, to a receiver or to other images: tunnels,
-/// the DNS server of a LAN, and registries.
-const ON_THE_WAY: [&str; 15] = [
+/// the DNS server of a LAN, receivers, and registries.
+const ON_THE_WAY: [&str; 19] = [
     "cloudflared",
     "tailscale",
     "headscale",
@@ -24,6 +24,10 @@ const ON_THE_WAY: [&str; 15] = [
     "adguardhome",
     "blocky",
     "dns-server",
+    "alertmanager",
+    "ntfy",
+    "gotify",
+    "healthchecks",
     "registry",
     "harbor-core",
     "zot",
