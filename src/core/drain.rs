@@ -64,6 +64,7 @@ pub use guarded::guarded_namespaces;
 pub use history::EvictionHistory;
 pub use moves::{pods_with_outage, primaries};
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
+pub(crate) use node_content::data_paths;
 pub use node_content::node_selector;
 pub use notes::downtime::{ExpectedDowntime, expected_downtime, ready_daemon_pods};
 pub use notes::{Note, NoteKind};

@@ -68,7 +68,7 @@ pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'
 
 /// The host paths in which the pod writes data, unless its volume says where that data is. A pod that runs to completion
 /// has none, because each of its runs can be on another node anyway.
-pub(super) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
+pub(crate) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     let content = &pod.node_content;
     let claimed = facts.volumes_of(pod).filter_map(|volume| {
         let (_, claim) = volume.claim.as_ref()?;

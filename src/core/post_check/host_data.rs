@@ -5,8 +5,8 @@ use super::{checks, record};
 use crate::api::{Evidence, Reason, StoppedPod};
 use crate::code;
 use crate::config::Settings;
-use crate::drain::{NodeDependencies, node_selector};
-use crate::facts::{Facts, Pod};
+use crate::drain::{data_paths, node_selector};
+use crate::facts::{Constraints, Facts, HOST_NAME, Pod};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{list, quoted};
 
@@ -36,15 +36,23 @@ pub(crate) fn pods_away_from_data<'a>(facts: &'a Facts, settings: &Settings) -> 
 
     let mut found = Vec::new();
     for stopped in occupancy.vacant.iter().filter(|stopped| !stopped.data_paths.is_empty()) {
-        // A user who has pinned the pod to its new node, or has changed its volumes, has made a choice.
-        let has_moved =
-            |pod: &&Pod| stopped.is_succeeded_by(pod) && !NodeDependencies::of(pod, facts).data_paths.is_empty();
+        let has_moved = |pod: &&Pod| stopped.is_succeeded_by(pod) && !was_moved_by_user(pod, stopped, facts);
         let Some(at) = occupancy.others.iter().position(has_moved) else { continue };
 
         let was_alone = record.pods.iter().filter(|other| other.workload == stopped.workload).count() == 1;
         found.push(AwayFromData { pod: occupancy.others.remove(at), predecessor: (*stopped).clone(), was_alone });
     }
     found
+}
+
+/// A user who has pinned the pod elsewhere, or has changed its volumes, has made a choice. A taint of its former node, or the
+/// loss of that node, is none.
+fn was_moved_by_user(pod: &Pod, predecessor: &StoppedPod, facts: &Facts) -> bool {
+    let is_pinned_elsewhere = match facts.nodes.named(&predecessor.node) {
+        Some(node) => !Constraints::of(pod, facts).select(node),
+        None => !pod.placement.pinned_to.is_empty() || pod.placement.node_selector.get(HOST_NAME).is_some(),
+    };
+    is_pinned_elsewhere || data_paths(pod, facts).is_empty()
 }
 
 pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {

@@ -16,7 +16,8 @@ pub enum Taints {
 }
 
 impl Taints {
-    fn includes(self, taint: &Taint) -> bool {
+    /// Whether the taint counts.
+    pub fn includes(self, taint: &Taint) -> bool {
         taint.effect != TaintEffect::PreferNoSchedule
             && (self == Self::All || !taint.key.starts_with("node.kubernetes.io/"))
     }
@@ -33,6 +34,11 @@ impl<'a> Constraints<'a> {
     /// Collects the constraints of a pod. A volume that was not read restricts nothing.
     pub fn of(pod: &'a Pod, facts: &'a Facts) -> Self {
         Self { pod, volumes: facts.volumes_of(pod).collect() }
+    }
+
+    /// Whether the pod's own selectors and volumes admit the node, whatever its taints.
+    pub fn select(&self, node: &Node) -> bool {
+        self.allow(&Node { taints: Vec::new(), ..node.clone() }, Taints::All)
     }
 
     /// Whether the pod can run on the node.

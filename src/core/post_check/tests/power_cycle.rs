@@ -193,14 +193,24 @@ fn a_pod_that_has_started_away_from_its_host_data_blocks_until_the_workloads_are
             "nodeSelector": pinned_to.map(|node| json!({"kubernetes.io/hostname": node}))});
         pod
     };
-    // The pod, the age of the service's record in seconds, and the result. The shutdown began 900 seconds ago.
-    let rows = [
-        (photos("worker2", None), 1_000, Pass),
-        (photos("worker1", None), 1_000, Block),
-        (photos("worker1", Some("worker1")), 1_000, Pass),
-        (photos("worker1", None), 60, Pass),
+    let taint = |world: &mut World| {
+        for node in ["worker2", "worker3"] {
+            world.named(Nodes, node)["spec"]["taints"] = json!([{"key": "special", "effect": "NoSchedule"}]);
+        }
+    };
+    let delete = |world: &mut World| world.of(Nodes).truncate(1);
+    // The pod, the age of the service's record in seconds, a change of the other nodes, and the result. The shutdown began 900
+    // seconds ago.
+    let rows: [(Value, i64, fn(&mut World), Status); 7] = [
+        (photos("worker2", None), 1_000, |_| {}, Pass),
+        (photos("worker1", None), 1_000, |_| {}, Block),
+        (photos("worker1", None), 1_000, taint, Block),
+        (photos("worker1", None), 1_000, delete, Block),
+        (photos("worker1", Some("worker1")), 1_000, |_| {}, Pass),
+        (photos("worker1", Some("worker1")), 1_000, delete, Pass),
+        (photos("worker1", None), 60, |_| {}, Pass),
     ];
-    for (pod, age, status) in rows {
+    for (pod, age, change, status) in rows {
         let workload = json!({"namespace": "shop", "kind": "ReplicaSet", "name": "web-1"});
         let stopped =
             json!({"workload": workload, "name": "old", "node": "worker2", "template": "", "dataPaths": ["/srv"]});
@@ -211,6 +221,7 @@ fn a_pod_that_has_started_away_from_its_host_data_blocks_until_the_workloads_are
         let state = json!({"working": json!({"at": ago(age), "boots": {}, "workloads": {}}).to_string()});
 
         let mut world = cycled(&[pod]);
+        change(&mut world);
         for (name, data) in [("maint-control", control), ("maint-state", state)] {
             world.of(ConfigMaps).push(json!({"metadata": {"name": name, "namespace": "maint"}, "data": data}));
         }

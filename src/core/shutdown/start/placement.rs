@@ -59,8 +59,7 @@ impl Nodes {
         let has_volumes = facts.volumes_of(pod).count() == pod.placement.lasting_claims().count();
         // A pod that depends on its node would not work on any other, whatever its template.
         let is_unchanged = stopped.needs_node || pod.template_digest() == stopped.template;
-        let is_selected = constraints.allow(&Node { taints: Vec::new(), ..node.clone() }, Taints::All);
-        if needs_scheduler(pod).is_some() || !has_volumes || !is_unchanged || !is_selected {
+        if needs_scheduler(pod).is_some() || !has_volumes || !is_unchanged || !constraints.select(node) {
             return Placement::Never;
         }
 
