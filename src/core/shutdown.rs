@@ -5,6 +5,7 @@
 //! be repeated after any interruption. [`release`] says what the service waits for after the power-on, and [`Start`] then
 //! returns each pod to its node.
 
+pub mod admission;
 mod grant;
 mod order;
 mod plan;
@@ -34,7 +35,7 @@ pub use unread::Unread;
 pub use warnings::Warning;
 
 /// The sources that a plan and each step read. The target's pods are all pods, because there is no target.
-pub const SOURCES: [SourceId; 21] = [
+pub const SOURCES: [SourceId; 22] = [
     SourceId::Nodes,
     SourceId::Namespaces,
     SourceId::ConfigMaps,
@@ -48,6 +49,7 @@ pub const SOURCES: [SourceId; 21] = [
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
     SourceId::WebhookServices,
+    SourceId::WebhookEndpoints,
     SourceId::PersistentVolumes,
     SourceId::PersistentVolumeClaims,
     SourceId::VolumeServices,

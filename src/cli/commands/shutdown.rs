@@ -43,6 +43,8 @@ with 4 if something cannot be read, and with 7 at the deadline. What it has stop
 const CONFIRMATION: &str = "shutdown";
 /// How long the check of the service may take. It only chooses a sentence.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a plan waits for the dry runs of the replacements.
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Arguments of `shutdown`.
 #[derive(Debug, Args)]
@@ -117,8 +119,9 @@ impl Shutdown {
         };
 
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
+        let stored = shutdowns.store_failure(&mut procedure, outcome.as_ref()).await;
         let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
-        if let Err(error) = shutdowns.store_failure(&procedure, outcome.as_ref()).await {
+        if let Err(error) = stored {
             lines.push(format!("the receivers may not be told of this result: {error}"));
         }
 
@@ -142,8 +145,12 @@ impl Shutdown {
             ShutdownPlanReport::new(&plan, &gathered.facts, &settings, seconds, gathered.origin, gathered.now);
 
         if self.input.is_live() {
-            let service = Box::pin(service_start(&Session::open(common).await?, SERVICE_TIMEOUT)).await;
-            report.warnings.splice(..0, (service == ServiceStart::Lifts).then(|| Warning::new(OLD_SERVICE.to_owned())));
+            let session = Session::open(common).await?;
+            let service = Box::pin(service_start(&session, SERVICE_TIMEOUT)).await;
+            let old = (service == ServiceStart::Lifts).then(|| Warning::new(OLD_SERVICE.to_owned()));
+            report
+                .warnings
+                .splice(..0, old.into_iter().chain(session.shutdowns().refusals(&plan, TRIAL_TIMEOUT).await));
         }
         Ok(report)
     }

@@ -12,7 +12,7 @@ use super::rules::Treatment;
 use super::view::Workloads;
 use super::warnings::loses_data;
 use crate::config::Settings;
-use crate::facts::{Facts, Pod};
+use crate::facts::{Constraints, Facts, Node, Pod, Taints};
 use crate::text::excerpt;
 
 /// Applies the checks to any pod of the cluster.
@@ -24,13 +24,15 @@ pub struct DeletionCheck<'a> {
     daemon_sets: DaemonSets,
 }
 
-/// Why the API server may refuse to create a pod's replacement.
+/// Why a pod's replacement may not be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rejection {
     /// The pod violates the Pod Security level of its namespace.
     PodSecurity(Obstacle),
     /// Its ReplicaSet cannot create pods now, for this cause.
     ReplicaFailure(String),
+    /// Its DaemonSet creates no pod for this node, which has a taint that the pod does not tolerate.
+    Tainted(String),
 }
 
 /// An explanation that follows the pod's name.
@@ -38,6 +40,9 @@ impl std::fmt::Display for Rejection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::PodSecurity(obstacle) => write!(f, "{obstacle}; {}", obstacle.remedy()),
+            Self::Tainted(node) => {
+                write!(f, "is not replaced on {node}, whose taint it does not tolerate; add a toleration")
+            }
             Self::ReplicaFailure(cause) => {
                 write!(f, "may not be replaced, because its ReplicaSet cannot create pods ({})", excerpt(cause))
             }
@@ -80,8 +85,13 @@ impl<'a> DeletionCheck<'a> {
         let owner = pod.controller.as_ref().filter(|_| pod.is_recreated())?;
         let failing = self.facts.replica_sets.valid().filter(|set| set.failure.is_some() && !set.exceeds_quota());
         let failure = failing.filter(|set| set.metadata.uid == owner.uid).find_map(|set| set.failure.clone());
+
+        let node = pod.node_name.as_deref().and_then(|name| self.facts.nodes.named(name));
+        let is_left_out = |node: &&Node| !Constraints::of(pod, self.facts).allow(node, Taints::Lasting);
+        let tainted = node.filter(|_| pod.is_controlled_by("DaemonSet")).filter(is_left_out);
         failure
             .map(Rejection::ReplicaFailure)
+            .or_else(|| tainted.map(|node| Rejection::Tainted(node.metadata.name.clone())))
             .or_else(|| pod_security(self.facts, pod, false).map(Rejection::PodSecurity))
     }
 }

@@ -107,8 +107,7 @@ fn kind_of(pod: &Pod) -> WaveKind {
     if matches!(Operator::of_pod(pod), Some(Operator::CloudNativePg | Operator::Strimzi | Operator::Zalando)) {
         return WaveKind::Database;
     }
-    let class = pod.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"));
-    if class || pod.priority >= SYSTEM_CRITICAL {
+    if pod.has_system_priority_class() || pod.priority >= SYSTEM_CRITICAL {
         WaveKind::Critical
     } else if cnpg::is_operator(&pod.metadata) {
         WaveKind::DatabaseOperator

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::view::DrainView;
-use crate::facts::{Facts, Pod, Webhook};
+use crate::facts::{Pod, Webhook};
 
 /// A webhook whose ready backends are all on the node.
 #[derive(Debug, Clone, Copy)]
@@ -35,9 +35,7 @@ pub(super) fn lost_injectors<'a>(view: &DrainView<'a>) -> Vec<LostWebhook<'a>> {
 
 fn lost<'a>(view: &DrainView<'a>, webhooks: impl Iterator<Item = &'a Webhook>) -> Vec<LostWebhook<'a>> {
     let is_lost = |webhook: &&Webhook| {
-        let slices = view.facts.webhook_endpoints.valid();
-        let own = slices.filter(|slice| slice.belongs_to(&webhook.namespace, &webhook.service));
-        let ready = own.flat_map(|slice| &slice.endpoints).filter(|endpoint| endpoint.ready && !endpoint.terminating);
+        let ready = webhook.ready_endpoints(view.facts.webhook_endpoints.valid()).into_iter();
         let surges =
             |uid: &String| view.to_evict().any(|entry| entry.surge.is_planned() && entry.pod.metadata.uid == *uid);
         // The replacement of a pod that surges is on another node.
@@ -48,11 +46,7 @@ fn lost<'a>(view: &DrainView<'a>, webhooks: impl Iterator<Item = &'a Webhook>) -
     };
     let describe = |webhook: &'a Webhook| {
         let mut replaced = view.to_evict().map(|entry| entry.pod).filter(|pod| pod.is_recreated());
-        LostWebhook { webhook, intercepted: replaced.find(|pod| may_intercept(webhook, pod, view.facts)) }
+        LostWebhook { webhook, intercepted: replaced.find(|pod| webhook.may_intercept(pod, view.facts)) }
     };
     webhooks.filter(is_lost).map(describe).collect()
-}
-
-fn may_intercept(webhook: &Webhook, pod: &Pod, facts: &Facts) -> bool {
-    webhook.selects(&pod.metadata.labels) && webhook.may_cover(&pod.metadata.namespace, facts)
 }

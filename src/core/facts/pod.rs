@@ -204,6 +204,11 @@ impl Pod {
         self.conditions.iter().any(|condition| condition.kind == "Ready" && condition.status == TriState::True)
     }
 
+    /// Whether its priority class is one of those that Kubernetes reserves for its components.
+    pub fn has_system_priority_class(&self) -> bool {
+        self.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"))
+    }
+
     /// Returns the scheduler's message if the pod is unschedulable (`PodScheduled` is False with reason
     /// `Unschedulable`).
     pub fn unschedulable(&self) -> Option<&str> {

@@ -1,7 +1,7 @@
 //! Admission webhooks whose absence makes the API server reject requests, or create pods unchanged.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Facts, Fields, Malformed, Namespace};
+use super::{Endpoint, EndpointSlice, Facts, Fields, Malformed, Namespace, Pod};
 use crate::api::{SourceId, names};
 use crate::meta::selector::{LabelSelector, Labels};
 
@@ -80,6 +80,23 @@ impl Webhook {
         let namespace = facts.namespaces.named(name).filter(|_| self.needs_namespace_labels());
         !self.excludes_namespace(name)
             && namespace.is_none_or(|namespace| self.namespace_selector.matches(&namespace.metadata.labels))
+    }
+
+    /// Whether it may be called between the deletion of the pod and the start of its replacement.
+    pub fn may_intercept(&self, pod: &Pod, facts: &Facts) -> bool {
+        self.selects(&pod.metadata.labels) && self.may_cover(&pod.metadata.namespace, facts)
+    }
+
+    /// The endpoints of its Service that accept requests.
+    pub fn ready_endpoints<'a>(&self, slices: impl Iterator<Item = &'a EndpointSlice>) -> Vec<&'a Endpoint> {
+        let own = slices.filter(|slice| slice.belongs_to(&self.namespace, &self.service));
+        own.flat_map(|slice| &slice.endpoints).filter(|endpoint| endpoint.ready && !endpoint.terminating).collect()
+    }
+
+    /// Whether its Service is known to be an alias for a host outside the cluster, which maint does not check.
+    pub fn is_external(&self, facts: &Facts) -> bool {
+        let mut aliases = facts.webhook_services.valid().filter(|service| service.is_external_name);
+        aliases.any(|service| service.metadata.namespace == self.namespace && service.metadata.name == self.service)
     }
 
     /// Whether its namespace selector depends on more than the name of the namespace.

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use self::watch::{RELEASE_SECONDS, Wait, Watch};
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::{MessageKind, NextStep, Reason, ReportKind, Shutdown, ShutdownFailure, Verdict, after};
+use crate::api::{MessageKind, NextStep, Reason, ReportKind, Shutdown, ShutdownFailure, StoppedPod, Verdict, after};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
@@ -143,13 +143,18 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
 /// Returns the pods to their nodes, and then removes the policy.
 fn start(input: &Input<'_>, shutdown: &Shutdown, starting: &mut Starting, mut update: Update) -> Effects {
     let Input { facts, settings, now, .. } = *input;
-    if starting.lifting_since.is_some_and(|since| now >= after(since, LIFT_SECONDS)) {
+    let step = starting.start.step(facts, settings, now);
+    if matches!(step, StartStep::Bind(_)) && !starting.start.refused.is_empty() {
+        let names = list(starting.start.refused.iter().map(StoppedPod::display_name), MAX_NAMES);
+        let cause = format!("unless you return them within a few minutes, these can start on another node: {names}");
+        alert(input, &mut update, "the service cannot return pods to their nodes", cause);
+    } else if starting.lifting_since.is_some_and(|since| now >= after(since, LIFT_SECONDS)) {
         let cause = "the service cannot remove the policy; check its permissions".to_owned();
         alert(input, &mut update, "applications cannot start", cause);
     }
     let mut effects = Effects { report: Some(update), has_booted: true, ..Effects::default() };
 
-    match starting.start.step(facts, settings, now) {
+    match step {
         StartStep::Bind(bindings) => effects.bindings = bindings,
         StartStep::Wait => {}
         StartStep::Lift => {
@@ -194,7 +199,7 @@ fn notify_of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownF
     let failed = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
         .line(format!("{}; a power-off now may lose data", failure.cause))
         .lines(failure.remaining.iter().map(|one| format!("not stopped: {one}")).chain(omitted))
-        .next_step(NextStep::required("To try again", command!("maint shutdown")));
+        .line(format!("to try again: {}", command!("maint shutdown")));
 
     // The failure of a repeated command is news, even if no poll has seen the time between the two.
     send_alert(input, update, format!("failed {}", shutdown.since), failed);

@@ -101,6 +101,8 @@ pub struct Procedure {
     /// The right that the service has, and how often the end has waited for a new one.
     granted: Option<Grant>,
     last_grants: usize,
+    /// Whether the last step that could have been a deletion was a grant.
+    was_granting: bool,
     /// Since when no wave has had a pod.
     emptied: Option<Timestamp>,
     /// Whether the last step has found everything stopped.
@@ -129,6 +131,7 @@ impl Procedure {
             replacements: None,
             granted: None,
             last_grants: 0,
+            was_granting: false,
             emptied: None,
             was_stopped: false,
             warnings: None,
@@ -351,7 +354,6 @@ impl Procedure {
         self.progress = format!("stopping {latest} ({}): {names}", count(pods().count(), "pod"));
 
         let due: Vec<Metadata> = pods().filter(|pod| !pod.is_terminating()).map(|pod| pod.metadata.clone()).collect();
-        self.lacks_grant |= !due.is_empty();
         Some(if due.is_empty() { Step::Wait } else { Step::Delete(due) })
     }
 
@@ -389,20 +391,39 @@ impl Procedure {
         if was_stopped { Step::End(Ending::Stopped) } else { Step::Wait }
     }
 
-    /// Uses a pause to give the service the right for the replacements that have appeared. Without that right the nodes can
-    /// still be switched off, so a failure delays no deletion, and the end only for a few attempts.
+    /// Gives the service the right for the replacements that have appeared. Without that right the nodes can still be switched
+    /// off, so a failure delays a deletion only by one attempt, and the end by a few.
     fn grant_before(&mut self, step: Step, record: &StoppedPods, facts: &Facts) -> Step {
-        let Some(policy) = facts.shutdown_policy.known().filter(|_| !matches!(step, Step::Delete(_))) else {
+        let was_granting = std::mem::take(&mut self.was_granting);
+        let Some(grant) = self.missing_grant(record, facts) else {
+            // The replacements of these pods do not exist yet.
+            self.lacks_grant = matches!(step, Step::Delete(_));
             return step;
         };
-        let grant = Grant::of(record, policy, facts);
-        self.lacks_grant = !record.pods.is_empty() && self.granted.as_ref() != Some(&grant);
-        if !self.lacks_grant {
+
+        self.lacks_grant = true;
+        self.last_grants += usize::from(matches!(step, Step::End(_)));
+        if self.last_grants > MAX_LAST_GRANTS || (was_granting && matches!(step, Step::Delete(_))) {
             return step;
         }
+        self.was_granting = true;
+        grant
+    }
 
-        self.last_grants += usize::from(matches!(step, Step::End(_)));
-        if self.last_grants > MAX_LAST_GRANTS { step } else { Step::Grant(grant, self.granted.clone()) }
+    fn missing_grant(&self, record: &StoppedPods, facts: &Facts) -> Option<Step> {
+        let grant = Grant::of(record, facts.shutdown_policy.known()?, facts);
+        let is_missing = !record.pods.is_empty() && self.granted.as_ref() != Some(&grant);
+        is_missing.then(|| Step::Grant(grant, self.granted.clone()))
+    }
+
+    /// The step that is left to a command that is cut short, because the user may switch the nodes off all the same.
+    pub fn last_grant(&mut self, facts: &Facts, settings: &Settings) -> Option<Step> {
+        facts.shutdown(settings).document().filter(|shutdown| self.owns(shutdown))?;
+        facts.target_pods.known().and(facts.shutdown_policy.known())?;
+
+        let step = self.missing_grant(&facts.stopped_pods(settings)?, facts);
+        self.lacks_grant = step.is_some();
+        step
     }
 }
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::api::{StoppedPod, StoppedPods};
 use crate::drain::{NodeDependencies, is_pinned, workload_of};
-use crate::facts::{Facts, Node, Pod, TaintEffect};
+use crate::facts::{Facts, Node, Pod, TaintEffect, Taints};
 
 /// The most bytes of JSON for the pods, which are about 600. An expression of a policy has at most 100,000 characters, and
 /// the pattern of a pod is shorter than its entry.
@@ -47,7 +47,7 @@ pub(super) fn extended<'a>(record: &StoppedPods, pods: impl Iterator<Item = &'a 
 }
 
 /// A terminating or a released pod has been replaced already, and each run of a Job can be on another node anyway.
-fn is_recordable(pod: &Pod) -> bool {
+pub(super) fn is_recordable(pod: &Pod) -> bool {
     pod.is_recreated() && !pod.is_released() && workload_of(pod).is_some()
 }
 
@@ -67,6 +67,6 @@ fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
 /// the others, which follow the node's conditions.
 fn lasting_taints(node: &Node) -> BTreeSet<String> {
     let taints = node.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
-    let lasting = taints.map(|taint| taint.key.as_str()).filter(|key| !key.starts_with("node.kubernetes.io/"));
+    let lasting = taints.filter(|taint| Taints::Lasting.includes(taint)).map(|taint| taint.key.as_str());
     lasting.chain(node.is_cordoned().then_some(Node::UNSCHEDULABLE_TAINT)).map(str::to_owned).collect()
 }

@@ -154,8 +154,7 @@ impl Spared {
 /// Whether a pod beside a component looks like a part of it, such as a storage engine or a virtual switch. Its host paths
 /// then hold the state of the node, and not that of an application.
 fn serves_its_node(pod: &Pod) -> bool {
-    let is_critical = pod.priority_class.as_deref().is_some_and(|class| class.starts_with("system-"));
-    (is_critical || pod.is_controlled_by("DaemonSet"))
+    (pod.has_system_priority_class() || pod.is_controlled_by("DaemonSet"))
         && pod.violations.has_any_at_baseline(&["privileged", "hostNetwork"])
         && !has_volume(pod)
 }

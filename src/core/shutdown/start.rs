@@ -83,6 +83,8 @@ pub struct Start {
     pub progress: String,
     /// The pods that depend on their nodes and have not returned, as of the last step.
     pub not_returned: Vec<StoppedPod>,
+    /// Those of them whose Bindings keep failing, as when a replacement is newer than the service's right.
+    pub refused: Vec<StoppedPod>,
 }
 
 impl Start {
@@ -158,10 +160,12 @@ impl Start {
         let nodes = Nodes::of(record, facts);
         let (mut room, mut bindings) = (nodes.room(facts), Vec::new());
         let (mut awaited, mut left) = (Vec::new(), BTreeSet::new());
+        self.refused.clear();
         for &(stopped, pod) in successors {
             let attempts = pod.and_then(|pod| self.attempts.get(&pod.metadata.uid)).copied().unwrap_or(0);
             match (nodes.placement(stopped, pod, &mut room, facts), pod) {
                 (Placement::Now, Some(pod)) if stopped.needs_node || attempts < MAX_ATTEMPTS => {
+                    self.refused.extend((attempts >= MAX_ATTEMPTS).then(|| stopped.clone()));
                     let (pod, node) = (pod.metadata.clone(), stopped.node.clone());
                     bindings.push((attempts, Binding { pod, node, since: record.since }));
                 }

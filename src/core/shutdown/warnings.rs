@@ -5,7 +5,8 @@ mod losses;
 
 use std::collections::BTreeSet;
 
-use super::plan::Plan;
+use super::plan::{Plan, keeps_running};
+use super::record;
 use super::remaining::Remaining;
 use crate::config::Settings;
 use crate::facts::{Facts, Node, Observation, Pod, cnpg};
@@ -60,7 +61,7 @@ impl serde::Serialize for Warning {
 }
 
 /// `namespace/name` of the pod's workload.
-fn name_of(pod: &Pod) -> String {
+pub(super) fn name_of(pod: &Pod) -> String {
     let workload = pod.workload_name();
     format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
 }
@@ -68,6 +69,7 @@ fn name_of(pod: &Pod) -> String {
 pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
     let stopped: Vec<&Pod> = plan.pods().collect();
     let mut warnings = losses::of(&stopped, facts, settings);
+    warnings.extend(of_unrecorded_pods(plan, facts, settings));
 
     warnings.extend(access::of(&stopped, facts, settings));
     if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
@@ -90,6 +92,20 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i
 
     warnings.extend(losses::of_scratch_volumes(&stopped));
     warnings
+}
+
+/// The pending pods of an active shutdown that replace no recorded pod, as after a command of release 0.4.0.
+fn of_unrecorded_pods(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Option<Warning> {
+    let record = facts.stopped_pods(settings).map(|record| record.pods).unwrap_or_default();
+    let is_unrecorded = |pod: &&Pod| {
+        pod.node_name.is_none()
+            && record::is_recordable(pod)
+            && keeps_running(pod, &plan.spared, settings).is_none()
+            && !record.iter().any(|stopped| stopped.is_succeeded_by(pod))
+    };
+    let pods = facts.target_pods.valid().filter(|_| facts.is_shut_down(settings)).filter(is_unrecorded);
+    let before = "the active shutdown has recorded no node for these, so they can start on any, also away from their host paths: ";
+    Warning::listing(before, pods.map(name_of), "")
 }
 
 /// The other waves and the volumes need their time too, so a database may take half.

@@ -1,5 +1,6 @@
 //! Performs `maint shutdown` and `maint start` with the caller's rights. The commands and the simulator share this code.
 
+mod admission;
 mod policy;
 mod start;
 
@@ -12,7 +13,7 @@ use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Shutdown, SourceId, StoppedPods, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Metadata, Observation, Restriction};
-use maint_core::shutdown::{Ending, Procedure, SOURCES, Step};
+use maint_core::shutdown::{Ending, Plan, Procedure, SOURCES, Step};
 use serde_json::{Value, json};
 
 use super::{Requests, Stops, USER_MANAGER};
@@ -26,6 +27,8 @@ pub use start::{StartError, Started};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The most deletions or Bindings at once.
 const MAX_REQUESTS: usize = 16;
+/// The dry runs of the replacements get one part in this many of the time.
+const TRIAL_SHARE: u32 = 50;
 /// How often a command tries to change the document while others write to the ConfigMap.
 const MAX_ATTEMPTS: usize = 5;
 /// How long a command that has failed may take to store that, also after its deadline.
@@ -88,7 +91,9 @@ impl Shutdowns<'_> {
                 let facts = self.facts(&SOURCES).await;
                 let had_warnings = procedure.warnings.is_some();
                 let step = procedure.step(&facts, self.settings, clock.now());
-                if let Some(warnings) = procedure.warnings.as_ref().filter(|_| !had_warnings) {
+                if let Some(warnings) = procedure.warnings.as_mut().filter(|_| !had_warnings) {
+                    let plan = Plan::of(&facts, self.settings, None);
+                    warnings.splice(..0, self.refusals(&plan, (limit / TRIAL_SHARE).max(POLL_INTERVAL)).await);
                     show(Shown::Warnings(warnings));
                 }
                 if procedure.progress != shown {
@@ -101,7 +106,7 @@ impl Shutdowns<'_> {
                     (Err(error), Step::Record(..) | Step::Block(_) | Step::Confirm(..)) if is_final(&error) => {
                         return Outcome::Refused(error);
                     }
-                    (Ok(()), Step::Record(..) | Step::Block(_)) => continue,
+                    (Ok(()), Step::Record(..) | Step::Block(_) | Step::Grant(..)) => continue,
                     (result, _) => result.err(),
                 };
                 clock.sleep(POLL_INTERVAL).await;
@@ -140,9 +145,9 @@ impl Shutdowns<'_> {
         Ok(())
     }
 
-    /// Stores why the command has not succeeded, so that the service tells the receivers. There is no outcome after an
-    /// interruption.
-    pub async fn store_failure(&self, procedure: &Procedure, outcome: Option<&Outcome>) -> Result<(), WriteError> {
+    /// Stores why the command has not succeeded, so that the service tells the receivers, and gives the service the right for
+    /// the last replacements. There is no outcome after an interruption.
+    pub async fn store_failure(&self, procedure: &mut Procedure, outcome: Option<&Outcome>) -> Result<(), WriteError> {
         let failure = match outcome {
             Some(Outcome::Ended(Ending::Stopped | Ending::Lifted | Ending::Starting | Ending::Replaced)) => {
                 return Ok(());
@@ -157,10 +162,24 @@ impl Shutdowns<'_> {
             None => procedure.failure("the command was interrupted".to_owned(), &[]),
         };
 
-        let fail =
-            |shutdown| procedure.owns(&shutdown).then(|| Shutdown { failure: Some(failure.clone()), ..shutdown });
-        let stored = self.requests().clock.timeout(FAILURE_TIMEOUT, Box::pin(self.change(&fail))).await;
+        let owner = procedure.clone();
+        let fail = |shutdown| owner.owns(&shutdown).then(|| Shutdown { failure: Some(failure.clone()), ..shutdown });
+        let clock = &self.requests().clock;
+        let (stored, _) = tokio::join!(
+            clock.timeout(FAILURE_TIMEOUT, Box::pin(self.change(&fail))),
+            clock.timeout(FAILURE_TIMEOUT, Box::pin(self.grant_last(procedure)))
+        );
         stored.unwrap_or(Err(WriteError::TimedOut { limit: FAILURE_TIMEOUT })).map(drop)
+    }
+
+    /// A failure shows in the procedure.
+    async fn grant_last(&self, procedure: &mut Procedure) {
+        let facts = self.facts(&[SourceId::Nodes, SourceId::ConfigMaps, SourceId::TargetPods]).await;
+        if let Some(step @ Step::Grant(grant, earlier)) = &procedure.last_grant(&facts, self.settings)
+            && self.grant(grant, earlier.as_ref()).await.is_ok()
+        {
+            procedure.on_success(step);
+        }
     }
 
     /// Stores or removes the document, and stores the pods if they are given. Without a resourceVersion, creates the

@@ -22,6 +22,8 @@ pub fn cases() -> Vec<Case> {
         case("shutdown::pods_return_to_their_nodes", pods_return_to_their_nodes),
         case("shutdown::the_command_starts_without_a_service", the_command_starts_without_a_service),
         case("shutdown::a_failure_is_notified_at_once", a_failure_is_notified_at_once),
+        case("shutdown::pods_return_after_a_missed_deadline", pods_return_after_a_missed_deadline),
+        case("shutdown::the_plan_names_a_replacement_that_is_refused", the_plan_names_a_replacement_that_is_refused),
     ]
 }
 
@@ -115,6 +117,15 @@ impl Home {
         Ok(text)
     }
 
+    /// The API servers stay up, which saves the time of their start.
+    async fn reboot_kubelets(&self) -> Result<()> {
+        self.cluster.servers_follow(false);
+        for node in NODES {
+            self.cluster.reboot(node, 0).await?;
+        }
+        Ok(())
+    }
+
     async fn wait_policy_and_role_gone(&self) -> Result<()> {
         wait::until(wait::CONTROLLERS, "the policy and the role to go", || async {
             let policy = self.client.find(&format!("{POLICY_BINDINGS}/{SHUTDOWN_POLICY}")).await?;
@@ -162,15 +173,12 @@ async fn pods_return_to_their_nodes(cluster: Arc<Cluster>) -> Result<()> {
     home.start_service().await?;
 
     let text = home.shut_down().await?;
-    let parts = ["warning: case-shutdown/photos needs host path /srv/photos on worker2", "start on their nodes"];
+    let parts =
+        ["warning: case-shutdown/photos needs host path /srv/photos on worker2", "start on their recorded nodes"];
     ensure!(parts.iter().all(|part| text.contains(part)), "{text}");
     home.ensure_service_is_confined().await?;
 
-    // The API servers stay up, which saves the time of their start.
-    home.cluster.servers_follow(false);
-    for node in NODES {
-        home.cluster.reboot(node, 0).await?;
-    }
+    home.reboot_kubelets().await?;
     home.wait_all_at_home().await?;
     home.wait_policy_and_role_gone().await?;
 
@@ -210,4 +218,33 @@ async fn a_failure_is_notified_at_once(cluster: Arc<Cluster>) -> Result<()> {
 
     home.maint.cli(1, &["start"], 0).await?;
     home.wait_all_at_home().await
+}
+
+async fn pods_return_after_a_missed_deadline(cluster: Arc<Cluster>) -> Result<()> {
+    let mut home = Home::prepare(cluster).await?;
+    home.start_service().await?;
+    home.cluster.set_volume("pvc-home", Volume::Healthy).await?;
+
+    let text = home.maint.cli(1, &["shutdown", "--yes", "--deadline", "4s"], 7).await?;
+    ensure!(text.contains("stopping applications") && !text.contains("could not be given the right"), "{text}");
+    home.reboot_kubelets().await?;
+    home.wait_policy_and_role_gone().await?;
+    home.wait_all_at_home().await
+}
+
+async fn the_plan_names_a_replacement_that_is_refused(cluster: Arc<Cluster>) -> Result<()> {
+    let home = Home::prepare(cluster).await?;
+    let text = home.maint.cli(1, &["shutdown", "--dry-run"], 0).await?;
+    ensure!(!text.contains("refuses") && !text.contains("unknown"), "{text}");
+
+    let quota = json!({ "metadata": { "name": "memory" }, "spec": { "hard": { "requests.memory": "1Gi" } } });
+    home.client.create(&format!("/api/v1/namespaces/{APPS}/resourcequotas"), &quota).await?;
+    wait::until(wait::CONTROLLERS, "the warning", || async {
+        let text = home.maint.cli(1, &["shutdown", "--dry-run"], 0).await?;
+        ensure!(text.contains("case-shutdown/photos may not start again") && text.contains("must specify"), "{text}");
+        Ok(Some(()))
+    })
+    .await?;
+    ensure!(home.client.list(PODS).await?.len() == 3, "a dry run has created a pod");
+    Ok(())
 }

@@ -27,7 +27,8 @@ pub(super) fn describe(
             true => format!("run {} again, or {start} to let the applications start", code!("maint shutdown")),
             false => "this command has changed nothing".to_owned(),
         };
-        [vec![format!("NOT STOPPED: {why}; a power-off now may lose data")], details, vec![next]].concat()
+        let missing = Vec::from_iter(procedure.lacks_grant.then(missing_right));
+        [vec![format!("NOT STOPPED: {why}; a power-off now may lose data")], details, missing, vec![next]].concat()
     };
     let unfinished = || {
         let names = (!procedure.unfinished.is_empty())
@@ -85,15 +86,19 @@ fn after_power_on(service: ServiceStart, procedure: &Procedure) -> String {
             format!("no service was found that can start the applications; after the power-on, run {start}")
         }
         ServiceStart::Lifts => format!("warning: {OLD_SERVICE}"),
-        ServiceStart::ReturnsPods if procedure.lacks_grant => format!(
-            "warning: the service could not be given the right to return all pods to their nodes, so some can start on \
-             another; run {} again as a user who may create Roles",
-            code!("maint shutdown")
-        ),
+        ServiceStart::ReturnsPods if procedure.lacks_grant => missing_right(),
         ServiceStart::ReturnsPods => {
             format!(
-                "after the power-on, the service lets the applications start on their nodes; {start} does that at once"
+                "after the power-on, the service lets the applications start on their recorded nodes; {start} does that at once"
             )
         }
     }
+}
+
+fn missing_right() -> String {
+    format!(
+        "warning: the service could not be given the right to return all pods to their nodes, so some can start on another; \
+         run {} again as a user who may create Roles",
+        code!("maint shutdown")
+    )
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
-use crate::api::{Action, Evidence, Reason, SourceId, names};
+use crate::api::{Action, Evidence, Reason, SourceId};
 use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, Namespace, Pod, Webhook};
 use crate::gates::support::reading::required;
@@ -31,7 +31,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, webhook
     }
     let Some(slices) = required(draft, SourceId::WebhookEndpoints, &input.facts.webhook_endpoints) else { return };
     let mut backends = backends(webhooks, &slices);
-    backends.retain(|backend| !(backend.ready.is_empty() && is_external(input, backend)));
+    backends.retain(|backend| {
+        !(backend.ready.is_empty() && backend.webhooks.iter().any(|one| one.is_external(input.facts)))
+    });
     let mut matcher = Matcher { draft, input, namespaces: None, not_evaluated: BTreeSet::new() };
     for backend in backends.iter().filter(|backend| backend.ready.is_empty()) {
         report_unavailable(&mut matcher, backend, pods);
@@ -53,20 +55,10 @@ fn backends<'a>(webhooks: &[&'a Webhook], slices: &[&'a EndpointSlice]) -> Vec<B
     }
     let mut backends = Vec::new();
     for ((namespace, name), webhooks) in services {
-        let own = slices.iter().copied().filter(|slice| {
-            slice.metadata.namespace == *namespace && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(name)
-        });
-        let ready =
-            own.flat_map(|slice| &slice.endpoints).filter(|endpoint| endpoint.ready && !endpoint.terminating).collect();
+        let ready = webhooks.first().map(|webhook| webhook.ready_endpoints(slices.iter().copied())).unwrap_or_default();
         backends.push(Backend { object: format!("Service {namespace}/{name}"), webhooks, ready });
     }
     backends
-}
-
-/// Whether the Service is known to be an alias for a host outside the cluster, which maint does not check.
-fn is_external(input: &GateInput<'_>, backend: &Backend<'_>) -> bool {
-    let mut aliases = input.facts.webhook_services.valid().filter(|service| service.is_external_name);
-    aliases.any(|service| backend.object == format!("Service {}", service.metadata.full_name()))
 }
 
 /// Whether the webhook is called for the cordon of the target.

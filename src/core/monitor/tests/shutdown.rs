@@ -138,8 +138,35 @@ fn a_failed_shutdown_is_notified_at_once_and_only_once() {
     leader.poll();
 
     let sent = leader.notifications();
-    let parts =
-        ["applications are off", "its deadline has passed", "not stopped: Pod shop/db-0", "2 more", "maint start"];
+    let parts = [
+        "applications are off",
+        "its deadline has passed",
+        "not stopped: Pod shop/db-0",
+        "2 more",
+        "to try again: maint shutdown",
+        "maint start",
+    ];
     assert!(matches!(sent[..], [only] if parts.iter().all(|part| only.contains(part))), "{sent:?}");
     assert_eq!(leader.open(), ["critical"]);
+}
+
+#[test]
+fn the_user_is_told_of_a_pod_that_the_service_cannot_return() {
+    let mut leader = shut_down(&Value::Null);
+    let workload = json!({"namespace": "shop", "kind": "ReplicaSet", "name": "web-1"});
+    let stopped = json!({"workload": workload, "name": "old", "node": "worker2", "template": "", "needsNode": true});
+    leader.world.of(SourceId::ConfigMaps)[0]["data"]["shutdown-pods"] =
+        json!(json!({"since": ago(100), "pods": [stopped]}).to_string());
+
+    let mut replacement = crate::testing::pod("new");
+    (replacement["spec"], replacement["status"]) = (json!({}), json!({"phase": "Pending"}));
+    leader.world.set(SourceId::TargetPods, &[replacement]);
+    for node in NODES {
+        leader.boots(node);
+    }
+
+    assert_eq!((leader.poll().bindings.len(), leader.notifications().len()), (1, 0));
+    assert!(!lifts_after(&mut leader, 60));
+    let text = leader.notifications().concat();
+    assert!(text.contains("can start on another node: shop/web-1") && text.contains("maint start"), "{text}");
 }

@@ -157,9 +157,9 @@ fn a_repeated_command_keeps_the_nodes_of_the_pods_that_the_first_has_stopped() {
 
 #[test]
 fn a_right_that_cannot_be_granted_delays_the_success_only_briefly() {
-    let mut command = Command::blocking(&[member("cache", 0)]);
-    assert_eq!(command.deleted(), ["cache-0"]);
-    command.world.of(TargetPods).clear();
+    let mut command = Command::blocking(&[app("web", "aaaaa")]);
+    assert_eq!(command.deleted(), ["web-5d8f7c9b6-aaaaa"]);
+    command.world.set(TargetPods, &[pending(app("web", "bbbbb"))]);
 
     let end = (0..30).map(|_| command.decide(|_| {})).find(|step| !matches!(step, Step::Grant(..)));
     assert_eq!((end, command.procedure.lacks_grant), (Some(Step::End(Ending::Stopped)), true));
@@ -212,4 +212,23 @@ fn a_repeated_command_keeps_a_node_that_is_off_by_now() {
 
     let case = command.world.case();
     assert!(case.facts.shutdown(&case.settings).document().is_some_and(|shutdown| shutdown.awaits("worker3")));
+}
+
+#[test]
+fn the_right_is_granted_between_waves_and_by_a_command_that_is_cut_short() {
+    let mut command = Command::blocking(&[app("web", "aaaaa"), member("cache", 0)]);
+    assert_eq!(command.deleted(), ["web-5d8f7c9b6-aaaaa"]);
+    command.world.of(TargetPods)[0] = pending(app("web", "bbbbb"));
+
+    // A grant that fails does not keep the next wave from stopping.
+    let steps = [command.decide(|_| {}), command.decide(|_| {})];
+    assert!(matches!(steps, [Step::Grant(..), Step::Delete(_)]) && command.procedure.lacks_grant, "{steps:?}");
+
+    let mut case = command.world.case();
+    case.facts.shutdown_policy = command.policy.clone();
+    let Some(Step::Grant(grant, _)) = command.procedure.last_grant(&case.facts, &case.settings) else { panic!("none") };
+    assert_eq!(
+        grant.roles(None, "maint")[0].1[0]["rules"][0]["resourceNames"],
+        json!(["cache-0", "web-5d8f7c9b6-bbbbb"])
+    );
 }

@@ -105,3 +105,48 @@ fn a_database_that_can_outlast_the_deadline_is_named() {
         assert_eq!(found.contains("lower spec.smartShutdownTimeout of shop/db"), is_named, "{found}");
     }
 }
+
+#[test]
+fn a_pod_whose_replacement_cannot_be_created_is_named() {
+    let rows: [(fn(&mut World), &str); 3] = [
+        (|world| add_webhook(world, ValidatingWebhooks, "policy", "pods", "Fail"), "these cannot start: shop/store"),
+        (
+            |world| world.named(Nodes, "worker2")["spec"]["taints"] = json!([{"key": "new", "effect": "NoSchedule"}]),
+            "shop/store is not replaced on worker2",
+        ),
+        (|_| {}, ""),
+    ];
+    for (change, part) in rows {
+        let mut world = world(&[with_host_path(daemon("a", "store"), "/srv")]);
+        world.of(DaemonSets).push(daemon_set("store"));
+        change(&mut world);
+        let found = warnings(&mut world).concat();
+        assert!(found.contains(part) && found.is_empty() == part.is_empty(), "{found}");
+    }
+}
+
+#[test]
+fn only_a_denial_of_the_replacement_itself_is_a_warning() {
+    let case = world(&[pod("a")]).case();
+    let rows = [
+        (r#"pods "a" is forbidden: failed quota: q: must specify requests.memory"#, true),
+        (r#"admission webhook "validate.kyverno.svc-fail" denied the request: no latest tag"#, true),
+        (r#"pods "a" is forbidden: exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1"#, false),
+        (r#"pods is forbidden: User "anna" cannot create resource "pods""#, false),
+        (r#"Pod "a" is invalid: spec.containers[2].name: Duplicate value: "proxy""#, false),
+    ];
+    for (message, is_warned) in rows {
+        assert_eq!(admission::warning(admission::samples(&plan(&case))[0], message).is_some(), is_warned, "{message}");
+    }
+}
+
+#[test]
+fn the_pods_that_an_earlier_release_has_stopped_are_named() {
+    let mut world = world(&[pending(app("photos", "bbbbb")), pending(within("kube-system", pod("a")))]);
+    assert_eq!(warnings(&mut world), [""; 0]);
+
+    let data = json!({"shutdown": json!({"by": "anna", "since": now(), "boots": {}, "hasPolicy": true}).to_string()});
+    world.of(ConfigMaps).push(json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": data}));
+    let found = warnings(&mut world);
+    assert!(matches!(&found[..], [only] if only.ends_with("away from their host paths: shop/photos")), "{found:?}");
+}

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Warning, name_of};
 use crate::config::Settings;
 use crate::drain::{DeletionCheck, NodeDependencies, lost_volumes, node_selector};
-use crate::facts::{Facts, Pod};
+use crate::facts::{Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
 use crate::shutdown::start::needs_scheduler;
@@ -33,11 +33,29 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let sentences = away.chain(rejected).chain(lost).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
 
+    warnings.extend(of_unavailable_webhooks(stopped, facts));
     let jobs = stopped.iter().filter(|pod| pod.is_controlled_by("Job")).map(|pod| name_of(pod));
     warnings.extend(Warning::listing("the interruption counts as a failure of Job ", jobs, ""));
     warnings.extend(of_ordered_sets(stopped, facts));
     warnings.extend(returned.into_iter().map(Warning::new));
     warnings
+}
+
+/// A pod that restarts in place needs no admission, but its replacement does.
+fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl Iterator<Item = Warning> {
+    let is_unavailable = |webhook: &&Webhook| {
+        facts.webhook_endpoints.is_complete()
+            && webhook.ready_endpoints(facts.webhook_endpoints.valid()).is_empty()
+            && !webhook.is_external(facts)
+    };
+    facts.fail_closed_webhooks().filter(is_unavailable).filter_map(|webhook| {
+        let before = format!(
+            "webhook {} fails closed and has no ready endpoint; until it has, these cannot start: ",
+            webhook.name
+        );
+        let pods = stopped.iter().filter(|pod| webhook.may_intercept(pod, facts));
+        Warning::listing(&before, pods.map(|pod| name_of(pod)), "")
+    })
 }
 
 /// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.

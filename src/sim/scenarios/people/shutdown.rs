@@ -39,7 +39,7 @@ impl Person<'_> {
         let limit = Duration::from_secs(seconds.into());
         let outcome = shutdowns.shut_down(&mut procedure, limit, &|_| command.clone(), &mut |_| {}).await;
         self.record(self.last_step(), (outcome == Outcome::Ended(Ending::Stopped)).then_some(Statement::Stopped));
-        drop(shutdowns.store_failure(&procedure, Some(&outcome)).await);
+        drop(shutdowns.store_failure(&mut procedure, Some(&outcome)).await);
         outcome
     }
 
