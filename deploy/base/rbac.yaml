@@ -212,10 +212,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
-  # notify at once of a shutdown and its failure
-  - apiGroups: [""]
-    resources: [configmaps]
-    verbs: [watch]
   # persist the leader's state
   - apiGroups: [""]
     resources: [configmaps]
@@ -230,6 +226,10 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  # notify at once of a shutdown and its failure
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -186,7 +186,6 @@ const SERVICE: &[Row] = &[
     (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot restrict create by name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
     (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot restrict create by name"),
-    (IN_OWN, all("", "configmaps"), &["watch"], "notify at once of a shutdown and its failure"),
     (IN_OWN, named("", "configmaps", &[names::STATE_CONFIG_MAP]), &["patch"], "persist the leader's state"),
     (
         IN_OWN,
@@ -201,6 +200,7 @@ const SERVICE: &[Row] = &[
         &["create", "patch"],
         "Events about Nodes and Maintenances, which are cluster-scoped",
     ),
+    (IN_OWN, all("", "configmaps"), &["watch"], "notify at once of a shutdown and its failure"),
 ];
 
 /// Replaces `impersonate`.
