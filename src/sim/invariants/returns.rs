@@ -19,6 +19,8 @@ const BINDINGS: &str = "validatingadmissionpolicybindings";
 struct Shutdown {
     /// By [`identity`], the nodes on which a client has deleted a pod.
     stopped: BTreeMap<String, BTreeSet<String>>,
+    /// The same for all deletions. Longhorn or a kubelet can end a pod before its wave does.
+    ended: BTreeMap<String, BTreeSet<String>>,
     /// The pods whose Binding the API server has refused or has not received.
     unbound: BTreeSet<String>,
 }
@@ -32,7 +34,7 @@ fn identity(pod: &Value) -> String {
     format!("{}/{name}", object::namespace(pod))
 }
 
-/// `pods-return`: a client binds a pod only to a node on which the last shutdown has stopped a predecessor. The service
+/// `pods-return`: a client binds a pod only to a node on which a predecessor has ended in the last shutdown. The service
 /// removes the policy only when it has tried that for each pod whose node is healthy and has no successor yet.
 pub fn pods_return(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut shutdown, mut found) = (Shutdown::default(), Vec::new());
@@ -75,17 +77,22 @@ impl Shutdown {
             self.unbound.insert(format!("{}/{}", step.namespace, step.name));
         }
 
-        let mut wrong = Vec::new();
-        for change in changes(step, "", "pods").filter(|_| !["world", "outside"].contains(&step.client.as_str())) {
+        let (is_by_client, mut wrong) = (!["world", "outside"].contains(&step.client.as_str()), Vec::new());
+        for change in changes(step, "", "pods") {
             let Some(before) = change.before.as_deref() else { continue };
-            let nodes = self.stopped.entry(identity(before)).or_default();
+            let nodes = self.ended.entry(identity(before)).or_default();
             match change.after.as_deref() {
-                Some(after) if node_of(before).is_empty() && !node_of(after).is_empty() => {
+                Some(after) if is_by_client && node_of(before).is_empty() && !node_of(after).is_empty() => {
                     let (pod, node) = (object::name(after), node_of(after));
                     let message = format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}");
                     wrong.extend((!nodes.contains(node)).then_some(message));
                 }
-                after if after.is_none_or(object::is_deleting) => drop(nodes.insert(node_of(before).to_owned())),
+                after if after.is_none_or(object::is_deleting) => {
+                    nodes.insert(node_of(before).to_owned());
+                    if is_by_client {
+                        self.stopped.entry(identity(before)).or_default().insert(node_of(before).to_owned());
+                    }
+                }
                 _ => {}
             }
         }
@@ -129,10 +136,14 @@ pub(super) mod tests {
 
     /// Stops `web-n1`, binds its replacement to the node if there is one, and lets the service remove the policy.
     fn start(history: &mut HistoryBuilder, node: Option<&str>) {
+        start_after_deletion_by("person", history, node);
+    }
+
+    fn start_after_deletion_by(client: &'static str, history: &mut HistoryBuilder, node: Option<&str>) {
         let policy = json!({"apiVersion": format!("{ADMISSION}/v1"), "kind": "ValidatingAdmissionPolicyBinding",
             "metadata": {"name": SHUTDOWN_POLICY}});
         history.seed("person", vec![policy]);
-        history.remove("person", &ObjectKey::pod("default", "web-n1"));
+        history.remove(client, &ObjectKey::pod("default", "web-n1"));
 
         let owners = json!([{"kind": "ReplicaSet", "name": "web", "uid": "web", "controller": true}]);
         let replacement = json!({"apiVersion": "v1", "kind": "Pod", "spec": {},
@@ -149,6 +160,10 @@ pub(super) mod tests {
     pub(crate) const PODS_RETURN: &[Row] = &[
         ("to its node", false, |history| start(history, Some("n1"))),
         ("to another", true, |history| start(history, Some("n2"))),
+        ("to its node, where Longhorn has ended it", false, |history| {
+            start_after_deletion_by("world", history, Some("n1"))
+        }),
+        ("to another after that", true, |history| start_after_deletion_by("world", history, Some("n2"))),
         ("without a shutdown", true, |history| {
             let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {}, "metadata": {"name": "a", "namespace": "default"}});
             history.seed("world", vec![pod]);
