@@ -161,7 +161,7 @@ pub(super) mod tests {
         ("to its node", false, |history| start(history, Some("n1"))),
         ("to another", true, |history| start(history, Some("n2"))),
         ("to its node, where Longhorn has ended it", false, |history| {
-            start_after_deletion_by("world", history, Some("n1"))
+            start_after_deletion_by("world", history, Some("n1"));
         }),
         ("to another after that", true, |history| start_after_deletion_by("world", history, Some("n2"))),
         ("without a shutdown", true, |history| {
