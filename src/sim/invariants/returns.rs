@@ -17,6 +17,8 @@ const BINDINGS: &str = "validatingadmissionpolicybindings";
 /// What has happened since the policy of the last shutdown was created.
 #[derive(Default)]
 struct Shutdown {
+    /// Whether the policy exists. A pod that ends at another time justifies no Binding.
+    is_active: bool,
     /// By [`identity`], the nodes on which a client has deleted a pod.
     stopped: BTreeMap<String, BTreeSet<String>>,
     /// The same for all deletions. Longhorn or a kubelet can end a pod before its wave does.
@@ -53,8 +55,9 @@ pub fn pods_return(rules: &Rules, history: &History) -> Vec<Violation> {
         let Some(policy) = changes(step, ADMISSION, BINDINGS).find(|one| one.key.name == SHUTDOWN_POLICY) else {
             return;
         };
+        shutdown.is_active = policy.after.is_some();
         if policy.before.is_none() {
-            shutdown = Shutdown::default();
+            shutdown = Shutdown { is_active: true, ..Shutdown::default() };
         } else if policy.after.is_none() && rules.is_by_maint(step) {
             let was_seen = |at: Option<Timestamp>| at.is_none_or(|at| at + rules.notice < step.sent);
             let is_usable =
@@ -87,7 +90,7 @@ impl Shutdown {
                     let message = format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}");
                     wrong.extend((!nodes.contains(node)).then_some(message));
                 }
-                after if after.is_none_or(object::is_deleting) => {
+                after if self.is_active && after.is_none_or(object::is_deleting) => {
                     nodes.insert(node_of(before).to_owned());
                     if is_by_client {
                         self.stopped.entry(identity(before)).or_default().insert(node_of(before).to_owned());
@@ -145,16 +148,20 @@ pub(super) mod tests {
         history.seed("person", vec![policy]);
         history.remove(client, &ObjectKey::pod("default", "web-n1"));
 
-        let owners = json!([{"kind": "ReplicaSet", "name": "web", "uid": "web", "controller": true}]);
-        let replacement = json!({"apiVersion": "v1", "kind": "Pod", "spec": {},
-            "metadata": {"name": "web-new", "namespace": "default", "ownerReferences": owners}});
-        history.seed("world", vec![replacement]);
+        seed_replacement(history);
         history.wait(600);
 
         if let Some(node) = node {
             history.change_pod("maint-1", "web-new", |pod| pod["spec"]["nodeName"] = json!(node));
         }
         history.remove("maint-1", &ObjectKey::new(ADMISSION, BINDINGS, "", SHUTDOWN_POLICY));
+    }
+
+    fn seed_replacement(history: &mut HistoryBuilder) {
+        let owners = json!([{"kind": "ReplicaSet", "name": "web", "uid": "web", "controller": true}]);
+        let replacement = json!({"apiVersion": "v1", "kind": "Pod", "spec": {},
+            "metadata": {"name": "web-new", "namespace": "default", "ownerReferences": owners}});
+        history.seed("world", vec![replacement]);
     }
 
     pub(crate) const PODS_RETURN: &[Row] = &[
@@ -164,6 +171,11 @@ pub(super) mod tests {
             start_after_deletion_by("world", history, Some("n1"));
         }),
         ("to another after that", true, |history| start_after_deletion_by("world", history, Some("n2"))),
+        ("to its predecessor's node without a shutdown", true, |history| {
+            history.remove("world", &ObjectKey::pod("default", "web-n1"));
+            seed_replacement(history);
+            history.change_pod("maint-1", "web-new", |pod| pod["spec"]["nodeName"] = json!("n1"));
+        }),
         ("without a shutdown", true, |history| {
             let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {}, "metadata": {"name": "a", "namespace": "default"}});
             history.seed("world", vec![pod]);
