@@ -44,6 +44,14 @@ impl<T: Document> Restriction<T> {
         }
     }
 
+    /// The document, while it applies.
+    pub const fn active(&self) -> Option<&T> {
+        match self {
+            Self::Active(document) => Some(document),
+            Self::None | Self::Expired(_) | Self::Unreadable { .. } => None,
+        }
+    }
+
     /// Whether it is active or unreadable.
     pub const fn is_set(&self) -> bool {
         matches!(self, Self::Active(_) | Self::Unreadable { .. })

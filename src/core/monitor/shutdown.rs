@@ -75,7 +75,7 @@ pub(super) fn has_just_ended(input: &Input<'_>) -> bool {
 
 pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
     let stored = input.facts.shutdown(input.settings);
-    let since = stored.document().filter(|_| stored.is_set()).map(|shutdown| shutdown.since);
+    let since = stored.active().map(|shutdown| shutdown.since);
     if input.facts.config_maps.known().is_some() && since != memory.since {
         *memory = Memory { since, ..Memory::default() };
     }

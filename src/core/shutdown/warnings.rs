@@ -78,8 +78,7 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i
     warnings.extend(of_finished_jobs(plan, facts).into_iter().chain(of_runs(facts)));
 
     let stored = facts.shutdown(settings);
-    let active = stored.document().filter(|_| stored.is_set());
-    let is_awaited = |node: &Node| active.is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
+    let is_awaited = |node: &Node| stored.active().is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
     let is_down = |node: &&Node| !node.is_ready() && !node.is_ignored(settings) && !is_awaited(node);
     let down = facts.nodes.valid().filter(is_down).map(|node| node.metadata.name.clone());
     warnings.extend(Warning::listing("not Ready, and so not waited for after the power-on: ", down, ""));

@@ -35,7 +35,7 @@ pub(super) fn new(
 
     let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
     let since = earlier.document().map_or(now, |earlier| now.max(after(earlier.since, 1)));
-    let boots = boots(earlier.document().filter(|_| earlier.is_set()), facts, settings);
+    let boots = boots(earlier.active(), facts, settings);
     Shutdown {
         by: by.to_owned(),
         since,

@@ -4,7 +4,7 @@ use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
 use kube::api::DeleteParams;
 use maint_core::api::names::SHUTDOWN_POLICY;
 use maint_core::api::{Shutdown, SourceId, StoppedPod};
-use maint_core::facts::{Facts, Observation, Restriction};
+use maint_core::facts::{Facts, Observation};
 use maint_core::jiff::Timestamp;
 use maint_core::shutdown::{Start, StartStep};
 
@@ -104,9 +104,6 @@ impl Shutdowns<'_> {
     }
 
     fn active_since(&self, facts: &Facts) -> Option<Timestamp> {
-        match facts.shutdown(self.settings) {
-            Restriction::Active(shutdown) => Some(shutdown.since),
-            _ => None,
-        }
+        facts.shutdown(self.settings).active().map(|shutdown| shutdown.since)
     }
 }
