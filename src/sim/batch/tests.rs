@@ -170,6 +170,12 @@ fn rare_nights_pass() {
     }
 }
 
+#[test]
+fn a_pod_is_restored_once_the_leaders_reads_stop_hanging() {
+    let outcome = simulate(Transport::Typed, &SimulationCase::of(9_132_776), false).expect("a runtime");
+    assert_eq!(outcome.failures, Vec::new(), "{}", outcome.details);
+}
+
 /// The only server boots twice while no replica leads, and its kubelet is slow to report its pods.
 #[test]
 fn statuses_from_a_boot_that_no_leader_saw_do_not_start_the_pods() {

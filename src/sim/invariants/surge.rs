@@ -15,7 +15,7 @@ use crate::apiserver::{Change, ObjectKey, object};
 use crate::cluster::{HASH_LABEL, controller_uid};
 use crate::trace::Step;
 
-/// How long an undisturbed leader may take to restore a pod during a halt.
+/// How long an undisturbed leader may take to restore a pod during a halt. The time in which its requests hang does not count.
 const RESTORE_LIMIT: SignedDuration = SignedDuration::from_secs(60);
 /// The same for a pod that a rollout no longer depends on. Its run may be over, and the leader polls once a minute.
 const KEPT_LIMIT: SignedDuration = SignedDuration::from_secs(120);
@@ -118,7 +118,7 @@ pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
         let released: Vec<&Value> = pods.filter(|pod| is_released(pod) && !object::is_deleting(pod)).collect();
         let kept = released.iter().filter(|pod| must_stay_released(objects, pod));
         kept_at.extend(kept.map(|pod| (object::uid(pod).to_owned(), step.at)));
-        if halted_since.is_some_and(|since| step.at.duration_since(since) > RESTORE_LIMIT) {
+        if halted_since.is_some_and(|since| since < history.truth.before(&step.client, step.at, RESTORE_LIMIT)) {
             halted_since = None;
             for pod in released {
                 if kept_at.get(object::uid(pod)).is_none_or(|at| step.at.duration_since(*at) > KEPT_LIMIT) {

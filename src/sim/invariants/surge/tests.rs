@@ -76,6 +76,14 @@ fn halt(history: &mut HistoryBuilder, terms: [i64; 4]) {
     }
 }
 
+/// Releases the pod and halts. From then on, this client waits so long for a response.
+fn halt_with_wait(history: &mut HistoryBuilder, client: &str, seconds: u64) {
+    release(history);
+    let now = history.now();
+    history.truth().record_wait(client, now..=now + std::time::Duration::from_secs(seconds));
+    halt(history, [3; 4]);
+}
+
 /// Releases the pod. A rollout then scales its ReplicaSet to zero.
 fn stall_rollout(history: &mut HistoryBuilder) {
     release(history);
@@ -109,6 +117,9 @@ pub(crate) const NO_ORPHANED_POD: &[Row] = &[
         release(history);
         halt(history, [3; 4]);
     }),
+    ("the leader's requests hang for most of the halt", false, |history| halt_with_wait(history, "maint-1", 100)),
+    ("they hang briefly", true, |history| halt_with_wait(history, "maint-1", 15)),
+    ("those of the other replica hang", true, |history| halt_with_wait(history, "maint-2", 100)),
     ("nothing would adopt it, and a halt forbids its eviction", false, |history| {
         release(history);
         delete_replica_set(history);
