@@ -1,6 +1,7 @@
 //! The on-call user, who requests the nodes and, after the faults stop, follows the runbook and nothing else.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::{Reason, Trigger, names};
@@ -12,7 +13,7 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::HostFault;
-use crate::invariants::views::{label, phase};
+use crate::invariants::views::{in_flight, is_cordoned, label, phase};
 use crate::scenarios::{Person, Simulation};
 
 /// How long k3s takes to start again.
@@ -73,6 +74,7 @@ impl<'a> OnCall<'a> {
             for maintenance in &maintenances {
                 self.intervene(maintenance).await;
             }
+            self.uncordon_as_advised(&maintenances).await;
             if end::unverified(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
                 self.spread_dns().await;
             }
@@ -97,6 +99,23 @@ impl<'a> OnCall<'a> {
             ("Held", "NodeDidNotReboot" | "ActionFailed") => send(Field::Cancel, true).await,
             ("Held", _) if held_long() => send(Field::Resume, false).await,
             _ => {}
+        }
+    }
+
+    /// Removes a cordon that a run has left with that advice, once the later runs, which keep it, have ended.
+    async fn uncordon_as_advised(&self, maintenances: &[Arc<Value>]) {
+        for &node in &self.shape.requested {
+            let runs = || maintenances.iter().filter(|run| node_of(run) == node);
+            let has_cordoned =
+                |run: &&Arc<Value>| run.at("/status/node").is_some_and(|state| state["wasUnschedulable"] != true);
+            let last = runs().filter(has_cordoned).max_by_key(|run| object::time(run, "/status/stepStartedAt"));
+            let advice = format!("kubectl uncordon {node}");
+            let is_advised = last.is_some_and(|run| run["status"]["warnings"].to_string().contains(&advice));
+
+            let is_left = self.sim.object(&ObjectKey::node(node)).is_some_and(|node| is_cordoned(&node));
+            if is_advised && is_left && !runs().any(|run| in_flight(run)) {
+                self.person.set_cordon(node, false).await;
+            }
         }
     }
 
