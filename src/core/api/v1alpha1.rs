@@ -469,6 +469,9 @@ pub struct WorkloadStatus {
     /// The UIDs of the pods that `ready` does not count. The list can be truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unready: Vec<String>,
+    /// The host paths in which its evicted pods wrote data. The list can be truncated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_paths: Vec<String>,
 }
 
 impl WorkloadStatus {

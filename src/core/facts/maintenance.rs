@@ -82,7 +82,7 @@ fn replicated(workload: &Fields<'_>) -> Option<WorkloadStatus> {
     let text = |key| workload.str(key).ok().map(str::to_owned);
     let ready = workload.i64("ready").ok().filter(|ready| *ready > 1)?;
     let (kind, namespace, name) = (text("kind")?, text("namespace")?, text("name")?);
-    Some(WorkloadStatus { kind, namespace, name, ready, on_node: 0, unready: Vec::new() })
+    Some(WorkloadStatus { kind, namespace, name, ready, ..WorkloadStatus::default() })
 }
 
 /// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.

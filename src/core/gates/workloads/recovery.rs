@@ -96,6 +96,12 @@ pub(crate) fn belongs_to(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) ->
     direct == Some(recorded.key()) || key_of_pod(pod, facts) == Some(recorded.key())
 }
 
+/// The pods of a recorded workload that have not ended and are not terminating.
+pub(crate) fn live_pods<'a>(recorded: &WorkloadStatus, facts: &'a Facts) -> Vec<&'a Pod> {
+    let candidates = facts.workload_pods.valid().filter(|pod| pod.metadata.namespace == recorded.namespace);
+    candidates.filter(|pod| pod.is_live() && belongs_to(pod, recorded, facts)).collect()
+}
+
 /// A controller that is being deleted creates no pods.
 const fn desired(controller: &Metadata, replicas: i64) -> i64 {
     if controller.deletion_timestamp.is_some() { 0 } else { replicas }
@@ -175,6 +181,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
             ready: workload.count(counts) + returning,
             on_node: workload.count(|pod| is_affected(&pod)),
             unready: unready.map(|pod| pod.metadata.uid.clone()).collect(),
+            host_paths: Vec::new(),
         }
     };
     Ok(workloads

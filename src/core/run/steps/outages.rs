@@ -84,10 +84,7 @@ fn forget_ended(run: &mut Run<'_>, down: &[&Tracked<'_>]) {
 }
 
 fn track<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus) -> Tracked<'a> {
-    let facts = run.input.facts;
-    let candidates = facts.workload_pods.valid().filter(|pod| pod.metadata.namespace == recorded.namespace);
-    let pods = candidates.filter(|pod| pod.is_live() && recovery::belongs_to(pod, recorded, facts));
-    Tracked { recorded, pods: pods.collect() }
+    Tracked { recorded, pods: recovery::live_pods(recorded, run.input.facts) }
 }
 
 /// A replacement with its fault, once that is not expected to pass.

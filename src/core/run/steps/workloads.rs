@@ -4,6 +4,7 @@
 //! stored in `status.unrecovered`, which keeps other runs from starting. The leader then only removes entries, so a
 //! workload that breaks again later is not blamed on the run.
 
+use super::host_data;
 use crate::api::v1alpha1::{MaintenanceStatus, Regression, WorkloadStatus};
 use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediation, Time, after, stored_text};
 use crate::config::Severity;
@@ -53,6 +54,10 @@ pub fn join(run: &mut Run<'_>) {
         {
             run.measure_downtime(&workload);
             run.status.workloads.push(WorkloadStatus { ready: is_working.into(), ..workload });
+        }
+
+        if is_evicted {
+            host_data::record(run, pod);
         }
     }
 }

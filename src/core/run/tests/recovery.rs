@@ -405,3 +405,31 @@ fn a_pod_that_has_moved_away_from_its_host_path_needs_the_user() {
         assert_eq!([needs_user, has_problem(&sim, "DEGRADED since the run of worker2")], [expected.is_some(); 2]);
     }
 }
+
+#[test]
+fn a_host_path_behind_a_claim_is_named_although_the_end_of_a_run_reads_no_volumes() {
+    let (mut sim, mut pods) = draining();
+    let world = &mut sim.scene.world;
+    for pod in world.of(SourceId::TargetPods).iter_mut().chain(&mut pods) {
+        pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "web"}}]);
+        pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
+    }
+    let claim = json!({"namespace": "shop", "name": "web"});
+    world
+        .of(SourceId::PersistentVolumeClaims)
+        .push(json!({"metadata": claim, "spec": {"volumeName": "web"}, "status": {"phase": "Bound"}}));
+    let spec = json!({"claimRef": claim, "hostPath": {"path": "/srv/web"}});
+    world.of(SourceId::PersistentVolumes).push(json!({"metadata": {"name": "web"}, "spec": spec}));
+
+    for pod in &mut pods {
+        (pod["metadata"]["creationTimestamp"], pod["spec"]["nodeName"]) = (json!(sim.scene.now), json!("worker3"));
+    }
+    set_pods(&mut sim, &pods);
+    sim.run_until(Verifying, 0);
+    sim.scene.world.of(SourceId::PersistentVolumes).pop();
+    sim.run_until(Succeeded, 0);
+
+    let found = sim.status().regressions.first().map(ToString::to_string).unwrap_or_default();
+    // The workload has two replicas, so a nodeSelector is no remedy.
+    assert!(found.contains("host path /srv/web on worker2; needs its data in a volume"), "{}", sim.describe());
+}
