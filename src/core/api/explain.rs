@@ -199,10 +199,7 @@ fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Expl
             Some(
                 Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
             ),
-        ) => blocking.find(|finding| {
-            let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
-            causes.iter().any(|cause| !cause.is_empty() && status.message.contains(cause))
-        }),
+        ) => blocking.find(|finding| super::stored_text::names_finding(&status.message, finding)),
         (None, Some(_)) => return None,
     };
     let of_catalog = |reason| general(Status::Block, Some(reason), "", None, &[]);

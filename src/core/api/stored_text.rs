@@ -9,7 +9,7 @@ mod evidence;
 mod tests;
 
 use crate::api::Time;
-use crate::api::v1alpha1::{MaintenanceStatus, MessageTopic, PodWait, RemainingPod, TimelineEntry};
+use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, MessageTopic, PodWait, RemainingPod, TimelineEntry};
 
 pub(crate) use evidence::{Observed, add_missing};
 
@@ -31,6 +31,26 @@ pub(crate) const EXAMINING: &str = "examining the host";
 pub(crate) const HELD: &str = "held";
 /// The end of a reminder's headline.
 pub(crate) const REMINDER: &str = " (reminder)";
+/// The start of the message of a run that waits.
+pub(crate) const WAITS: &str = "waits: ";
+/// Separates the message of a finished run from the description of its pending cleanup.
+pub(crate) const CLEANUP_SEPARATOR: &str = "; still: ";
+
+/// A run's message without [`WAITS`].
+pub(crate) fn without_wait_label(message: &str) -> &str {
+    message.strip_prefix(WAITS).unwrap_or(message)
+}
+
+/// A finished run's message without its pending cleanup.
+pub(crate) fn without_cleanup(message: &str) -> &str {
+    message.split_once(CLEANUP_SEPARATOR).map_or(message, |(result, _)| result)
+}
+
+/// Whether a run's message names this finding. It stands in for the stored cause of a timeout.
+pub(crate) fn names_finding(message: &str, finding: &FindingStatus) -> bool {
+    let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
+    causes.iter().any(|cause| !cause.is_empty() && message.contains(cause))
+}
 
 /// Stands in for `deadlineExtended`. The timeline has the sentence if the list of warnings was full.
 pub(crate) fn was_deadline_extended(status: &MaintenanceStatus) -> bool {

@@ -72,3 +72,18 @@ fn a_line_describes_a_remaining_pod() {
         assert_eq!((pod.name.as_str(), pod.state, pod.surges), ("shop/web-1", state.into(), surges), "{line}");
     }
 }
+
+#[test]
+fn a_message_is_read_without_its_label_and_its_cleanup() {
+    assert_eq!(without_wait_label("waits: the window is closed"), "the window is closed");
+    assert_eq!(without_cleanup("cancelled; by anna; still: deleting the action pod"), "cancelled; by anna");
+}
+
+#[test]
+fn the_message_of_a_timeout_names_its_finding() {
+    let message = "waiting for static-pods (StaticPodNotReady): static pod kube-system/etcd-worker2 is not Ready";
+    for (reason, expected) in [("StaticPodNotReady", true), ("OutsideWindow", false)] {
+        let finding = json!({"gate": "static-pods", "status": "block", "reason": reason, "message": ""});
+        assert_eq!(names_finding(message, &serde_json::from_value(finding).unwrap()), expected, "{reason}");
+    }
+}

@@ -1,6 +1,7 @@
 //! The message of a run's status.
 
 use super::MaintenanceStatus;
+use crate::api::stored_text;
 
 crate::api::names! {
     /// A wait that the message describes. The step that sees its end replaces the message.
@@ -13,15 +14,13 @@ crate::api::names! {
 }
 
 impl MaintenanceStatus {
-    const WAITS: &str = "waits: ";
-
     /// Says in the message what the run waits for.
     pub fn set_wait(&mut self, why: &str) {
-        self.message = format!("{}{why}", Self::WAITS);
+        self.message = format!("{}{why}", stored_text::WAITS);
     }
 
     /// The message without the label of [`Self::set_wait`], for use in another sentence.
     pub fn unlabeled_message(&self) -> &str {
-        self.message.strip_prefix(Self::WAITS).unwrap_or(&self.message)
+        stored_text::without_wait_label(&self.message)
     }
 }

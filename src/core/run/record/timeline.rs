@@ -10,8 +10,6 @@ const MAX_TIMELINE: usize = 60;
 const MAX_WARNINGS: usize = 20;
 /// The most warnings about lasting effects, so that the list keeps room for what happens later.
 const MAX_LASTING_EFFECTS: usize = 5;
-/// Separates the message of a finished run from the description of its pending cleanup.
-const CLEANUP_SEPARATOR: &str = "; still: ";
 
 impl Run<'_> {
     pub fn note(&mut self, message: impl Into<String>) {
@@ -78,7 +76,8 @@ impl Run<'_> {
 
     /// Appends the pending cleanup to the status message. An empty `what` removes it.
     pub fn set_pending_cleanup(&mut self, what: &str) {
-        let why = self.status.message.split(CLEANUP_SEPARATOR).next().unwrap_or_default().to_owned();
-        self.status.message = if what.is_empty() { why } else { format!("{why}{CLEANUP_SEPARATOR}{what}") };
+        let why = stored_text::without_cleanup(&self.status.message).to_owned();
+        self.status.message =
+            if what.is_empty() { why } else { format!("{why}{}{what}", stored_text::CLEANUP_SEPARATOR) };
     }
 }
