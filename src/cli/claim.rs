@@ -138,7 +138,7 @@ mod tests {
                 "claimed",
                 acting(|r| r.spec.claimed = command()),
                 Some("b1"),
-                never("claimed by ben (name not verified)", true),
+                never("claimed by ben (self-reported name)", true),
             ),
             (
                 "own claim whose response was lost",
@@ -159,7 +159,7 @@ mod tests {
                 "cancelled",
                 acting(|r| r.spec.cancel = command()),
                 Some("b1"),
-                never("cancelled by ben (name not verified)", false),
+                never("cancelled by ben (self-reported name)", false),
             ),
             (
                 "superseded",

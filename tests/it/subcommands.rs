@@ -245,7 +245,7 @@ fn status_output_and_exit_codes() {
             4,
             "? UNKNOWN: some data could not be read\n",
         ),
-        ("halted", Api::new().with_leader().with_objects([halt]), 0, "‼ HALTED by ben (name not verified): storm\n"),
+        ("halted", Api::new().with_leader().with_objects([halt]), 0, "‼ HALTED by ben (self-reported name): storm\n"),
     ];
     for (name, api, code, expected) in rows {
         let run = api.maint(&["status"]);

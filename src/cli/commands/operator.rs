@@ -319,7 +319,7 @@ mod tests {
         check(
             "already reported",
             done_effect(&reported),
-            Err("ben (name not verified) already reported the action at 2026-11-30T01:00:00Z as failed"),
+            Err("ben (self-reported name) already reported the action at 2026-11-30T01:00:00Z as failed"),
         );
         check(
             "too early",

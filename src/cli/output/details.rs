@@ -523,7 +523,7 @@ mod tests {
   Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
   Fix: this needs a new connection from that API server to that kubelet (`maint matrix`). If the run is still held after that, run `maint resume worker2-x7k2m`.
   Evidence: worker1 -> worker2: dial is 502, expected reachable
-  node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (name not verified): kernel update
+  node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (self-reported name): kernel update
 
 action required
   Fix the cause; see:
@@ -566,7 +566,7 @@ dns
   2026-11-30T01:10:30Z  end of measurement
 
 operator commands
-  cancel  2026-11-30T01:21:00Z  by ben (name not verified)
+  cancel  2026-11-30T01:21:00Z  by ben (self-reported name)
 
 warnings
   odd
@@ -583,7 +583,7 @@ notifications
         run.status = None;
         let text = details(&run, Style::PLAIN, at("01:30:00"));
         assert!(
-            text.ends_with("requested by anna@desk (name not verified): kernel update\n\naction required: none\n"),
+            text.ends_with("requested by anna@desk (self-reported name): kernel update\n\naction required: none\n"),
             "{text}"
         );
         let document = serde_json::to_value(RunDocument::new(&run, at("01:30:00"))).expect("JSON");

@@ -61,9 +61,7 @@ fn grant(maintenance: &Maintenance, status: &MaintenanceStatus, kured: &KuredSta
             Some(format!("used, but kured released its lock without a reboot{times}"))
         }
         (Some(_), _) => Some(format!("withdrawn, but kured may still act on it{times}")),
-        (None, Some(intent)) => {
-            Some(format!("since {} for boot {}, valid until {}{times}", intent.at, intent.boot_id, intent.valid_until))
-        }
+        (None, Some(intent)) => Some(format!("since {}, valid until {}{times}", intent.at, intent.valid_until)),
         (None, None) if kured.grants > 0 => Some(times.trim_start_matches("; ").to_owned()),
         (None, None) => status.offered_at.as_ref().map(|at| format!("given at {at}, no longer valid")),
     }

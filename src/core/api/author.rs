@@ -45,11 +45,11 @@ impl Author {
     }
 }
 
-/// `anna`, `ci (as anna)` or `anna (name not verified)`.
+/// `anna`, `ci (as anna)` or `anna (self-reported name)`.
 impl fmt::Display for Author {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = shorten(&self.by, MAX_NAME_LENGTH);
-        let Some(username) = &self.username else { return write!(f, "{name} (name not verified)") };
+        let Some(username) = &self.username else { return write!(f, "{name} (self-reported name)") };
         match self.by.strip_prefix(username.as_str()) {
             Some(rest) if rest.is_empty() || rest.starts_with(PROCESS) => {
                 write!(f, "{username}{}", shorten(rest, MAX_NAME_LENGTH))
@@ -78,9 +78,9 @@ mod tests {
             (Author::new("anna", Some("anna")), "anna"),
             (Author::new("anna", Some("ci")), "ci (as anna)"),
             (Author::new("annabel", Some("anna")), "anna (as annabel)"),
-            (Author::new("anna", None), "anna (name not verified)"),
-            (Author::new("anna", Some("")), "anna (name not verified)"),
-            (Author::new("ci (as anna)", None), "ci (as anna) (name not verified)"),
+            (Author::new("anna", None), "anna (self-reported name)"),
+            (Author::new("anna", Some("")), "anna (self-reported name)"),
+            (Author::new("ci (as anna)", None), "ci (as anna) (self-reported name)"),
             (Author::new("anna", Some("anna")).for_process("x1"), "anna (maint run x1)"),
             (Author::new("anna", Some("ci")).for_process("x1"), "ci (as anna (maint run x1))"),
         ];
@@ -88,7 +88,7 @@ mod tests {
             assert_eq!(author.to_string(), expected);
         }
         let padded = Author::new(&format!("anna{}.", " ".repeat(5000)), None).to_string();
-        assert!(padded.len() < 100 && padded.ends_with(" (name not verified)"), "{padded}");
+        assert!(padded.len() < 100 && padded.ends_with(" (self-reported name)"), "{padded}");
     }
 
     #[test]

@@ -217,7 +217,7 @@ fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
         let message = format!("cannot verify that node {name} rebooted: its boot ID is empty");
         draft.unknown(Reason::NodeDidNotReboot, message, evidence("", &format!("a boot ID other than {before}")));
     } else if node.boot_id == before {
-        let message = format!("node {name} did not reboot: its boot ID is still {before}");
+        let message = format!("node {name} did not reboot: its boot ID is unchanged");
         draft.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("a boot ID other than {before}")));
     }
 }

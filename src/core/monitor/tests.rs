@@ -291,7 +291,7 @@ fn acceptance_covers_only_the_current_round() {
         (leader.poll_times(3, BROKEN_PATH).as_str(), leader.control(), leader.notifications().len()),
         ("rrb", Status::Block, 3)
     );
-    assert!(leader.notifications()[1].starts_with("post-check was accepted\n- accepted by ops (name not verified)"));
+    assert!(leader.notifications()[1].starts_with("post-check was accepted\n- accepted by ops (self-reported name)"));
 }
 
 #[test]
@@ -405,7 +405,7 @@ fn halt_and_unhalt_are_announced_once_across_leaders() {
     let unhalt = |seconds_ago| json!({"unhalt": json!({"by": "bert", "at": ago(seconds_ago)}).to_string()});
     let expired = json!({"by": "anna", "reason": "disk swap", "since": ago(60), "until": ago(1)}).to_string();
     let rows = [
-        (unhalt(0), "bert (name not verified) removed the halt"),
+        (unhalt(0), "bert (self-reported name) removed the halt"),
         (unhalt(600), "the halt was removed"),
         (json!({"halt": expired}), "the halt expired"),
     ];

@@ -266,7 +266,7 @@ fn each_fault_is_reported_by_its_check() {
             "cordons",
             Warn,
             Reason::NodeOnHold,
-            "node worker2 is cordoned by kubectl-cordon, and anna (name not verified) put it on hold: disk swap",
+            "node worker2 is cordoned by kubectl-cordon, and anna (self-reported name) put it on hold: disk swap",
         ),
         (
             "maint's annotation on a foreign cordon",

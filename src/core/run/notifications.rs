@@ -256,7 +256,9 @@ impl Run<'_> {
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))
             .lines(notification::kubelet_change(status))
-            .lines(matrix.map(|matrix| format!("matrix {} -> {}", matrix.before, matrix.after)))
+            .lines(matrix.map(|matrix| {
+                format!("working paths from API servers to kubelets: {} before, {} after", matrix.before, matrix.after)
+            }))
             .lines(status.dns.as_ref().map(ToString::to_string))
             .line(host::summary(status))
             .downtime(status.reported_downtime())

@@ -107,7 +107,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             "waiting for longhorn-volumes",
             "healthy again",
             "Draining: cordoned; evicting pods",
-            "granted: kured may reboot the node from boot",
+            "granted: kured may reboot the node",
             "Draining node n1",
             "Triggering reboot for node n1",
             "does not come up",

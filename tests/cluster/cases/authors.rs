@@ -79,7 +79,7 @@ async fn names_are_real(cluster: Arc<Cluster>) -> Result<()> {
 
     edits_of_a_run(&admin, &format!("{MAINTENANCES}/{name}"), user, &spec["cancel"]["at"]).await?;
     let shown = maint.cli(1, &["show", &name], 0).await?;
-    ensure!(shown.contains("ben@desk (name not verified)") && !shown.contains("(as "), "{shown}");
+    ensure!(shown.contains("ben@desk (self-reported name)") && !shown.contains("(as "), "{shown}");
 
     maint.cli_as(&kubeconfig, 1, &["halt", "--reason", r#"a "username": \u0075":"#], 0).await?;
     maint.cli_as(&kubeconfig, 1, &["hold", NODE, "--reason", "a disk", "--as", "anna"], 0).await?;

@@ -221,7 +221,7 @@ async fn pod_reboots(cluster: Arc<Cluster>) -> Result<()> {
     maint.wait_notified(&name, &["started", "finished"]).await?;
     let texts = maint.webhooks.texts();
     ensure!(texts[0].contains(NODE) && texts[0].contains("admin (as a case): a new kernel"), "{texts:?}");
-    ensure!(texts[1].contains("matrix 9/9 -&gt; 9/9"), "{texts:?}");
+    ensure!(texts[1].contains("kubelets: 9/9 before, 9/9 after"), "{texts:?}");
     let pending = maint.get_run(&name).await?["status"]["outbox"][0]["pending"].clone();
     ensure!(pending[0]["receiver"] == "dead", "the dead receiver is not named: {pending}");
     Ok(())

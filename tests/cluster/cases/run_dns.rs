@@ -77,7 +77,7 @@ async fn finish(maint: &Maint, figure: &str, dip: f64, fragment: &str) -> Result
 async fn two_replicas(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, QUICK, [1, 3]).await?;
     let dip = drain(&cluster, &maint, 2).await?;
-    let (dns, events) = finish(&maint, "two_replicas", dip, "DNS never below 1").await?;
+    let (dns, events) = finish(&maint, "two_replicas", dip, "DNS always had at least 1 ready pod").await?;
     ensure!(dns["minReady"] == 1 && dns["zeroReadySeconds"] == 0 && events == json!([2, 1, 2]), "{dns}");
     Ok(())
 }

@@ -63,7 +63,7 @@ wait_until 120 has_setting '^mode = "auto"'
 wait_for_phase worker3 Succeeded
 was_verified worker3 "$before" kured
 assert_equal "$(latest_run worker3 | jq -r .spec.trigger)" unattended
-wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*matrix 9/9 -&gt; 9/9"
+wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*kubelets: 9/9 before, 9/9 after"
 
 # A node that needs no reboot gets one on request.
 before=$(boot_id worker1)

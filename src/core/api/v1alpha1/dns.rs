@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::api::Time;
+use crate::text::{count, duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -63,17 +64,17 @@ impl fmt::Display for DnsStatus {
             None => return f.write_str("DNS could not be read"),
             Some(0) if self.zero_ready_seconds == 0 => f.write_str("NO DNS for an unknown duration")?,
             Some(0) if self.last_ready == Some(0) => {
-                write!(f, "NO DNS for {}, no recovery observed", crate::text::duration(self.zero_ready_seconds))?;
+                write!(f, "NO DNS for {}, no recovery observed", duration(self.zero_ready_seconds))?;
             }
-            Some(0) => write!(f, "NO DNS for {}", crate::text::duration(self.zero_ready_seconds))?,
+            Some(0) => write!(f, "NO DNS for {}", duration(self.zero_ready_seconds))?,
             Some(min) if self.unknown_seconds > 0 || self.unwatched_seconds > 0 => {
-                write!(f, "DNS never seen below {min}")?;
+                write!(f, "DNS had at least {} at each check", count(min, "ready pod"))?;
             }
-            Some(min) => write!(f, "DNS never below {min}")?,
+            Some(min) => write!(f, "DNS always had at least {}", count(min, "ready pod"))?,
         }
         match self.unknown_seconds {
             0 => Ok(()),
-            seconds => write!(f, " (unknown for {})", crate::text::duration(seconds)),
+            seconds => write!(f, " (unknown for {})", duration(seconds)),
         }
     }
 }

@@ -60,7 +60,7 @@ fn halts() -> Table {
             .passes("not halted"),
         when("halted").cluster(|w| w.set(ConfigMaps, &[halt(&halt_document().to_string())])).blocks(
             Halted,
-            "anna (name not verified) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new \
+            "anna (self-reported name) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new \
                  switch; ",
         ),
         when("halted until later")
@@ -93,7 +93,7 @@ fn halts() -> Table {
                 w.set(ConfigMaps, &[config_map("night", "maint-control", &data)]);
             })
             .input(|c| c.settings.namespace = "night".into())
-            .blocks(Halted, "anna (name not verified) halted maint"),
+            .blocks(Halted, "anna (self-reported name) halted maint"),
         when("typed by hand").cluster(|w| w.set(ConfigMaps, &[halt("true")])).is_unknown(
             ObservationMalformed,
             "ConfigMap maint/maint-control: data.halt is not a valid halt document: expected a JSON \
@@ -137,11 +137,11 @@ fn holds() -> Table {
     let rows: &[Row] = &[
         when("held").cluster(|w| hold(w, r#"{"by":"anna","reason":"disk swap"}"#)).blocks(
             NodeOnHold,
-            "anna (name not verified) put node worker2 on hold until `maint release worker2`: disk swap",
+            "anna (self-reported name) put node worker2 on hold until `maint release worker2`: disk swap",
         ),
         when("held until later")
             .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()))
-            .blocks(NodeOnHold, "anna (name not verified) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
+            .blocks(NodeOnHold, "anna (self-reported name) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
         when("expired")
             .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()))
             .passes("not on hold"),

@@ -229,7 +229,7 @@ fn at_verify() -> Table {
             .cluster(|w| {
                 target(w, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before")));
             })
-            .blocks(NodeDidNotReboot, "node worker2 did not reboot: its boot ID is still boot-before"),
+            .blocks(NodeDidNotReboot, "node worker2 did not reboot: its boot ID is unchanged"),
         when("the same boot in a scope without a reboot")
             .cluster(|w| {
                 target(w, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before")));

@@ -248,7 +248,7 @@ const DENIED: &[Row] = &[
     (
         "halted",
         |c| c.control = json!({"halt": r#"{"by":"anna","reason":"new switch","since":"2026-11-30T00:00:00Z"}"#}),
-        "halted by anna (name not verified): new switch",
+        "halted by anna (self-reported name): new switch",
     ),
     (
         "a halt that cannot be read",
@@ -259,7 +259,7 @@ const DENIED: &[Row] = &[
     (
         "on hold",
         |c| c.node["metadata"]["annotations"]["maint.dev/hold"] = json!(r#"{"by":"anna","reason":"disk"}"#),
-        "worker2 was put on hold by anna (name not verified): disk",
+        "worker2 was put on hold by anna (self-reported name): disk",
     ),
     (
         "a hold that cannot be read",
@@ -270,7 +270,7 @@ const DENIED: &[Row] = &[
     (
         "cancelled",
         |c| c.maintenance["spec"]["cancel"] = json!({"by": "anna", "at": ago(1)}),
-        "worker2: cancelled by anna (name not verified)",
+        "worker2: cancelled by anna (self-reported name)",
     ),
     ("superseded", |c| c.maintenance["spec"]["supersededBy"] = json!("worker2-x"), "worker2: superseded by worker2-x"),
     (

@@ -28,7 +28,7 @@ fn opening_and_reset_are_each_announced_once() {
     assert_eq!(leader.poll_times(2, enabled), "cc");
     let [opened, closed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
     assert!(opened.contains("worker2 (DrainDeadline)") && opened.ends_with("\nmaint breaker reset"), "{opened}");
-    assert_eq!(closed, "the circuit breaker is closed\n- anna (name not verified) reset the breaker");
+    assert_eq!(closed, "the circuit breaker is closed\n- anna (self-reported name) reset the breaker");
     assert!(leader.open().is_empty());
 }
 

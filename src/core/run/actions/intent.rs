@@ -15,8 +15,7 @@ pub fn write(run: &mut Run<'_>, node: &Node) {
     let now = run.input.now;
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);
     if before.is_none() {
-        let boot = if run.status.reboots { format!(" on boot {}", node.boot_id) } else { String::new() };
-        run.note(format!("gates passed: the action may start{boot}"));
+        run.note("gates passed: the action may start");
     }
     run.status.intent = Some(Intent {
         boot_id: node.boot_id.clone(),

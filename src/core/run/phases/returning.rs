@@ -21,8 +21,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if verification::is_back(run, node) {
         verification::record_return(run, node);
         if run.status.reboots {
-            let why = format!("back with boot {} (was {})", node.boot_id, run.boot_id_before());
-            return enter(Phase::Verifying, why);
+            return enter(Phase::Verifying, "the node has rebooted and is Ready");
         }
         return enter(Phase::Verifying, "the action finished and the node is Ready");
     }

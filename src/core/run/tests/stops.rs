@@ -44,7 +44,7 @@ fn a_stop_before_the_commit_ends_the_run() {
         Row {
             name: "released before the leader looks",
             events: &[(Draining, 1, skip), (Draining, 0, release)],
-            text: "anna (name not verified) skipped the node",
+            text: "anna (self-reported name) skipped the node",
             ..SKIPPED
         },
         Row {

@@ -247,7 +247,7 @@ fn a_users_request_returns_until_the_node_reboots_or_it_is_cancelled() {
         let spec = requests(&node("worker2"), &runs).pop();
         let found = spec.map(|spec| (spec.own_cause(), spec.own_request(), spec.action.to_string()));
         let again =
-            (Some(RequestCause::User), Some("anna (name not verified): new disk".to_owned()), "kured".to_owned());
+            (Some(RequestCause::User), Some("anna (self-reported name): new disk".to_owned()), "kured".to_owned());
         assert_eq!(found, expected.then_some(again), "{row}");
     }
     let mut rebooted = node("worker2");

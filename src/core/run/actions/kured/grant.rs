@@ -57,7 +57,7 @@ pub fn grant(run: &mut Run<'_>, node: &Node, location: &LockLocation) {
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);
     if before.is_none() {
         run.kured_mut().pod = run.kured_pod_ids();
-        run.note(format!("granted: kured may reboot the node from boot {}", node.boot_id));
+        run.note("granted: kured may reboot the node");
     }
     run.status.offered_at.get_or_insert_with(|| Time::from(now));
     let lifetime = seconds;

@@ -14,8 +14,8 @@ pub fn withdrawal_reason(run: &mut Run<'_>, node: &Node) -> Option<String> {
         run.status.first_seen_boot_id.clone_from(&node.boot_id);
     }
     let seen_on = Some(&run.status.first_seen_boot_id).filter(|boot| !boot.is_empty() && !node.boot_id.is_empty());
-    if let Some(boot) = requested_on.or(seen_on).filter(|boot| **boot != node.boot_id) {
-        return Some(format!("the node rebooted after the request (boot {boot} then, {} now)", node.boot_id));
+    if requested_on.or(seen_on).is_some_and(|boot| *boot != node.boot_id) {
+        return Some("the node rebooted after the request".to_owned());
     }
     if !run.uses_kured() || !run.is_kured_request() {
         return requests::withdrawn(

@@ -80,8 +80,15 @@ fn run_script(script: &[(i64, Step)]) -> DnsStatus {
 /// Columns: name, steps after an initial poll and watch event with two endpoints, summary, events as `second:ready`,
 /// changes, unwatched seconds.
 const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
-    ("nothing happens", &[(10_000, Poll(2))], "DNS never below 2", "0:2", 0, 0),
-    ("one moves", &[(1000, Watch(1)), (3000, Watch(2)), (10_000, Poll(2))], "DNS never below 1", "0:2 1:1 3:2", 2, 0),
+    ("nothing happens", &[(10_000, Poll(2))], "DNS always had at least 2 ready pods", "0:2", 0, 0),
+    (
+        "one moves",
+        &[(1000, Watch(1)), (3000, Watch(2)), (10_000, Poll(2))],
+        "DNS always had at least 1 ready pod",
+        "0:2 1:1 3:2",
+        2,
+        0,
+    ),
     (
         "a gap between two polls",
         &[(1000, Watch(0)), (1200, Watch(2)), (10_000, Poll(2))],
@@ -114,21 +121,42 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
         2,
         0,
     ),
-    ("a pod counts once for both families", &[(1000, OtherFamily(2))], "DNS never below 2", "0:2", 0, 0),
+    (
+        "a pod counts once for both families",
+        &[(1000, OtherFamily(2))],
+        "DNS always had at least 2 ready pods",
+        "0:2",
+        0,
+        0,
+    ),
     (
         "the watch revives no dead node",
         &[(1000, DeadNode), (2000, Watch(2)), (5000, Poll(2))],
-        "DNS never below 1",
+        "DNS always had at least 1 ready pod",
         "0:2 1:1 5:2",
         2,
         0,
     ),
-    ("the watch is renewed", &[(5000, Ended), (5020, Watch(2)), (10_000, Poll(2))], "DNS never below 2", "0:2", 0, 0),
-    ("the watch is down", &[(2000, Ended), (4000, Poll(2)), (7000, Watch(2))], "DNS never seen below 2", "0:2", 0, 5),
+    (
+        "the watch is renewed",
+        &[(5000, Ended), (5020, Watch(2)), (10_000, Poll(2))],
+        "DNS always had at least 2 ready pods",
+        "0:2",
+        0,
+        0,
+    ),
+    (
+        "the watch is down",
+        &[(2000, Ended), (4000, Poll(2)), (7000, Watch(2))],
+        "DNS had at least 2 ready pods at each check",
+        "0:2",
+        0,
+        5,
+    ),
     (
         "the watch hangs",
         &[(10_000, Poll(1)), (15_000, Hung), (20_000, Poll(1))],
-        "DNS never seen below 1",
+        "DNS had at least 1 ready pod at each check",
         "0:2 10:1",
         1,
         20,
@@ -136,7 +164,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "a poll fails",
         &[(2000, Poll(2)), (4000, FailedPoll), (9000, Poll(2))],
-        "DNS never seen below 2 (unknown for 7s)",
+        "DNS had at least 2 ready pods at each check (unknown for 7s)",
         "0:2 2:? 9:2",
         0,
         0,
@@ -144,7 +172,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "Leases are stale after an API outage",
         &[(4000, FailedPoll), (6000, DeadNode), (9000, Poll(2))],
-        "DNS never seen below 2 (unknown for 9s)",
+        "DNS had at least 2 ready pods at each check (unknown for 9s)",
         "0:2 0:? 9:2",
         0,
         0,
@@ -152,12 +180,19 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "a slice is malformed",
         &[(1000, Malformed), (3000, Poll(2))],
-        "DNS never seen below 2 (unknown for 3s)",
+        "DNS had at least 2 ready pods at each check (unknown for 3s)",
         "0:2 0:? 3:2",
         0,
         0,
     ),
-    ("the process was paused", &[(60_000, Watch(2))], "DNS never seen below 2 (unknown for 1m)", "0:2 0:? 60:2", 0, 0),
+    (
+        "the process was paused",
+        &[(60_000, Watch(2))],
+        "DNS had at least 2 ready pods at each check (unknown for 1m)",
+        "0:2 0:? 60:2",
+        0,
+        0,
+    ),
     (
         "a new leader in an outage",
         &[
@@ -207,5 +242,5 @@ fn truncates_events_but_not_totals() {
 #[test]
 fn stale_leases_after_a_change_of_leader_are_no_outage() {
     let summary = run_script(&[(0, Poll(2)), (5_000, NewLeader), (6_000, DeadNode), (9_000, Poll(2))]).to_string();
-    assert!(summary.starts_with("DNS never seen below 2"), "{summary}");
+    assert!(summary.starts_with("DNS had at least 2 ready pods at each check"), "{summary}");
 }

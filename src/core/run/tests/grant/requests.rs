@@ -117,7 +117,7 @@ const REQUESTS: &[Row] = &[
         .is_cancelled("WishWithdrawn")
         .effects("")
         .messages("backed-out:info")
-        .says("the node rebooted after the request (boot boot-old then, boot-worker2 now)"),
+        .says("the node rebooted after the request"),
     case("the same boot")
         .spec(|| MaintenanceSpec { boot_id: Some("boot-worker2".into()), ..by_kured() })
         .setup(with_kured)
