@@ -7,7 +7,7 @@ use base64::Engine as _;
 use maint_core::command;
 use maint_core::text::{sanitize, shorten};
 use minijinja::value::Serde;
-use minijinja::{Environment, UndefinedBehavior, Value, escape_formatter};
+use minijinja::{Environment, HtmlEscape, UndefinedBehavior, Value, escape_formatter};
 
 use super::view::View;
 use crate::cli::terminal::cluster_options;
@@ -22,6 +22,7 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.add_global("style", Value::from_safe_string(STYLE.to_owned()));
+    environment.add_filter("prose", prose);
     environment.set_formatter(|output, state, value| match value.as_str().filter(|_| !value.is_safe()) {
         Some(text) => {
             let text = shorten(&sanitize(text), VALUE_CHARS);
@@ -31,6 +32,21 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
     });
     // The name enables escaping.
     environment.render_named_str("page.html", TEMPLATE, Serde(view))
+}
+
+/// Escapes a message, and shows each command that it declares as code.
+fn prose(message: &str) -> Value {
+    let message = shorten(&sanitize(message), VALUE_CHARS);
+    let escaped =
+        |part: Option<&str>| HtmlEscape(&command::render(part.unwrap_or_default(), cluster_options())).to_string();
+
+    let (mut html, mut copied) = (String::new(), 0);
+    for place in command::places(&message) {
+        let (before, command) = (escaped(message.get(copied..place.start)), escaped(message.get(place.clone())));
+        html.extend([&before, "<code>", command.trim_matches('`'), "</code>"]);
+        copied = place.end;
+    }
+    Value::from_safe_string(html + &escaped(message.get(copied..)))
 }
 
 /// Allows the page's own style sheet and its empty icon, and nothing else.
@@ -45,4 +61,15 @@ pub fn content_security_policy() -> HeaderValue {
         HeaderValue::try_from(policy).unwrap_or(HeaderValue::from_static("default-src 'none'"))
     });
     POLICY.clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_declared_command_becomes_code() {
+        let message = format!("<b> `ls` until {}: <i>", command::Command::verbatim("maint start <x>").code());
+        assert_eq!(prose(&message).to_string(), "&lt;b&gt; `ls` until <code>maint start &lt;x&gt;</code>: &lt;i&gt;");
+    }
 }
