@@ -10,6 +10,7 @@ pub mod scenarios;
 mod story;
 #[cfg(test)]
 mod tests;
+mod volumes;
 
 use std::cell::RefCell;
 use std::io;
@@ -204,7 +205,11 @@ impl<'a> Demo<'a> {
                 sleep(POLL_INTERVAL).await;
             }
         }
-        narration.output.finished(&outcome).await?;
+        tokio::select! {
+            biased;
+            result = narration.output.finished(&outcome) => result?,
+            never = volumes::follow_applications(&self.sim.base) => match never {},
+        }
         Ok(outcome)
     }
 

@@ -112,6 +112,18 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
     );
 }
 
+fn stops_and_starts_its_applications(run_maint: impl Fn(&[&str]) -> Run) {
+    let rows: [(&[&str], &str); 3] = [
+        (&["shutdown", "--yes", "--deadline", "5m"], "STOPPED: the nodes can be switched off"),
+        (&["start"], "the shutdown has ended"),
+        (&["post-check", "--settle", "1s", "--timeout", "2m"], "CLEAR "),
+    ];
+    for (args, part) in rows {
+        let run = run_maint(args);
+        assert!(run.code == 0 && run.stdout.contains(part), "{run}");
+    }
+}
+
 /// A child process that is killed on drop.
 pub struct Served(pub Child);
 
@@ -180,6 +192,7 @@ fn subcommands_work_on_the_served_cluster() {
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
     crate::reboot::assert_requests_are_queued(&kubeconfig);
+    stops_and_starts_its_applications(run_maint);
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
     assert!(served.0.wait().expect("it ends").success(), "the scenario ended as expected");
