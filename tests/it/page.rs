@@ -83,9 +83,7 @@ pub fn request(address: &str, line: &str, host: &str) -> (String, String) {
     (head.to_owned(), body.to_owned())
 }
 
-#[test]
-fn explains_a_blocker_once() {
-    let demo = Demo::start("last-copy");
+pub fn assert_explains_the_last_replica_once(demo: &Demo) {
     let (_, html) = request(&demo.page, "GET /", "localhost");
     for part in ["its only healthy replica is", "maint explain LonghornLastReplicaOnTarget"] {
         assert_eq!(html.matches(part).count(), 1, "{part}: {html}");

@@ -1,12 +1,7 @@
 //! Tests that `maint snapshot` of a simulated cluster gives the verdicts of that cluster.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
-
 use serde_json::Value;
 
-use crate::demo::Served;
-use crate::size;
 use crate::support::{Run, folder, maint};
 
 /// Each finding of each node, without what depends on the time.
@@ -51,22 +46,19 @@ pub fn assert_same_verdicts(kubeconfig: &str, expected: &str) {
 }
 
 /// Only Linux has more than one loopback address by default.
-#[cfg_attr(target_os = "linux", test)]
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
-fn a_snapshot_has_the_verdicts_of_a_blocked_cluster() {
+#[cfg(target_os = "linux")]
+#[test]
+fn a_blocked_cluster_has_the_same_verdicts_in_a_snapshot_and_its_page_explains_them() {
     let scenarios = [
-        ("orphaned-lock", "KuredLockHeld"),
         ("last-copy", "LonghornLastReplicaOnTarget"),
+        ("orphaned-lock", "KuredLockHeld"),
         ("rebuild-all-night", "LonghornVolumeRebuilding"),
     ];
-    for (scenario, expected) in scenarios.into_iter().take(size::or_full(1, scenarios.len())) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
-        command.args(["demo", "--speed", "100000", "--serve", "--scenario", scenario]).stdout(Stdio::piped());
-        let (_folder, path) = folder(&[]);
-        let mut served = Served(command.env("TMPDIR", &path).spawn().expect("the demo runs"));
-        let mut lines = BufReader::new(served.0.stdout.take().expect("its output")).lines().map_while(Result::ok);
-        let kubeconfig = lines.find_map(|line| Some(line.split_once("KUBECONFIG=")?.1.split(' ').next()?.to_owned()));
-        lines.find(|line| line.contains("Press Ctrl-C to stop")).expect("it keeps serving after the scenario");
-        assert_same_verdicts(&kubeconfig.expect("it says where the kubeconfig is"), expected);
+    for (scenario, expected) in scenarios.into_iter().take(crate::size::pick(1, 2, scenarios.len())) {
+        let demo = crate::page::Demo::start(scenario);
+        if scenario == "last-copy" {
+            crate::page::assert_explains_the_last_replica_once(&demo);
+        }
+        assert_same_verdicts(&demo.kubeconfig, expected);
     }
 }

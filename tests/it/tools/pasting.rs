@@ -107,14 +107,15 @@ fn commands_for_a_live_cluster_are_the_same_at_every_width_and_in_json() {
             }
             programs.extend(found.into_iter().map(|command| command[0].clone()));
         }
+        if scenario == "last-copy" {
+            assert_a_users_reason_is_not_changed(&demo);
+        }
     }
     assert!(["maint", "kubectl", "helm", "scp"].iter().all(|program| programs.contains(*program)), "{programs:?}");
 }
 
-#[test]
-#[ignore = "needs script"]
-fn a_users_reason_is_not_changed() {
-    let demo = Demo::start("observe");
+/// Leaves the demo halted.
+fn assert_a_users_reason_is_not_changed(demo: &Demo) {
     let run =
         |subcommand: &str| screen(&demo.kubeconfig, 80, &format!("maint --context maint-demo {subcommand} | cat"));
     run(&format!("hold n3 --reason '{REASON}'"));
