@@ -1,12 +1,12 @@
-# Release 0.3.0, with the values that its `maint init` wrote, is upgraded with a run in flight.
-install_release dc215c7d 0.3.0 "${MAINT_TEST_LAST_BINARY:-}"
+# Release 0.4.0, with the values that its `maint init` wrote, is upgraded with a run in flight.
+install_release f53b014f 0.4.0 "${MAINT_TEST_LAST_BINARY:-}"
 before=$(boot_id worker2)
 start_slow_run kured previous_maint
 records=$(record_ids)
 
 upgrade_during_run
 finish_upgraded_run "$before" "$records"
-# That release stored no version at the start, so none has changed.
+# The kubelet has the version that the release stored at the start.
 run_has worker2 '.message | test("kubelet") | not'
 maint shutdown --dry-run
 
