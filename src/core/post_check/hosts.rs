@@ -11,7 +11,7 @@ use crate::gates::{Draft, GateInput};
 use crate::run::is_verified;
 use crate::text::list;
 
-pub(super) fn hosts<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
     nodes.retain(|node| node.is_ready() && !is_verified(node));
     if nodes.is_empty() {
@@ -22,10 +22,10 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
     }
 
     if GATE.policy(input.settings) == Policy::Require {
-        return compare_all(draft, &nodes, input).into();
+        return compare_all(draft, &nodes, request, input).into();
     }
     let mut required = Draft::new(GateId::Host, input);
-    let summary = compare_all(&mut required, &nodes, input);
+    let summary = compare_all(&mut required, &nodes, request, input);
     let finding = required.finish("");
     if let Some(evidence) = finding.evidence.first().cloned() {
         draft.warn(finding.reason, finding.message, evidence);
@@ -34,7 +34,7 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
 }
 
 /// Returns which hosts were examined, and why the others were not.
-fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], input: &GateInput<'_>) -> String {
+fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], request: &PostCheckInput<'_>, input: &GateInput<'_>) -> String {
     let records = input.facts.host_records(input.settings);
     let (mut examined, mut others) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
     for node in nodes {
@@ -54,7 +54,7 @@ fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], input: &GateInput<'_>) ->
     }
 
     for node in input.facts.nodes.valid().filter(|node| node.is_ready() && node.is_ignored(input.settings)) {
-        if !nodes.iter().any(|checked| checked.metadata.name == node.metadata.name) {
+        if request.nodes.is_empty() && !nodes.iter().any(|checked| checked.metadata.name == node.metadata.name) {
             others.entry("in ignore_nodes").or_default().push(&node.metadata.name);
         }
     }

@@ -413,3 +413,16 @@ fn the_post_check_fails_for_a_manual_mount_that_only_a_stopped_pod_used() {
     let post_check = site.leader.reports.iter().find(|report| report.spec.kind == "post-check").unwrap();
     assert!(post_check.status.as_ref().unwrap().message.contains("HostMountMissing"), "{:?}", post_check.status);
 }
+
+#[test]
+fn a_post_check_says_that_an_ignored_host_was_not_examined() {
+    let mut site = Site::new();
+    site.leader.mutate = |case| {
+        (case.settings.image, case.settings.action.pod.enabled) = (Some("maint:1".to_owned()), true);
+        (case.settings.mode, case.settings.limits.ignore_nodes) =
+            (crate::config::Mode::Auto, vec!["worker3".to_owned()]);
+    };
+    site.power_cycle(Some(ALL));
+    site.wait(26);
+    assert!(site.told().contains("hosts not examined (in ignore_nodes): worker3"), "{}", site.told());
+}
