@@ -10,6 +10,7 @@ mod databases;
 mod fleet;
 mod handover;
 mod hooks;
+mod host_data;
 mod hosts;
 mod images;
 mod kured;
@@ -411,6 +412,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "unless a user ends a shutdown, no stopped pod starts while a node runs in its old boot, before the storage is back or the deadline has passed, or without its disk", start::start_is_due),
     always("S52", "reboot-file-respected",
         "a run for /var/run/reboot-required starts only on a node that has the file, and for only one boot", hosts::reboot_file_respected),
+    always("S53", "moved-data-is-named",
+        "a successful run names the host path that an evicted pod has left for another node", host_data::moved_data_is_named),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -514,6 +517,7 @@ mod tests {
         ("start-is-due", start::tests::START_IS_DUE),
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("reboot-file-respected", hosts::tests::REBOOT_FILE_RESPECTED),
+        ("moved-data-is-named", host_data::tests::MOVED_DATA_IS_NAMED),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),

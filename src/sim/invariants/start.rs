@@ -10,7 +10,7 @@ use super::returns::{ADMISSION, BINDINGS};
 use super::views::{self, all, changes, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
-use crate::cluster::{DATA_DISK, HostFault, NODE_SERVICE};
+use crate::cluster::{HostFault, NODE_SERVICE};
 use crate::trace::Step;
 use crate::truth::Statement;
 
@@ -73,9 +73,7 @@ fn bound_pods(step: &Step) -> impl Iterator<Item = &Value> {
 }
 
 fn lacks_disk(objects: &Objects, pod: &Value) -> bool {
-    let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
-    volumes.any(|volume| object::text(volume, "/hostPath/path").starts_with(DATA_DISK))
-        && objects.contains_key(&HostFault::NoDisk.key(node_of(pod)))
+    views::data_path(pod).is_some() && objects.contains_key(&HostFault::NoDisk.key(node_of(pod)))
 }
 
 /// Whether other pods need this one for their network or their volumes.

@@ -310,3 +310,11 @@ pub fn has_own_pods(namespace: &str) -> bool {
 pub fn is_accepted(maintenance: &Value) -> bool {
     ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true)
 }
+
+/// A host path of the pod that is on its node's data disk.
+pub(super) fn data_path(pod: &Value) -> Option<&str> {
+    let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    volumes
+        .map(|volume| object::text(volume, "/hostPath/path"))
+        .find(|path| path.starts_with(crate::cluster::DATA_DISK))
+}
