@@ -104,6 +104,8 @@ start_night() {
   done
   start_recording "$2.$1"
   record night.jsonl hub night.py
+  record control.log hub control.py "$HUB_ADDRESS" 8090
+  targets+=("control=load:$(service_address night control)")
   if has_longhorn; then
     targets+=("volume=put:$(service_address shop notes)")
     record_storage
@@ -111,6 +113,7 @@ start_night() {
   probe_services "${targets[@]}"
   record hub.probes hub client.py write
   for node in hub "${NODES[@]}"; do wait_until 30 grep -q ' 1 ' "$RECORDING/$node.probes"; done
+  wait_until 30 grep -q ' control 1 ' "$RECORDING/worker1.probes"
   POWER_LINES=$(wc -l <"$STATE/hub.log")
   NIGHT_START=$EPOCHSECONDS
   for node in "${NODES[@]}"; do on "$node" touch /var/run/reboot-required; done
@@ -131,7 +134,7 @@ stop_night() {
   sleep 2
   stop_recording
   for name in "${targets[@]}"; do sample "$1.$name.down_seconds" "$(down_seconds "$name" "$NIGHT_START" "$NIGHT_END")" s; done
-  for name in single graceful; do
+  for name in single graceful control; do
     sample "$1.$name.failed_requests" "$(failed_requests "$name" "$NIGHT_START" "$NIGHT_END")" requests
   done
 }

@@ -125,3 +125,16 @@ apiVersion: v1
 kind: Service
 metadata: {name: graceful, namespace: night}
 spec: {selector: {app: graceful}, ports: [{port: 80, targetPort: 8080}]}
+---
+# The control of `graceful`. Its server runs on the hub, because a night moves or stops every pod.
+apiVersion: v1
+kind: Service
+metadata: {name: control, namespace: night}
+spec: {ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: control, namespace: night, labels: {kubernetes.io/service-name: control}}
+addressType: IPv4
+ports: [{name: "", port: 8090}]
+endpoints: [{addresses: [10.88.0.254]}]

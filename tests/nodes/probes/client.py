@@ -22,8 +22,30 @@ Address = tuple[str, int, ssl.SSLContext | None]
 INTERVALS = {"write": 0.2, "get": 0.5, "load": 0.15, "put": 0.5}
 
 
-async def request(address: Address, method: str, path: str, body: str = "") -> bool:
-    reader, writer = await asyncio.open_connection(address[0], address[1], ssl=address[2])
+def source_port(started: float) -> int:
+    """A port that no probe of the same target has used for seven minutes.
+
+    A probe that a node sends after its boot, before kube-proxy has written its rules, leaves an entry without a
+    translation in the connection tracking table. For two minutes, a probe from the same port would follow that entry and
+    be lost. The kernel does choose such ports, so these are outside its range.
+    """
+    return 61000 + int(started * 10) % 4500
+
+
+async def request(address: Address, port: int, method: str, path: str, body: str = "") -> bool:
+    host, target_port, tls = address
+    connection = socket.socket()
+    try:
+        # The probes of other targets have the same port.
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        connection.setblocking(False)
+        connection.bind(("", port))
+        await asyncio.get_running_loop().sock_connect(connection, (host, target_port))
+    except BaseException:
+        connection.close()
+        raise
+
+    reader, writer = await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=host if tls else None)
     try:
         headers = f"Content-Type: application/merge-patch+json\r\nContent-Length: {len(body)}"
         writer.write(f"{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}".encode())
@@ -32,16 +54,16 @@ async def request(address: Address, method: str, path: str, body: str = "") -> b
         writer.close()
 
 
-async def probe(name: str, kind: str, address: Address) -> None:
-    started, block, cause = time.time(), "", ""
+async def probe(name: str, kind: str, address: Address, started: float) -> None:
+    port, block, cause = source_port(started), "", ""
     if kind == "write":
-        sent = request(address, "PATCH", "/api/v1/namespaces/night/configmaps/probe", json.dumps({"data": {"at": str(started)}}))
+        sent = request(address, port, "PATCH", "/api/v1/namespaces/night/configmaps/probe", json.dumps({"data": {"at": str(started)}}))
     elif kind == "put":
         # No two nodes write the same block, and a node repeats one only after two hours.
         block = str(int(started * 2) % 16384 * 4 + int(socket.gethostname()[-1]))
-        sent = request(address, "PUT", f"/{block}")
+        sent = request(address, port, "PUT", f"/{block}")
     else:
-        sent = request(address, "GET", "/hostname")
+        sent = request(address, port, "GET", "/hostname")
     try:
         passed = await asyncio.wait_for(sent, 1)
     except (OSError, TimeoutError) as error:
@@ -56,7 +78,7 @@ async def repeat(target: str) -> None:
     address: Address = connect(os.environ["KUBECONFIG"]) if kind == "write" else (host, 80, None)
     async with asyncio.TaskGroup() as probes:
         while True:
-            probes.create_task(probe(name, kind, address))
+            probes.create_task(probe(name, kind, address, time.time()))
             await asyncio.sleep(INTERVALS[kind])
 
 
