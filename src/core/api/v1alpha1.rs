@@ -469,9 +469,9 @@ pub struct WorkloadStatus {
     /// The UIDs of the pods that `ready` does not count. The list can be truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unready: Vec<String>,
-    /// The host paths in which its evicted pods wrote data. The list can be truncated.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub host_paths: Vec<String>,
+    /// The host paths behind the claims of its evicted pods, by the claim's name. The map can be truncated.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub host_paths: BTreeMap<String, String>,
 }
 
 impl WorkloadStatus {

@@ -69,12 +69,16 @@ pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'
 /// The host paths in which the pod writes data, unless its volume says where that data is. A pod that runs to completion
 /// has none, because each of its runs can be on another node anyway.
 pub(crate) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
-    let content = &pod.node_content;
-    let claimed = facts.volumes_of(pod).filter_map(|volume| {
-        let (_, claim) = volume.claim.as_ref()?;
-        volume.data_path.as_ref().filter(|_| volume.nodes.is_empty() && !content.unwritten_claims.contains(claim))
-    });
-    content.data_paths.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
+    let claimed = claimed_data_paths(pod, facts).map(|(_, path)| path);
+    pod.node_content.data_paths.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
+}
+
+/// Each claim to which the pod writes, with its path, if its volume is a host path on no particular node.
+pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Iterator<Item = (&'a String, &'a String)> {
+    facts.volumes_of(pod).filter(|volume| volume.nodes.is_empty()).filter_map(|volume| {
+        let ((_, claim), path) = volume.claim.as_ref().zip(volume.data_path.as_ref())?;
+        (!pod.node_content.unwritten_claims.contains(claim)).then_some((claim, path))
+    })
 }
 
 /// The paths of the pod's serial and USB devices. One that runs to completion has none either.

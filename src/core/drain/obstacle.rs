@@ -151,7 +151,9 @@ impl Obstacle {
                 return format!("load the image there, or give the pod the nodeSelector {selector}");
             }
             Self::HostData { selector, .. } => {
-                return format!("unless all nodes share that storage, give the pod the nodeSelector {selector}");
+                return format!(
+                    "unless all nodes share that storage, use a volume that follows the pod, or give a single replica the nodeSelector {selector}"
+                );
             }
             Self::HostDevice { selector, .. } => {
                 return format!("unless the other nodes have that device, give the pod the nodeSelector {selector}");

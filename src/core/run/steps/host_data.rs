@@ -4,23 +4,25 @@ use std::collections::BTreeSet;
 
 use crate::api::v1alpha1::{Regression, WorkloadStatus};
 use crate::api::{GateId, Reason};
-use crate::drain::{data_paths, node_selector};
+use crate::drain::{claimed_data_paths, data_paths, node_selector};
 use crate::facts::Pod;
 use crate::gates::recovery;
 use crate::notification::started_at;
 use crate::run::state::Run;
 use crate::text::list;
 
-/// The most paths that are stored for a workload, and that a message names.
+/// The most paths that a message names, and that are stored for a workload.
 const MAX_PATHS: usize = 3;
+const MAX_STORED: usize = 20;
 
-/// Stores the host paths of a pod that is being evicted. The end of a run does not read the volumes that show them.
+/// Stores the host paths behind the claims of a pod that is being evicted. The end of a run does not read the volumes.
 pub fn record(run: &mut Run<'_>, pod: &Pod) {
     let facts = run.input.facts;
     let workload = run.status.workloads.iter_mut().find(|workload| recovery::belongs_to(pod, workload, facts));
-    if let Some(workload) = workload.filter(|workload| workload.host_paths.is_empty()) {
-        workload.host_paths = data_paths(pod, facts).into_iter().take(MAX_PATHS).collect();
-    }
+    let Some(WorkloadStatus { host_paths, .. }) = workload else { return };
+
+    let claimed = claimed_data_paths(pod, facts).take(MAX_STORED.saturating_sub(host_paths.len()));
+    host_paths.extend(claimed.map(|(claim, path)| (claim.clone(), path.clone())));
 }
 
 /// One problem for each workload that writes to a host path, and has a new pod elsewhere in place of one on the node.
@@ -40,13 +42,14 @@ fn of_workload(run: &Run<'_>, workload: &WorkloadStatus) -> Option<Regression> {
     let started = started_at(&run.status);
     let mut new = elsewhere.into_iter().filter(|pod| pod.metadata.created >= started);
     let (other, paths) = new.find_map(|pod| {
-        let paths: BTreeSet<String> = data_paths(pod, facts).into_iter().chain(workload.host_paths.clone()).collect();
+        let stored = pod.placement.lasting_claims().filter_map(|claim| workload.host_paths.get(claim).cloned());
+        let paths: BTreeSet<String> = data_paths(pod, facts).into_iter().chain(stored).collect();
         pod.node_name.as_ref().filter(|_| !paths.is_empty()).map(|other| (other, list(paths, MAX_PATHS)))
     })?;
 
     // A nodeSelector would take the other replicas away from their data.
-    let remedy = match pods.len() {
-        1 => format!(
+    let remedy = match (pods.len(), workload.ready) {
+        (1, ..=1) => format!(
             "a nodeSelector for the node with its data ({} if this was its first move)",
             node_selector(node, facts)
         ),
