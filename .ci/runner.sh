@@ -8,14 +8,23 @@ STOPS_AT_FAILURE=true
 # The directory that remembers which stages have passed, if the run resumes.
 PASSES=
 
-# Prints a hash of what a result depends on: the files, and the variables that select the programs under test.
+# Prints the variables that select the programs under test, and the hashes of the files at their paths.
+describe_programs() {
+  local name
+  for name in "${!MAINT_TEST_@}"; do
+    echo "$name=${!name}"
+    [[ ! -e ${!name} ]] || find -L "${!name}" -maxdepth 1 -type f -exec sha256sum {} + | LC_ALL=C sort
+  done
+}
+
+# Prints a hash of what a result depends on: the files, and the programs under test.
 tree_hash() {
   local files
   files=$(git ls-files --cached --others --exclude-standard) || return
   {
     echo "$files"
     while IFS= read -r file; do [[ ! -f $file ]] || printf '%s\0' "$file"; done <<<"$files" | xargs -0 sha256sum
-    env | { grep '^MAINT_TEST_' || true; } | LC_ALL=C sort
+    describe_programs
   } | sha256sum | cut -c1-16
 }
 
@@ -74,15 +83,17 @@ run_stage() {
   record "$name" "$result" $((SECONDS - stage_started))
 }
 
-# remember NAME: a pass does not count for a tree that was edited meanwhile, nor for a stage of which a part may have been skipped.
+# remember NAME SKIPPED_BEFORE: a pass does not count for a tree that was edited meanwhile, nor for a stage that skipped a part.
 remember() {
-  if [[ -n $PASSES && $(tree_hash) == "${PASSES##*/}" ]]; then echo "${SKIPPED[*]}" >"$PASSES/$1"; fi
+  if [[ -n $PASSES && $(tree_hash) == "${PASSES##*/}" && $(skipped_so_far) == "$2" ]]; then touch "$PASSES/$1"; fi
 }
-has_passed() { [[ -n $PASSES && -f $PASSES/$1 && $(<"$PASSES/$1") == "${SKIPPED[*]}" ]]; }
+has_passed() { [[ -n $PASSES && -f $PASSES/$1 ]]; }
+
+skipped_so_far() { grep -c $'	skipped	' "$MAINT_CI_RESULTS" || true; }
 
 # run_stages NAME...: exits with 0 if each has passed or was skipped on request, 130 after an interruption, and otherwise 1.
 run_stages() {
-  local name result is_outermost=false is_interrupted=false has_failed=false
+  local name result skipped_before is_outermost=false is_interrupted=false has_failed=false
   if [[ -z ${MAINT_CI_RESULTS:-} ]]; then
     MAINT_CI_RESULTS=$(mktemp) is_outermost=true
     export MAINT_CI_RESULTS
@@ -98,8 +109,9 @@ run_stages() {
     elif $is_interrupted || { $has_failed && $STOPS_AT_FAILURE; }; then
       record "$name" "not run"
     else
+      skipped_before=$(skipped_so_far)
       run_stage "$name"
-      if [[ $result == passed ]]; then remember "$name"; else has_failed=true; fi
+      if [[ $result == passed ]]; then remember "$name" "$skipped_before"; else has_failed=true; fi
     fi
   done
 

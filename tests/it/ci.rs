@@ -15,6 +15,8 @@ stage_empty() { counted echo "test result: ok. 0 passed; 0 failed"; }
 stage_some() { counted echo "test result: ok. 10 passed; 0 failed"; }
 stage_editing() { date +%N >source; }
 stage_interrupted() { [[ -e .git/again ]] || { touch .git/again && kill -TERM $$; }; }
+stage_partial() { record part skipped; }
+MAINT_TEST_PROGRAM=.git/program
 [[ $1 != full ]] || resume_in .git/passes
 read -ra SKIPPED <<<"$2"
 run_stages "${@:3}"
@@ -82,5 +84,17 @@ fn a_pass_does_not_count_for_files_that_changed_during_it() {
     assert_eq!(repository.run("full", "", "editing good"), "0: editing passed, good passed");
 
     fs::write(format!("{}/source", repository.path), "first").expect("written");
+    assert_eq!(repository.run("full", "", "good"), "0: good passed");
+}
+
+#[test]
+fn a_pass_outlasts_a_new_skip_but_not_a_rebuilt_program() {
+    let repository = Repository::new();
+    let build = |content| fs::write(format!("{}/.git/program", repository.path), content).expect("written");
+    build("first");
+    assert_eq!(repository.run("full", "", "good partial"), "0: good passed, part skipped, partial passed");
+    assert_eq!(repository.run("full", "bad", "good partial"), "0: good passed earlier, part skipped, partial passed");
+
+    build("second");
     assert_eq!(repository.run("full", "", "good"), "0: good passed");
 }

@@ -9,7 +9,7 @@ previous_maint() { in_hub timeout 900 maint-previous "$@"; }
 install_release() {
   local chart=$STATE/user/release-$2
   VALUES=$ROOT/tests/fixtures/released/$2/values.yaml
-  [[ -x $3 ]] || fail "this case needs a build of $1, as in .ci/run upgrade: see tests/nodes/README.md"
+  [[ -x $3 ]] || fail "this case needs a build of $1, which its stage in .ci/run makes: see tests/nodes/README.md"
   strip -o "$STATE/bin/maint-previous" "$3"
   load_image maint.invalid/maint:x "$(<"$ROOT/deploy/image/config.json")" "maint=$STATE/bin/maint-previous" \
     "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
