@@ -48,7 +48,7 @@ impl Notification {
         restored.content = Content { resolves: Vec::new(), reminder: false, ..content };
         if is_reminder(entry) {
             let Content { headline, lines, .. } = &mut restored.content;
-            headline.truncate(headline.strip_suffix(REMINDER).unwrap_or(headline).len());
+            headline.truncate(stored_text::without_reminder(headline).len());
             lines.drain(..lines.len().min(1));
         }
         Some(restored)

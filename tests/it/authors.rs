@@ -36,7 +36,7 @@ fn a_halt_does_not_depend_on_the_username() {
     for code in [403, 404, 500] {
         let api = Api::new().refuse(REVIEW, code, "no");
         let run = api.maint(&["halt"]);
-        assert!(run.code == 0 && run.stderr.contains("your name is recorded as not verified"), "{run}");
+        assert!(run.code == 0 && run.stderr.contains("your name is recorded as self-reported"), "{run}");
         let halt = document(&api, "halt");
         assert_eq!((&halt["by"], halt.get("username")), (&json!("anna@desk"), None));
     }

@@ -93,6 +93,11 @@ pub(crate) fn is_reminder(headline: &str) -> bool {
     headline.ends_with(REMINDER)
 }
 
+/// A headline without [`REMINDER`].
+pub(crate) fn without_reminder(headline: &str) -> &str {
+    headline.strip_suffix(REMINDER).unwrap_or(headline)
+}
+
 /// Stands in for `surges` of a remaining pod.
 pub(crate) fn is_surge(cause: &str) -> bool {
     matches!(cause, AWAITS_REPLACEMENT | MAY_NOT_SURGE)

@@ -68,7 +68,7 @@ impl fmt::Display for DnsStatus {
             }
             Some(0) => write!(f, "NO DNS for {}", duration(self.zero_ready_seconds))?,
             Some(min) if self.unknown_seconds > 0 || self.unwatched_seconds > 0 => {
-                write!(f, "DNS had at least {} at each check", count(min, "ready pod"))?;
+                write!(f, "DNS had at least {} at each successful check", count(min, "ready pod"))?;
             }
             Some(min) => write!(f, "DNS always had at least {}", count(min, "ready pod"))?,
         }

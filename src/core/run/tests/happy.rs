@@ -25,9 +25,9 @@ fn new_kubelet(sim: &mut Simulation) {
 }
 
 pub(super) const ROWS: &[Row] = &[
-    case("drain, action pod")
-        .succeeds()
-        .says("boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS had at least 2 ready pods at each check"),
+    case("drain, action pod").succeeds().says(
+        "boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS had at least 2 ready pods at each successful check",
+    ),
     case("drain that takes a while")
         .setup(|scene| scene.cluster.pods = Pods::GoAfter(30))
         .succeeds()
@@ -44,7 +44,7 @@ pub(super) const ROWS: &[Row] = &[
         .setup(no_reboot_needed)
         .succeeds()
         .effects(RESTART)
-        .says("kubelets: 9/9 before, 9/9 after\n- DNS had at least 2 ready pods at each check"),
+        .says("kubelets: 9/9 before, 9/9 after\n- DNS had at least 2 ready pods at each successful check"),
     case("cordon-only, a program claims, no reboot")
         .spec(program_restart)
         .setup(no_reboot_needed)

@@ -148,7 +148,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "the watch is down",
         &[(2000, Ended), (4000, Poll(2)), (7000, Watch(2))],
-        "DNS had at least 2 ready pods at each check",
+        "DNS had at least 2 ready pods at each successful check",
         "0:2",
         0,
         5,
@@ -156,7 +156,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "the watch hangs",
         &[(10_000, Poll(1)), (15_000, Hung), (20_000, Poll(1))],
-        "DNS had at least 1 ready pod at each check",
+        "DNS had at least 1 ready pod at each successful check",
         "0:2 10:1",
         1,
         20,
@@ -164,7 +164,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "a poll fails",
         &[(2000, Poll(2)), (4000, FailedPoll), (9000, Poll(2))],
-        "DNS had at least 2 ready pods at each check (unknown for 7s)",
+        "DNS had at least 2 ready pods at each successful check (unknown for 7s)",
         "0:2 2:? 9:2",
         0,
         0,
@@ -172,7 +172,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "Leases are stale after an API outage",
         &[(4000, FailedPoll), (6000, DeadNode), (9000, Poll(2))],
-        "DNS had at least 2 ready pods at each check (unknown for 9s)",
+        "DNS had at least 2 ready pods at each successful check (unknown for 9s)",
         "0:2 0:? 9:2",
         0,
         0,
@@ -180,7 +180,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "a slice is malformed",
         &[(1000, Malformed), (3000, Poll(2))],
-        "DNS had at least 2 ready pods at each check (unknown for 3s)",
+        "DNS had at least 2 ready pods at each successful check (unknown for 3s)",
         "0:2 0:? 3:2",
         0,
         0,
@@ -188,7 +188,7 @@ const ROWS: &[(&str, &[(i64, Step)], &str, &str, i64, i64)] = &[
     (
         "the process was paused",
         &[(60_000, Watch(2))],
-        "DNS had at least 2 ready pods at each check (unknown for 1m)",
+        "DNS had at least 2 ready pods at each successful check (unknown for 1m)",
         "0:2 0:? 60:2",
         0,
         0,
@@ -242,5 +242,5 @@ fn truncates_events_but_not_totals() {
 #[test]
 fn stale_leases_after_a_change_of_leader_are_no_outage() {
     let summary = run_script(&[(0, Poll(2)), (5_000, NewLeader), (6_000, DeadNode), (9_000, Poll(2))]).to_string();
-    assert!(summary.starts_with("DNS had at least 2 ready pods at each check"), "{summary}");
+    assert!(summary.starts_with("DNS had at least 2 ready pods at each successful check"), "{summary}");
 }
