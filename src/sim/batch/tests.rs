@@ -171,9 +171,15 @@ fn rare_nights_pass() {
 }
 
 #[test]
-fn a_pod_is_restored_once_the_leaders_reads_stop_hanging() {
-    let outcome = simulate(Transport::Typed, &SimulationCase::of(9_132_776), false).expect("a runtime");
-    assert_eq!(outcome.failures, Vec::new(), "{}", outcome.details);
+fn rare_nights_with_an_operator_pass() {
+    let rows = [
+        (9_132_776, "the leader's reads hang while a halt should restore two pods"),
+        (9_132_679, "a hold leaves a cordon, and the next run on that node is held"),
+    ];
+    for (seed, row) in sample::thin(rows, 2, 0) {
+        let outcome = simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");
+        assert_eq!(outcome.failures, Vec::new(), "{row}: {}", outcome.details);
+    }
 }
 
 /// The only server boots twice while no replica leads, and its kubelet is slow to report its pods.
