@@ -26,6 +26,8 @@ mod roll;
 mod skipped_check;
 mod stability;
 
+use std::collections::BTreeMap;
+
 use crate::api::{Action, Lenient, Outcome, Phase, Strategy, Time, Trigger};
 use kube_derive::CustomResource;
 use schemars::JsonSchema;
@@ -436,8 +438,8 @@ pub struct NodeStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub shared_addresses: Vec<String>,
     /// The allocatable amount of each extended resource and size of huge pages at the start.
-    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
-    pub devices_before: std::collections::BTreeMap<String, i64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub devices_before: BTreeMap<String, i64>,
     /// The node was already cordoned when a manual run started. maint leaves that cordon in place.
     pub was_unschedulable: bool,
     /// `namespace/name` of the first 100 DaemonSets that had a Ready pod on the node at the start.
@@ -447,8 +449,8 @@ pub struct NodeStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub static_pods: Vec<String>,
     /// The number of the node's pods in each workload, budget and database at the start. Set only if runs may overlap.
-    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
-    pub members: std::collections::BTreeMap<String, i64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub members: BTreeMap<String, i64>,
 }
 
 /// A controller and its Ready pods before the drain.
@@ -535,8 +537,8 @@ pub struct KuredStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sentinel: Option<Sentinel>,
     /// kured's `--post-reboot-node-labels`, once kured has taken its lock. maint sets them when it uncordons the node.
-    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
-    pub post_reboot_labels: std::collections::BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub post_reboot_labels: BTreeMap<String, String>,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
