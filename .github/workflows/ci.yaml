@@ -60,4 +60,4 @@ jobs:
         with:
           persist-credentials: false
       - uses: Swatinem/rust-cache@v2
-      - run: MAINT_TEST_CI=1 cargo test --locked
+      - run: "MAINT_TEST_CI=1 cargo test --locked -- --include-ignored --skip tools::"

@@ -35,7 +35,7 @@ jobs:
           echo "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
       - run: cargo install --locked cargo-deny@0.19.0
       - run: cargo deny --locked check
-      - run: MAINT_TEST_CI=1 cargo test --locked
+      - run: "MAINT_TEST_CI=1 cargo test --locked -- --include-ignored --skip tools::"
 
   image:
     needs: check

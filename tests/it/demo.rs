@@ -23,6 +23,7 @@ fn the_readme_shows_the_story() {
 }
 
 #[test]
+#[ignore = "long"]
 fn prints_the_full_timeline() {
     let run = maint(&[FAST, &["-v"]].concat());
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
@@ -50,6 +51,7 @@ fn prints_the_full_timeline() {
 }
 
 #[test]
+#[ignore = "long"]
 fn json_contains_the_result() {
     let run = maint(&[FAST, &["--scenario", "observe", "-o", "json"]].concat());
     assert_eq!(run.code, 0, "{run}");
@@ -156,6 +158,7 @@ pub fn serve(scenario: &str) -> (Served, String, String) {
 /// Only Linux has more than one loopback address by default.
 #[cfg_attr(target_os = "linux", test)]
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+#[cfg_attr(target_os = "linux", ignore = "long")]
 fn subcommands_work_on_the_served_cluster() {
     let (mut served, kubeconfig, config) = serve("smooth");
     let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str())];

@@ -47,6 +47,7 @@ impl DemoOutput for Log {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_log_tells_each_run_and_is_quiet_afterward() {
     let mut log = Log::default();
     let writer = log.clone();

@@ -91,6 +91,7 @@ pub fn assert_explains_the_last_replica_once(demo: &Demo) {
 }
 
 #[test]
+#[ignore = "long"]
 fn shows_a_night_and_serves_the_json_of_the_command_line() {
     let demo = Demo::start("stuck-pod");
     let (head, html) = request(&demo.page, "GET /", "localhost");

@@ -69,6 +69,7 @@ fn arguments(line: &str, server: &str, config: &str) -> Vec<String> {
 /// Only Linux has more than one loopback address by default.
 #[cfg_attr(target_os = "linux", test)]
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+#[cfg_attr(target_os = "linux", ignore = "long")]
 fn every_command_runs_against_the_demo() {
     let (_served, kubeconfig, config) = crate::demo::serve("observe");
     let text = std::fs::read_to_string(&kubeconfig).expect("a kubeconfig");

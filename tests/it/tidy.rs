@@ -282,8 +282,13 @@ fn the_main_file_stays_small() {
 fn no_test_is_skipped() {
     // Split, so that this file does not match itself.
     let skip = concat!("#[", "ignore");
-    let mut failures: Vec<String> =
-        sources().iter().filter(|path| read_text(path).contains(skip)).map(|path| relative_path(path)).collect();
+    // Continuous integration includes these.
+    let long = format!("{skip} = \"long\"]");
+    let mut failures: Vec<String> = sources()
+        .iter()
+        .filter(|path| read_text(path).replace(&long, "").contains(skip))
+        .map(|path| relative_path(path))
+        .collect();
     // `.ci/run tool-tests` runs these.
     failures.retain(|path| !path.starts_with("tests/it/tools/"));
     assert_none("tests must not be ignored", &failures);
@@ -333,11 +338,18 @@ fn only_one_file_reads_the_size_of_the_tests() {
 
 #[test]
 fn continuous_integration_runs_more_than_the_small_size() {
-    assert!(read_text(&root().join(".ci/run")).contains("\nexport MAINT_TEST_CI=1\n"));
+    let script = read_text(&root().join(".ci/run"));
+    assert!(script.contains("\nexport MAINT_TEST_CI=1\n"));
+    assert!(script.contains("\nstage_tests() { counted cargo test -- --include-ignored "));
+
     for path in files(".github/workflows", "") {
         let text = read_text(&path);
         let mut commands = text.lines().filter(|line| line.contains("cargo test") && !line.contains("name: "));
-        assert!(commands.all(|line| line.contains("MAINT_TEST_CI=1 cargo test")), "{}", relative_path(&path));
+        assert!(
+            commands.all(|line| line.contains("MAINT_TEST_CI=1 cargo test") && line.contains("--include-ignored")),
+            "{}",
+            relative_path(&path)
+        );
     }
 }
 

@@ -11,6 +11,7 @@ const SEEDS: u64 = 3_000;
 
 /// After the first seeds, only the cases that enable a fault kind not yet seen are run. `maint sim` runs them all.
 #[test]
+#[ignore = "long"]
 fn all_families_pass_with_both_transports_and_cover_every_fault_kind() {
     // At the small size, other tests repeat a seed and compare the transports.
     let (repeated, compared) = sample::pick((0, 0), (2, 3), (6, 100));
@@ -72,6 +73,7 @@ const CORPUS: &[(Family, u64, &str)] = &[
 ];
 
 #[test]
+#[ignore = "long"]
 fn regression_seeds_pass() {
     let of_families = CORPUS.chunk_by(|left, right| left.0 == right.0);
     let corpus: Vec<_> = of_families.flat_map(|seeds| sample::thin(seeds, seeds.len(), 0)).collect();
@@ -92,6 +94,7 @@ fn regression_seeds_pass() {
 
 /// In this night, a Node is replaced after a boot has updated its kubelet to v1.34.8. Its next boot updates it again.
 #[test]
+#[ignore = "long"]
 fn a_replaced_node_keeps_the_version_of_its_kubelet() {
     let case =
         SimulationCase { kinds: [FaultKind::PowerCut, FaultKind::NodeReplaced].into(), ..SimulationCase::of(478) };
@@ -149,12 +152,14 @@ fn tally_is_order_independent() {
 
 /// The API refused every request while the leader released its Lease, and the leader repeated its read without a pause.
 #[test]
+#[ignore = "long"]
 fn a_release_ends_while_the_api_is_away() {
     let outcome = simulate(Transport::Api, &SimulationCase::of(21), false).expect("a runtime");
     assert_eq!((outcome.case.family, outcome.failures), (Family::OneServer, Vec::new()), "{}", outcome.details);
 }
 
 #[test]
+#[ignore = "long"]
 fn rare_nights_pass() {
     let rows = [
         (9_403_506, "kured fails its drain and keeps its lock"),
@@ -184,6 +189,7 @@ fn rare_nights_with_an_operator_pass() {
 
 /// The only server boots twice while no replica leads, and its kubelet is slow to report its pods.
 #[test]
+#[ignore = "long"]
 fn statuses_from_a_boot_that_no_leader_saw_do_not_start_the_pods() {
     let outcome = simulate(Transport::Typed, &SimulationCase::of(8_620_490), true).expect("a runtime");
 

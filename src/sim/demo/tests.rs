@@ -64,6 +64,7 @@ fn check_story(name: &str, story: &[StoryLine], outcome: &Outcome) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_scenario_has_the_expected_result_and_output() {
     let scenarios = DEMO_SCENARIOS.iter().rev().take(crate::sample::pick(1, 2, DEMO_SCENARIOS.len()));
     let failures = crate::sample::map_in_parallel(scenarios, |scenario| {
@@ -80,8 +81,9 @@ fn every_scenario_has_the_expected_result_and_output() {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-/// To print a scenario: `MAINT_DEMO=night cargo test -p maint-sim same_at_every_speed -- --nocapture`.
+/// To print a scenario: `MAINT_DEMO=night cargo test -p maint-sim same_at_every_speed -- --include-ignored --nocapture`.
 #[test]
+#[ignore = "long"]
 fn scenario_is_the_same_at_every_speed() {
     let name = std::env::var("MAINT_DEMO").unwrap_or_else(|_| "rebuild-all-night".to_owned());
     let scenario = DemoScenario::named(&name).expect("a known scenario");

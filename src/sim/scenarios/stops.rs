@@ -66,6 +66,7 @@ async fn hold_expires_unseen(sim: &Simulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stopped_run_does_not_act_and_leaves_no_cordon() {
     for scenario in SCENARIOS {
         let result =

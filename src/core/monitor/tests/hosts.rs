@@ -175,6 +175,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_file_is_read_a_few_times_a_day_and_shortly_before_the_window() {
     let mut site = Site::with_trigger();
     let mut times = Vec::new();

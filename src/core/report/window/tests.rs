@@ -333,6 +333,7 @@ fn waits_for_runs_in_progress_but_not_for_held_runs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn stays_small_with_thousands_of_requests() {
     let own_cause = |number| request(&format!("node-{number:04}"), Some(&format!("Reason{number}")));
     let status = report("auto", &(0..3000).map(own_cause).collect::<Vec<_>>());

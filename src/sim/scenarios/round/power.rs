@@ -78,6 +78,7 @@ fn assert_nothing_was_touched(round: &RoundResult) {
 }
 
 #[test]
+#[ignore = "long"]
 fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
     for transport in [Transport::Typed, Transport::Api] {
         let round = run_script(transport, async |sim| {
@@ -151,6 +152,7 @@ const REMAINING_FAULTS: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] =
 ];
 
 #[test]
+#[ignore = "long"]
 fn remaining_fault_fails_the_post_check_and_is_reported_first() {
     let mut firsts = Vec::new();
     let faults = || crate::sample::thin(REMAINING_FAULTS, 4, 0);
@@ -173,6 +175,7 @@ fn remaining_fault_fails_the_post_check_and_is_reported_first() {
 
 /// No start gate checks another node's DaemonSets, so only the post-check blocks the run.
 #[test]
+#[ignore = "long"]
 fn failed_post_check_blocks_runs() {
     run_script(Transport::Typed, async |sim| {
         inject::round::power_cycle(sim, MINUTE).await;

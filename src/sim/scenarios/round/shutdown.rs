@@ -58,6 +58,7 @@ pub(crate) fn break_in_cycle(seed: u64, is_orderly: bool) -> RoundResult {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_workload_that_a_cycle_has_broken_fails_the_post_check() {
     for is_orderly in [false, true] {
         let round = break_in_cycle(1, is_orderly);
@@ -95,6 +96,7 @@ fn the_service_starts_the_applications_and_sends_one_message() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_stays_off_delays_the_start_by_ten_minutes() {
     run_script(Transport::Typed, async |sim| {
         assert_eq!(Person::new(sim, "person").shut_down(DEADLINE).await, STOPPED);
@@ -121,6 +123,7 @@ fn a_node_that_stays_off_delays_the_start_by_ten_minutes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nodes_can_be_switched_off_and_on_one_by_one_with_long_pauses() {
     run_script(Transport::Typed, async |sim| {
         let before = serving(sim);
@@ -141,6 +144,7 @@ fn nodes_can_be_switched_off_and_on_one_by_one_with_long_pauses() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_shutdown_without_a_reboot_is_reported_and_ends_with_kubectl_alone() {
     run_script(Transport::Typed, async |sim| {
         let (person, before) = (Person::new(sim, "person"), serving(sim));
@@ -188,6 +192,7 @@ async fn kill_at(sim: &Simulation, k: u64, fault: Fault, command: impl Future) -
 
 /// A read changes nothing, so a kill before and after each write covers all requests.
 #[test]
+#[ignore = "long"]
 fn both_commands_succeed_after_a_kill_at_any_request() {
     let mut kills = 0;
     let phases = [None, Some("Draining"), Some("Returning")];

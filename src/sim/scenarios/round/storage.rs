@@ -34,6 +34,7 @@ async fn stop_user(sim: &Simulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn run_warns_if_a_detached_volume_was_used_while_the_node_was_off() {
     for is_used in [true, false] {
         let round = with_detached_volume(async |sim| {
@@ -57,6 +58,7 @@ fn run_warns_if_a_detached_volume_was_used_while_the_node_was_off() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_run_starts_while_a_volume_cannot_attach() {
     let break_nodes = |sim: &Simulation, nodes: &[&str]| {
         let nodes = nodes.iter().map(|node| (*node).to_owned()).collect();

@@ -30,6 +30,7 @@ fn observed_values<'a>(
 }
 
 #[test]
+#[ignore = "long"]
 fn tightest_cluster_completes_unattended() {
     for transport in crate::sample::or_full(vec![Transport::Typed], vec![Transport::Typed, Transport::Api]) {
         let round = undisturbed(transport, &Shape::tight());
@@ -52,6 +53,7 @@ fn tightest_cluster_completes_unattended() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_database_switches_over_once_in_a_night_and_the_result_says_so() {
     let specs = [(false, true), (true, true), (false, false), (true, false)];
     for (has_budgets, may_share_nodes) in specs.into_iter().take(crate::sample::or_full(1, specs.len())) {
@@ -77,6 +79,7 @@ fn every_shape_succeeds_on_the_first_attempt() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_file_that_survives_reboots_its_node_once() {
     let method = RequestMethod::File { survives: true };
     let shape = Shape { method, requested: vec!["n2", "n3"], volumes: vec![3], instances: 0, ..Shape::tight() };

@@ -14,6 +14,7 @@ fn drain(plan: &Plan) -> SimulationResult {
 }
 
 #[test]
+#[ignore = "long"]
 fn run_starts_only_after_a_condition_has_ended() {
     let rows = [
         (FaultKind::SchedulerDown, "ControlLoopDown"),
@@ -66,6 +67,7 @@ fn last_replica_waits_for_its_replacement() {
 }
 
 #[test]
+#[ignore = "long"]
 fn instance_manager_stays_while_it_has_the_last_replica() {
     let mut shape = Shape { requested: vec!["n1"], instances: 0, volumes: vec![3], ..Shape::tight() };
     // With this policy, no budget protects the instance manager.
@@ -123,6 +125,7 @@ fn status_after(kind: FaultKind) -> maint_core::api::v1alpha1::MaintenanceStatus
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_or_failing_pull_adds_no_downtime() {
     for kind in [FaultKind::SlowPull, FaultKind::FailingPull] {
         let downtime = status_after(kind).downtime.expect("figures");

@@ -48,6 +48,7 @@ fn point(result: &SimulationResult, client: &str, k: u64) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn crash_at_any_write_does_not_change_the_result() {
     let points: u64 = std::thread::scope(|scope| {
         let sweeps = ["held", "back-out", "drain", "cordon-only", "cancelled"];
@@ -59,6 +60,7 @@ fn crash_at_any_write_does_not_change_the_result() {
 }
 
 #[test]
+#[ignore = "long"]
 fn crash_during_hand_over_does_not_fail_the_run() {
     let scenario = Scenario::named("leader-on-target").expect("a scenario");
     let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });

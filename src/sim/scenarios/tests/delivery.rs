@@ -23,6 +23,7 @@ fn kill_leader(sim: &Simulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_at_any_step_of_a_delivery_loses_nothing() {
     static ATTEMPT: AtomicU64 = AtomicU64::new(0);
     static SECONDS: AtomicU64 = AtomicU64::new(0);

@@ -49,6 +49,7 @@ fn true_seconds(history: &History, application: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn reported_time_agrees_with_the_history_also_after_a_crash() {
     let scenario = Scenario { prepare: single_replicas, ..*Scenario::named("drain").expect("a scenario") };
     let run = |script| run_scenario_with(Transport::Typed, &scenario, &Plan { seed: 1, script, ..Plan::default() });

@@ -168,6 +168,7 @@ fn requests(history: &History, from: Timestamp, until: Timestamp) -> BTreeMap<St
 
 /// All replicas of a workload without a budget are on the target. Their replacements start quickly, or far too late.
 #[test]
+#[ignore = "long"]
 fn last_replica_stays_until_a_replacement_is_ready() {
     fn never_start(inner: &mut Inner, now: Timestamp) {
         crowd(inner, now, (3, 0), "2");
@@ -193,6 +194,7 @@ fn last_replica_stays_until_a_replacement_is_ready() {
 }
 
 #[test]
+#[ignore = "long"]
 fn drain_is_fast_and_makes_few_extra_requests() {
     let mut wrong = Vec::new();
     for Case { name, prepare, limit, requests: most } in CASES {
@@ -239,6 +241,7 @@ fn drain_is_fast_and_makes_few_extra_requests() {
 
 /// The replacements become Ready at several points of the interval between two full steps.
 #[test]
+#[ignore = "long"]
 fn settling_notices_a_recovered_workload_within_seconds() {
     fn start_slowly<const SECONDS: u32>(inner: &mut Inner, now: Timestamp) {
         crowd(inner, now, (0, 1), "2");

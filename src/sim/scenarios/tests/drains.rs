@@ -7,10 +7,11 @@ use crate::faults::FaultKind;
 use crate::scenarios::inject::workloads::WorkloadFault;
 
 /// The default number of random simulations. To run more: `MAINT_SIM_DRAIN_NIGHTS=2000 cargo test --release -p
-/// maint-sim random_drains -- --nocapture`.
+/// maint-sim random_drains -- --include-ignored --nocapture`.
 const SIMULATIONS: u64 = 80;
 
 #[test]
+#[ignore = "long"]
 fn difficult_drains_end_as_expected() {
     for scenario in DRAINS {
         let transport = sample::pick(Transport::Typed, Transport::Api, Transport::Api);
@@ -21,6 +22,7 @@ fn difficult_drains_end_as_expected() {
 
 /// A lost response blocks a queue only until the watch shows the result, not until the request times out.
 #[test]
+#[ignore = "long"]
 fn lost_response_costs_only_seconds() {
     let result = check(Scenario::named("lost-answers").expect("a scenario"));
     let quick = check(Scenario::named("drain").expect("a scenario"));
@@ -54,6 +56,7 @@ const WAITS: fn() -> Scenario = || Scenario {
 
 /// While nothing changes, a drain polls at an interval and writes nothing.
 #[test]
+#[ignore = "long"]
 fn waiting_drain_makes_few_requests_and_no_writes() {
     const MINUTES: i64 = 8;
     let result = run_scenario(&WAITS(), &Plan { seed: 1, ..Plan::default() });
@@ -83,6 +86,7 @@ fn waiting_drain_makes_few_requests_and_no_writes() {
 
 /// After one node's drain fails and is rolled back, a user requests another node, which is drained and verified.
 #[test]
+#[ignore = "long"]
 fn another_node_can_be_drained_after_a_failed_drain() {
     const LATER: &str = "n2-later";
     let key = || ObjectKey::new("maint.dev", "maintenances", "", LATER);
@@ -143,6 +147,7 @@ fn set_budgets(sim: &Simulation, limit: i64) {
 /// With `max_unavailable = 2`, two workers are drained concurrently, and their pods share budgets that are tightened
 /// once both runs have started.
 #[test]
+#[ignore = "long"]
 fn drains_two_workers_concurrently() {
     const OTHER: &str = "w2-too";
     let scenario = Scenario {
@@ -197,6 +202,7 @@ fn drains_two_workers_concurrently() {
 }
 
 #[test]
+#[ignore = "long"]
 fn concurrent_drains_keep_one_of_the_last_two_replicas() {
     let result =
         run_scenario(Scenario::named("last-two-replicas").expect("a scenario"), &Plan { seed: 1, ..Plan::default() });
@@ -252,6 +258,7 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
 }
 
 #[test]
+#[ignore = "long"]
 fn random_drains_violate_nothing() {
     let first = env_number("MAINT_SIM_DRAIN_FIRST", 0);
     let simulations = env_number("MAINT_SIM_DRAIN_NIGHTS", sample::pick(2, 8, SIMULATIONS));

@@ -22,6 +22,7 @@ fn is_eviction(step: &Step) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn resumed_old_leader_changes_nothing() {
     let (mut points, mut arrived) = (0, 0);
     for name in ["drain", "back-out"] {

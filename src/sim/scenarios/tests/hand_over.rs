@@ -21,6 +21,7 @@ fn terms(result: &SimulationResult) -> Vec<(&str, i64)> {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_pause_grows_with_each_unclaimed_hand_over() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
@@ -38,6 +39,7 @@ fn the_pause_grows_with_each_unclaimed_hand_over() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_declined_hand_over_is_repeated_after_the_standbys_run() {
     static MILLISECONDS: AtomicU64 = AtomicU64::new(0);
     async fn script(sim: &Simulation) {

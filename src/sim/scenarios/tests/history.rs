@@ -146,6 +146,7 @@ fn a_finished_run_of_a_lost_term_does_not_end_the_leader() {
 }
 
 #[test]
+#[ignore = "long"]
 fn failures_on_the_last_page_open_the_breaker() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");

@@ -13,6 +13,7 @@ fn jobs(result: &SimulationResult) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn jobs_run_around_the_maintenance_and_never_on_the_target() {
     let expected = [
         ("pre post", "post-hook noout passed"),

@@ -7,6 +7,7 @@ use crate::scenarios::inject::hosts;
 
 /// Few seeds draw both faults.
 #[test]
+#[ignore = "long"]
 fn seeds_pass_with_both_faults() {
     let (mut failed, mut hits) = (Vec::new(), std::collections::BTreeSet::new());
     for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::pick(1, 10, 300)) {
@@ -25,6 +26,7 @@ fn seeds_pass_with_both_faults() {
 
 /// Takes the nights with kured and a fault of the host from `MAINT_SIM_SEEDS` seeds, starting at `MAINT_SIM_FIRST`.
 #[test]
+#[ignore = "long"]
 fn nights_with_kured_respect_the_host() {
     let first = env_number("MAINT_SIM_FIRST", 9_301_424);
     let has_fault = |seed: &u64| {

@@ -33,6 +33,7 @@ fn resume_seconds(result: &OneServerResult) -> i64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_run_continues_soon_and_only_a_missed_deadline_is_notified() {
     for (by_kured, down_seconds) in
         [(false, 90), (true, 90), (false, RETURN_SECONDS + 120), (true, RETURN_SECONDS + 120)]
@@ -60,6 +61,7 @@ fn the_invariant_rejects_the_same_night_without_its_notifications() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_notifies_if_the_leader_dies_in_the_outage() {
     let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured: true, down_seconds: RETURN_SECONDS + 120 };
     let result = reboot(shape, async |sim| sim.cluster.lock().faults.stop(REPLICAS[0]));

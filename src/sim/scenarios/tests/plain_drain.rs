@@ -284,8 +284,9 @@ fn checked(site: &Site) -> MaintenanceStatus {
     check(site).unwrap_or_else(|why| panic!("{why}"))
 }
 
-/// To run more: `MAINT_SIM_PLAIN_SITES=500 cargo test --lib never_worse`.
+/// To run more: `MAINT_SIM_PLAIN_SITES=500 cargo test --lib never_worse -- --include-ignored`.
 #[test]
+#[ignore = "long"]
 fn never_worse_than_a_plain_drain() {
     let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::pick(4, 15, 200));
     let (accepted, failures): (Vec<_>, Vec<_>) =
@@ -323,6 +324,7 @@ fn node_is_blocked_if_all_replicas_would_return() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_node_comes_back_uncordoned() {
     for (by_kured, single_node_values, phase) in
         [(true, true, "Succeeded"), (false, false, "Succeeded"), (true, false, "Pending")]

@@ -223,8 +223,9 @@ fn check(site: &Site) -> Vec<String> {
     wrong
 }
 
-/// To run more: `MAINT_SIM_CYCLE_SITES=1000 cargo test --lib never_worse_than_a_plain_power_cycle`.
+/// To run more: `MAINT_SIM_CYCLE_SITES=1000 cargo test --lib never_worse_than_a_plain_power_cycle -- --include-ignored`.
 #[test]
+#[ignore = "long"]
 fn never_worse_than_a_plain_power_cycle() {
     let (first, sites) = (env_number("MAINT_SIM_CYCLE_SEED", 0), sample::pick(6, 30, 1000));
     let seeds = first..first + env_number("MAINT_SIM_CYCLE_SITES", sites);

@@ -39,6 +39,7 @@ fn deployment() -> ObjectKey {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pod_that_was_unready_at_the_cordon_must_come_back() {
     async fn evicted_while_unready(sim: &Simulation) {
         set_broken(sim, true);
@@ -78,6 +79,7 @@ fn a_rollback_names_what_its_drain_broke() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_next_node_waits_until_the_workload_is_back_removed_or_accepted() {
     async fn script(sim: &Simulation, remedy: impl Future<Output = ()>) {
         set_broken(sim, true);
@@ -128,6 +130,7 @@ fn pods_that_return_raise_no_alarm_and_block_nothing_when_they_break_later() {
 
 /// Few seeds draw both faults.
 #[test]
+#[ignore = "long"]
 fn seeds_pass_with_both_faults() {
     let mut failed = Vec::new();
     for seed in 1..=env_number("MAINT_SIM_SEEDS", sample::pick(1, 4, 300)) {

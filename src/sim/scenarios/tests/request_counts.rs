@@ -86,6 +86,7 @@ fn record_reads(sim: &Simulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_night_with_kured_stays_within_its_time_and_requests() {
     let scenario = kured::Scenario {
         flags: |flags: &mut Flags| flags.period = Duration::from_secs(10),
@@ -159,6 +160,7 @@ fn roll(size: usize, runs: usize, limit: u32) -> SimulationResult<Counts> {
 }
 
 #[test]
+#[ignore = "long"]
 fn parallel_runs_share_their_cluster_wide_reads() {
     let (single, all) = (roll(WORKERS, 1, 20), roll(WORKERS, WORKERS, 20));
     assert!(entered(&all.history, "Cordoning").last() < entered(&all.history, "Verifying").first(), "not parallel");
@@ -172,6 +174,7 @@ fn parallel_runs_share_their_cluster_wide_reads() {
 }
 
 #[test]
+#[ignore = "long"]
 fn waiting_requests_start_as_runs_end_and_are_not_polled() {
     let result = roll(6, 6, 2);
     let (started, ended) = (entered(&result.history, "Cordoning"), entered(&result.history, "Succeeded"));

@@ -75,6 +75,7 @@ fn a_failed_run_ends_the_rest_of_its_roll_with_one_notification() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_roll_stops_the_requests_of_kured() {
     async fn script(sim: &KuredSimulation) {
         // The roll starts just before the window, and fails in it.

@@ -41,6 +41,7 @@ pub(super) fn check_with(transport: Transport, scenario: &Scenario) -> Simulatio
 }
 
 #[test]
+#[ignore = "long"]
 fn unattended_runs_respect_their_window() {
     let entered_at = |result: &SimulationResult, phase: &str| {
         let status = result.maintenance().and_then(|maintenance| maintenance.status.clone()).expect("a status");
@@ -76,6 +77,7 @@ fn print_scenario() {
 }
 
 #[test]
+#[ignore = "long"]
 fn deleted_maintenance_remains_until_its_result_is_notified() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
@@ -138,6 +140,7 @@ fn evicts_nothing_if_uncordoned_while_the_plan_is_written() {
 }
 
 #[test]
+#[ignore = "long"]
 fn dns_gap_between_polls_is_in_the_final_notification() {
     async fn script(sim: &Simulation) {
         Person::new(sim, "person").request("reboot", "pod", false).await;
@@ -185,6 +188,7 @@ fn cancel_during_the_final_check_is_handled() {
 }
 
 #[test]
+#[ignore = "long"]
 fn node_that_changes_during_the_final_check_gets_no_action_pod() {
     async fn script(sim: &Simulation, change: fn(&mut Value)) {
         until_final_check(sim).await;

@@ -29,6 +29,7 @@ fn run_seed(transport: Transport, seed: u64) -> SimulationResult {
 }
 
 #[test]
+#[ignore = "long"]
 fn random_simulations_are_safe_and_deterministic() {
     check_seeds(Transport::Api, "random_simulations_are_safe_and_deterministic");
 }

@@ -50,6 +50,7 @@ fn taint_writes(round: &RoundResult, adds: bool) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn steering_moves_a_pod_once_also_if_the_leader_crashes_at_a_taint() {
     let plan = Plan { seed: 1, steers: true, ..Plan::default() };
     let baseline = run_round(&plan);

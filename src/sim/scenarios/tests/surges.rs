@@ -48,6 +48,7 @@ fn pod_write(step: &Step) -> Option<&'static str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn single_replicas_serve_whatever_happens_during_their_surge() {
     sample::map_in_parallel(sample::thin(SURGES, 3, 0), |scenario| {
         let result = super::scenarios::check_with(sample::or_full(Transport::Typed, Transport::Api), scenario);
@@ -75,6 +76,7 @@ fn leader_cleans_up_without_a_rule_and_after_a_refusal() {
 }
 
 #[test]
+#[ignore = "long"]
 fn crash_at_any_write_of_a_surge_leaves_no_orphan_and_causes_no_outage() {
     let is_chosen = |scenario: &&Scenario| sample::is_full() || ["surge", "surge-never-ready"].contains(&scenario.name);
     let crashed = sample::map_in_parallel(SURGES.iter().filter(is_chosen), |scenario| {

@@ -24,6 +24,7 @@ fn tenant_changes_no_manual_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn tenant_changes_no_night_with_kured() {
     let mut hits = 0;
     for seed in seeds() {
@@ -39,6 +40,7 @@ fn tenant_changes_no_night_with_kured() {
 /// With its namespace among the trusted ones, maint takes each look-alike for what it resembles. Each search starts at a
 /// seed that is known to show the effect.
 #[test]
+#[ignore = "long"]
 fn invariant_detects_a_trusted_tenant() {
     let all = &kured::NODES[..];
     let effects =

@@ -67,6 +67,7 @@ fn reboots(drawn: &Settings, seed: u64) -> (bool, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_accepted_configuration_reboots_a_node_or_has_a_warning() {
     for seed in 1..=env_number("MAINT_SIM_TIMINGS", 12) {
         let (text, settings) = draw_accepted(&mut Random::new(seed));

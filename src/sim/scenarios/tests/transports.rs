@@ -51,6 +51,7 @@ fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
 const ORDER_DEPENDENT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-target"];
 
 #[test]
+#[ignore = "long"]
 fn scenarios_end_as_expected_with_both_transports() {
     let mut compared = 0;
     let with_both: Vec<&str> = sample::thin(SCENARIOS, 7, 0).map(|scenario| scenario.name).collect();

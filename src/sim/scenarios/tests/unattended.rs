@@ -60,6 +60,7 @@ fn headlines(scenario: &Scenario, kind: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_approval_lapses_with_its_window_and_an_unapproved_request_delays_no_other() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
@@ -113,6 +114,7 @@ fn the_breaker_survives_a_restart_and_the_deletion_of_its_runs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_keeps_failing_goes_after_a_newer_request() {
     async fn script(sim: &Simulation) {
         request(sim, "n1-first", TARGET).await;

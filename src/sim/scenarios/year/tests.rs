@@ -45,11 +45,13 @@ fn check(seed: u64, parallel: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn three_nodes_can_be_left_alone() {
     check(1, 1);
 }
 
 #[test]
+#[ignore = "long"]
 fn nine_nodes_in_three_zones_can_be_left_alone() {
     check(2, 2);
 }

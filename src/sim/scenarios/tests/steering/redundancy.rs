@@ -168,6 +168,7 @@ fn harm(seed: u64) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_night_costs_no_redundancy_and_blocks_no_node() {
     let first = env_number("MAINT_SIM_STEERING_FIRST", 1);
     let seeds = first..first + env_number("MAINT_SIM_STEERING_NIGHTS", sample::pick(1, 3, 100));
@@ -180,6 +181,7 @@ fn confined(workload: ObjectKey, roll: Vec<&'static str>) -> Morning {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_database_that_a_drain_must_join_blocks_no_node() {
     let morning = confined(database(), vec!["n1", "n2"]);
     assert_eq!((morning.spread["db"], morning.blocked), (1, Vec::new()));

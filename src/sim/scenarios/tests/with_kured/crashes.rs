@@ -39,6 +39,7 @@ fn crash_points(placement: [&'static str; 2]) -> Vec<(&'static str, u64)> {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_node_reboots_despite_one_crash() {
     let mut rows = Vec::new();
     for (index, placement) in PLACEMENTS.into_iter().enumerate().take(sample::or_full(1, PLACEMENTS.len())) {

@@ -72,6 +72,7 @@ fn peak(intervals: &BTreeMap<&str, (i64, i64)>) -> usize {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pool_rolls_zone_by_zone_within_kureds_concurrency() {
     let result = simulate_fleet(&Scenario {
         configure: |settings| {
@@ -101,6 +102,7 @@ fn a_pool_rolls_zone_by_zone_within_kureds_concurrency() {
 }
 
 #[test]
+#[ignore = "long"]
 fn maints_limit_applies_if_it_is_lower() {
     let result = simulate_fleet(&Scenario { configure: |settings| allow(settings, 2), ..FLEET });
     assert_all_succeed(&result, 3);
@@ -128,6 +130,7 @@ async fn withdraw_grants(sim: &KuredSimulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn runs_that_withdraw_their_grants_do_not_block_each_other() {
     let result = simulate_fleet(&Scenario {
         flags: |flags| flags.concurrency = 3,
@@ -150,6 +153,7 @@ async fn cordon_a_fourth_node(sim: &KuredSimulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_fails_beside_full_slots_rolls_a_run_back() {
     let result = simulate_fleet(&Scenario { script: |sim| Box::pin(cordon_a_fourth_node(sim)), ..FLEET });
     assert!(result.ends().contains(&"Failed OtherNodeUnavailable".to_owned()), "{}", result.details());

@@ -274,6 +274,7 @@ fn difference(seed: u64) -> Option<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_night_follows_the_forecast() {
     let first = env_number("MAINT_SIM_FORECAST_FIRST", 1);
     let seeds = first..first + env_number("MAINT_SIM_FORECAST_NIGHTS", sample::pick(1, 3, 100));
@@ -295,6 +296,7 @@ fn notifications<'a>(result: &'a KuredResult, kind: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lasting_blocker_is_reported_once_before_the_window_by_any_leader() {
     let configure = |settings: &mut Settings| set_window(settings, 40, 43);
     let result = last_replica_on_n2(Request::None).run(1, configure, async |sim| {
@@ -311,6 +313,7 @@ fn a_lasting_blocker_is_reported_once_before_the_window_by_any_leader() {
 }
 
 #[test]
+#[ignore = "long"]
 fn approval_requests_name_the_expected_start_or_the_blocker() {
     let configure = |settings: &mut Settings| {
         set_window(settings, 5, 8);

@@ -55,6 +55,7 @@ fn label(node: &mut Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn uptime_reboots_a_node_once() {
     let scenario = Scenario {
         prepare: |inner, _| {
@@ -71,6 +72,7 @@ fn uptime_reboots_a_node_once() {
 
 /// kured requests the same reboot after the trigger, and its query joins the request.
 #[test]
+#[ignore = "long"]
 fn a_condition_and_kured_share_one_reboot() {
     let scenario = Scenario {
         prepare: |inner, now| {
@@ -99,6 +101,7 @@ async fn withdraw_and_reboot(sim: &KuredSimulation) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_label_reboots_with_a_pod_unless_it_is_withdrawn_or_the_node_has_rebooted() {
     let scenario = Scenario {
         configure: |settings| {
@@ -125,6 +128,7 @@ fn a_label_reboots_with_a_pod_unless_it_is_withdrawn_or_the_node_has_rebooted() 
 }
 
 #[test]
+#[ignore = "long"]
 fn the_annotation_reboots_through_kured_without_the_monitor() {
     let scenario = Scenario {
         configure: |settings| {
@@ -139,6 +143,7 @@ fn the_annotation_reboots_through_kured_without_the_monitor() {
 
 /// The request fails in its window. maint removes its sentinel and keeps the request for the next one.
 #[test]
+#[ignore = "long"]
 fn a_users_request_survives_a_back_out() {
     let scenario = Scenario {
         prepare: |inner, now| {

@@ -2,8 +2,9 @@
 
 use super::*;
 
-/// To print one simulation: `MAINT_SIM_KURED_NIGHT=withdrawn cargo test -p maint-sim kured_scenarios -- --nocapture`.
+/// To print one simulation: `MAINT_SIM_KURED_NIGHT=withdrawn cargo test -p maint-sim kured_scenarios -- --include-ignored --nocapture`.
 #[test]
+#[ignore = "long"]
 fn kured_scenarios_end_as_expected() {
     let only = std::env::var("MAINT_SIM_KURED_NIGHT").ok().map(|name| Scenario::named(&name).expect("a scenario"));
     let scenarios = sample::thin(only.map_or(SCENARIOS, std::slice::from_ref), 5, 0);

@@ -7,7 +7,7 @@ use crate::batch::kured_end_state_failures;
 use crate::sample;
 
 /// The default number of simulations. The number and the first seed can be overridden: `MAINT_SIM_KURED_NIGHTS=2000
-/// cargo test --release -p maint-sim random_kured -- --nocapture`.
+/// cargo test --release -p maint-sim random_kured -- --include-ignored --nocapture`.
 const SIMULATIONS: u64 = 150;
 
 fn run_seed(seed: u64) -> KuredResult {
@@ -16,6 +16,7 @@ fn run_seed(seed: u64) -> KuredResult {
 
 /// To print the simulation of one seed, set `MAINT_SIM_KURED_SEED=17`, and `MAINT_SIM_KURED_LOG=1` for its steps.
 #[test]
+#[ignore = "long"]
 fn random_kured_simulations_are_safe_and_clean_up() {
     let is_one = std::env::var_os("MAINT_SIM_KURED_SEED").is_some();
     let repeated = env_number("MAINT_SIM_KURED_SEED", 1);

@@ -55,6 +55,7 @@ fn compare(seed: u64) -> usize {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_roll_follows_the_forecast() {
     let seeds = 3..3 + sample::pick(3, 6, 60);
     let boots = sample::map_in_parallel(seeds, compare);
