@@ -2410,6 +2410,13 @@ spec:
                 items:
                   description: A controller and its Ready pods before the drain.
                   properties:
+                    hostPaths:
+                      additionalProperties:
+                        type: string
+                      description: >-
+                        The host paths behind the claims of its evicted pods, by the claim's name. The
+                        map can be truncated.
+                      type: object
                     kind:
                       description: The controller's kind, such as Deployment.
                       type: string
