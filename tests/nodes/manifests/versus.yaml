@@ -119,8 +119,7 @@ spec:
           image: nodes.test/busybox:1
           command: [sh, -c, "trap 'sleep 5; exit' TERM; sleep 10 & wait; httpd -f -p 8080 -h /etc & wait"]
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
-          # With 50m, a response can take over a second while its node starts or stops other pods.
-          resources: {requests: {cpu: 250m}}
+          resources: {requests: {cpu: 50m}}
 ---
 apiVersion: v1
 kind: Service
