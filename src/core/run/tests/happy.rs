@@ -70,7 +70,7 @@ pub(super) const ROWS: &[Row] = &[
         .setup(has_old_kubelet)
         .succeeds()
         .effects(CORDON_ONLY)
-        .says("(unchanged)\n- matrix"),
+        .says("(unchanged)\n- working paths"),
     case("power-off by an operator")
         .spec(|| {
             let mut spec = operator();

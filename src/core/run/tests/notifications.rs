@@ -32,7 +32,7 @@ fn a_good_run_reports_its_start_and_its_evidence() {
     assert_eq!(started.headline, "worker2 is being maintained (reboot)");
     assert_eq!((finished.headline.as_str(), finished.outcome.as_str()), ("worker2 is rebooted and verified", "Proven"));
     let subjects: Vec<&str> = finished.lines.iter().filter_map(|line| line.split(' ').next()).collect();
-    assert_eq!(subjects, ["took", "kernel", "matrix", "DNS", "host", "time"], "{finished:?}");
+    assert_eq!(subjects, ["took", "kernel", "working", "DNS", "host", "time"], "{finished:?}");
     assert!(!started.needs_action && !finished.needs_action && finished.command.is_empty());
 }
 
