@@ -53,9 +53,10 @@ fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], request: &PostCheckInput<
         }
     }
 
+    // The service also ignores the workers that have not booted, so these need not be in the user's `ignore_nodes`.
     for node in input.facts.nodes.valid().filter(|node| node.is_ready() && node.is_ignored(input.settings)) {
         if request.nodes.is_empty() && !nodes.iter().any(|checked| checked.metadata.name == node.metadata.name) {
-            others.entry("in ignore_nodes").or_default().push(&node.metadata.name);
+            others.entry("not part of this check").or_default().push(&node.metadata.name);
         }
     }
 

@@ -1,7 +1,7 @@
 //! The examination of the hosts around a power cycle.
 
 use super::*;
-use crate::api::SourceId::{ActionPods, ConfigMaps, StatefulSets, TargetPods};
+use crate::api::SourceId::{ActionPods, ConfigMaps, Nodes, StatefulSets, TargetPods};
 use crate::api::v1alpha1::{HostFile, HostReport};
 use crate::facts::ShutdownPolicy;
 use crate::gates::host::unread_hosts;
@@ -416,14 +416,16 @@ fn the_post_check_fails_for_a_manual_mount_that_only_a_stopped_pod_used() {
 }
 
 #[test]
-fn a_post_check_says_that_an_ignored_host_was_not_examined() {
+fn a_post_check_names_a_host_that_it_leaves_out() {
     let mut site = Site::new();
-    site.leader.mutate = |case| {
-        (case.settings.image, case.settings.action.pod.enabled) = (Some("maint:1".to_owned()), true);
-        (case.settings.mode, case.settings.limits.ignore_nodes) =
-            (crate::config::Mode::Auto, vec!["worker3".to_owned()]);
-    };
-    site.power_cycle(Some(ALL));
+    // Both become workers, because a server is part of every check.
+    for node in ["worker2", "worker3"] {
+        let metadata = &mut site.leader.world.named(Nodes, node)["metadata"];
+        metadata["labels"] = json!({});
+        metadata["annotations"].as_object_mut().unwrap().retain(|key, _| key.starts_with("maint.dev/"));
+    }
+
+    site.leader.boots("worker2");
     site.wait(26);
-    assert!(site.told().contains("hosts not examined (in ignore_nodes): worker3"), "{}", site.told());
+    assert!(site.told().contains("hosts not examined (not part of this check): worker3"), "{}", site.told());
 }
