@@ -420,9 +420,10 @@ fn a_post_check_names_a_host_that_it_leaves_out() {
     let mut site = Site::new();
     // Both become workers, because a server is part of every check.
     for node in ["worker2", "worker3"] {
-        let metadata = &mut site.leader.world.named(Nodes, node)["metadata"];
-        metadata["labels"] = json!({});
-        metadata["annotations"].as_object_mut().unwrap().retain(|key, _| key.starts_with("maint.dev/"));
+        let node = site.leader.world.named(Nodes, node);
+        node["metadata"]["labels"] = json!({});
+        node["metadata"]["annotations"].as_object_mut().unwrap().retain(|key, _| key.starts_with("maint.dev/"));
+        node["status"]["conditions"].as_array_mut().unwrap().retain(|condition| condition["type"] != "EtcdIsVoter");
     }
 
     site.leader.boots("worker2");
