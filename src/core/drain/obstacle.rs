@@ -152,7 +152,8 @@ impl Obstacle {
             }
             Self::HostData { selector, .. } => {
                 return format!(
-                    "unless all nodes share that storage, use a volume that follows the pod, or give a single replica the nodeSelector {selector}"
+                    "unless all nodes share that storage, use a volume that follows the pod, or give a single replica \
+                     a nodeSelector for the node with its data ({selector} if the pod has never moved)"
                 );
             }
             Self::HostDevice { selector, .. } => {

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::workloads::MAX_IN_HEADLINE;
-use super::steps::{hooks, host, other_workloads, workloads};
+use super::steps::{hooks, host, host_data, other_workloads, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
     Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason, Strategy, Time,
@@ -55,6 +55,7 @@ impl Run<'_> {
         let started = Notification::new(MessageKind::Started, Severity::Info, headline)
             .line(spec.requested())
             .line(first)
+            .lines(host_data::expected(self))
             .command(self.show_command());
         self.notify(started);
     }

@@ -6,7 +6,7 @@ pub mod denial;
 pub mod drain;
 pub mod hooks;
 pub mod host;
-mod host_data;
+pub mod host_data;
 pub mod other_workloads;
 pub mod outages;
 pub mod pre_pull;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::v1alpha1::{Regression, WorkloadStatus};
-use crate::api::{GateId, Reason};
+use crate::api::{Finding, GateId, Moment, Reason};
 use crate::drain::{claimed_data_paths, data_paths, node_selector};
 use crate::facts::Pod;
 use crate::gates::recovery;
@@ -11,9 +11,17 @@ use crate::notification::started_at;
 use crate::run::state::Run;
 use crate::text::list;
 
-/// The most paths that a message names, and that are stored for a workload.
+/// The most paths that a message names.
 const MAX_PATHS: usize = 3;
+/// The most paths that are stored for a workload.
 const MAX_STORED: usize = 20;
+
+/// The gates' warnings about such moves, for the notification of the start. A run that is held has no result for hours.
+pub fn expected(run: &Run<'_>) -> Vec<String> {
+    let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(Finding::lasting_effects);
+    let moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
+    moves.take(MAX_PATHS).map(|part| format!("warning: {}", part.message)).collect()
+}
 
 /// Stores the host paths behind the claims of a pod that is being evicted. The end of a run does not read the volumes.
 pub fn record(run: &mut Run<'_>, pod: &Pod) {

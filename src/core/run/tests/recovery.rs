@@ -433,3 +433,17 @@ fn a_host_path_behind_a_claim_is_named_although_the_end_of_a_run_reads_no_volume
     // The workload has two replicas, so a nodeSelector is no remedy.
     assert!(found.contains("host path /srv/web on worker2; needs its data in a volume"), "{}", sim.describe());
 }
+
+#[test]
+fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
+    let mut sim = Simulation::new(manual());
+    for pod in sim.scene.world.of(SourceId::TargetPods) {
+        pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/web"}}]);
+        pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
+    }
+    sim.run_until(Draining, 0);
+
+    let status = sim.status();
+    assert!(status.outbox[0].text.contains("can write to host path /srv/web"), "{}", sim.describe());
+    assert!(status.warnings.iter().any(|warning| warning.contains("/srv/web")), "{}", sim.describe());
+}
