@@ -59,6 +59,10 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
         Some(_) => {
             NextStep::optional("To start them before the nodes and the storage are back", command!("maint start"))
         }
+        None if shutdown.failure.is_some() => NextStep::required(
+            "Repeat the shutdown before you switch a node off, or else start the applications",
+            command!("maint start"),
+        ),
         None => NextStep::required(
             "Unless you switch the nodes off and on, start the applications",
             command!("maint start"),
