@@ -47,6 +47,7 @@ fn check_seeds(transport: Transport, test: &str) {
     let program = std::env::current_exe().expect("the test executable");
     let second = Command::new(program)
         .args([&format!("scenarios::tests::seeds::{test}"), "--exact", "--nocapture", "--test-threads=1"])
+        .arg("--include-ignored")
         .env(SECOND, "1")
         .stdout(Stdio::piped())
         .spawn()
