@@ -89,7 +89,7 @@ remember() {
 }
 has_passed() { [[ -n $PASSES && -f $PASSES/$1 ]]; }
 
-skipped_so_far() { grep -c $'	skipped	' "$MAINT_CI_RESULTS" || true; }
+skipped_so_far() { grep -c $'\tskipped\t' "$MAINT_CI_RESULTS" || true; }
 
 # run_stages NAME...: exits with 0 if each has passed or was skipped on request, 130 after an interruption, and otherwise 1.
 run_stages() {
