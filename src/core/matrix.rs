@@ -25,6 +25,9 @@ crate::api::names! {
     }
 }
 
+/// What a message calls the numbers of [`Matrix::summary`].
+pub const WORKING_PATHS: &str = "working paths from API servers to kubelets";
+
 /// The extra time that a sweep of this many nodes may take, and by which its result may be older.
 pub fn time_allowance(nodes: usize) -> Duration {
     const EACH: Duration = Duration::from_millis(100);

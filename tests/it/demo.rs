@@ -39,7 +39,7 @@ fn prints_the_full_timeline() {
         "message   n1 rebooted, but API server n2 cannot reach it",
         "maint explain KubeletUnreachable",
         "restarts k3s on n1",
-        "maint n1  Uncordoning: verified: matrix 9/9",
+        "maint n1  Uncordoning: verified; working paths from API servers to kubelets: 9/9",
         "maint n1  Succeeded: boot",
         "kured n3  Triggering reboot for node n3",
         "maint n3  Succeeded: boot",

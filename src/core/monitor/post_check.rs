@@ -15,6 +15,7 @@ use crate::api::{
 use crate::command;
 use crate::config::Severity;
 use crate::kured::{Gating, gating};
+use crate::matrix::WORKING_PATHS;
 use crate::notification::{self, Notification};
 use crate::post_check::{CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine};
 use crate::text::{list, plural};
@@ -129,11 +130,11 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
             format!("post-check ({}): all checks passed and must keep passing for {period}", check.cause);
         return Some(since);
     }
-    let paths = matrix.map_or_else(String::new, |matrix| format!(", matrix {}", matrix.summary()));
+    let paths = matrix.map(|matrix| format!("{WORKING_PATHS}: {}", matrix.summary()));
     update.1.verdict = Verdict::Clear.to_string();
     let period = crate::text::duration(settle);
-    update.1.message = format!("post-check ({}): all checks passed for {period}{paths}", check.cause);
-    update.1.message.extend(found.damage.headline().map(|warning| format!("; {warning}")));
+    update.1.message = format!("post-check ({}): all checks passed for {period}", check.cause);
+    update.1.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
         let had_failed = !update.1.outbox.is_empty();
@@ -147,7 +148,8 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
         let passed = passed
             .lines(had_failed.then(|| "resolved: what the post-check had reported".to_owned()))
             .line(format!("trigger: {}", check.cause))
-            .line(format!("all checks passed for {period}{paths}"))
+            .line(format!("all checks passed for {period}"))
+            .lines(paths)
             .lines(found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned))
             .lines(found.possible_losses().map(|line| format!("warning: {}", line.message)));
         reports::queue(update, advise_gating(passed, check, input), input);

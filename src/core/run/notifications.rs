@@ -16,6 +16,7 @@ use crate::command::Command;
 use crate::config::{Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
+use crate::matrix::WORKING_PATHS;
 use crate::notification::{self, Notification};
 use crate::scheduling::repeats::Repeats;
 use crate::text::{count, duration, list, plural};
@@ -257,9 +258,7 @@ impl Run<'_> {
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))
             .lines(notification::kubelet_change(status))
-            .lines(matrix.map(|matrix| {
-                format!("working paths from API servers to kubelets: {} before, {} after", matrix.before, matrix.after)
-            }))
+            .lines(matrix.map(|matrix| format!("{WORKING_PATHS}: {} before, {} after", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
             .line(host::summary(status))
             .downtime(status.reported_downtime())

@@ -114,7 +114,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             "Held: API server n2 has no session to n1's agent",
             "n1 rebooted, but API server n2 cannot reach it",
             "reconnects the tunnel",
-            "Uncordoning: verified: matrix 9/9",
+            "Uncordoning: verified; working paths from API servers to kubelets: 9/9",
             "Succeeded: boot",
             "maint reboot n3",
             "Draining node n3",

@@ -71,7 +71,7 @@ pub(super) fn alert(input: &Input<'_>, update: &mut Update, headline: &str, caus
 
 fn with_start(alert: Notification) -> Notification {
     alert
-        .line(format!("without maint: {}", policy::lift_command()))
+        .line(format!("to start the applications without maint: {}", policy::lift_command()))
         .reason(Reason::ClusterShutDown.as_str())
         .next_step(NextStep::required("To start the applications", command!("maint start")))
 }

@@ -8,6 +8,7 @@ use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::facts::Node;
 use crate::matrix::Probe;
+use crate::matrix::WORKING_PATHS;
 use crate::mutant;
 use crate::run::record::incidents;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
@@ -124,5 +125,5 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
     let has_excused = run.status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty());
     let excused = if has_excused { "; the other paths do not count against this node" } else { "" };
-    enter(Phase::Uncordoning, format!("verified: matrix {matrix}{excused}"))
+    enter(Phase::Uncordoning, format!("verified; {WORKING_PATHS}: {matrix}{excused}"))
 }

@@ -316,7 +316,7 @@ pub fn summary(status: &MaintenanceStatus) -> String {
         _ if !host.skipped.is_empty() => format!("host not examined ({})", host.skipped),
         (Some(before), Some(after)) if host.examined_at.is_some() && host.error.is_empty() => {
             let first = |is_partial| if is_partial { "only the first " } else { "" };
-            let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "unit"));
+            let (mounts, units) = (count(before.mounts.len(), "mount"), count(before.active.len(), "systemd unit"));
             let (of_mounts, of_units) =
                 (before.omits_mounts || after.omits_mounts, before.omits_units || after.omits_units);
             format!("host examined ({}{mounts}, {}{units})", first(of_mounts), first(of_units))

@@ -57,7 +57,7 @@ fn summary(run: &Run<'_>) -> String {
     }
     parts.extend(kubelet_change(&run.status));
     if let Some(matrix) = &run.status.matrix {
-        parts.push(format!("matrix {} -> {}", matrix.before, matrix.after));
+        parts.push(format!("paths to kubelets {} -> {}", matrix.before, matrix.after));
     }
     if let Some(drain) = &run.status.drain {
         parts.push(format!("{} {} evicted", drain.evicted, if drain.evicted == 1 { "pod" } else { "pods" }));

@@ -26,7 +26,7 @@ fn new_kubelet(sim: &mut Simulation) {
 
 pub(super) const ROWS: &[Row] = &[
     case("drain, action pod").succeeds().says(
-        "boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted, DNS had at least 2 ready pods at each successful check",
+        "boot boot -> boot, paths to kubelets 9/9 -> 9/9, 2 pods evicted, DNS had at least 2 ready pods at each successful check",
     ),
     case("drain that takes a while")
         .setup(|scene| scene.cluster.pods = Pods::GoAfter(30))
@@ -57,7 +57,7 @@ pub(super) const ROWS: &[Row] = &[
         .events(&[(Phase::Verifying, 1, new_kubelet)])
         .succeeds()
         .effects(CORDON_ONLY)
-        .says("kubelet v1.34.3 -> v1.34.4, matrix"),
+        .says("kubelet v1.34.3 -> v1.34.4, paths to kubelets"),
     case("a new kubelet reports its version after the uncordon")
         .spec(program_restart)
         .setup(has_old_kubelet)
@@ -125,7 +125,7 @@ pub(super) const ROWS: &[Row] = &[
         .setup(with_kured)
         .succeeds()
         .effects(EXTERNAL)
-        .says("boot boot -> boot, matrix 9/9 -> 9/9, 2 pods evicted"),
+        .says("boot boot -> boot, paths to kubelets 9/9 -> 9/9, 2 pods evicted"),
     case("manual reboot through kured")
         .spec(manual_by_kured)
         .setup(quiet_kured)

@@ -91,7 +91,10 @@ fn a_healthy_host_causes_no_warning() {
     for spec in SPECS {
         let mut sim = examining(spec());
         let text = assert_ends(&mut sim, "Succeeded Proven");
-        assert!(text.contains("host examined (2 mounts, 1 unit)") && sim.status().warnings.is_empty(), "{text}");
+        assert!(
+            text.contains("host examined (2 mounts, 1 systemd unit)") && sim.status().warnings.is_empty(),
+            "{text}"
+        );
     }
 }
 
