@@ -130,8 +130,13 @@ fn of_unexamined_hosts(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> 
         HOST_GATE.policy(settings) == Policy::Require && hosts.of(node).is_some_and(|one| can_work(&one.status))
     };
 
-    let nodes = stopped.iter().filter(|pod| !record::host_paths(pod, facts).is_empty());
-    let nodes = nodes.filter_map(|pod| facts.nodes.named(pod.node_name.as_deref()?)).filter(|node| !is_examined(node));
+    // A repeated command finds the pods of the first one only in its record.
+    let record = facts.stopped_pods(settings).filter(|_| facts.is_shut_down(settings));
+    let earlier = record.iter().flat_map(|record| &record.pods).filter(|pod| !pod.host_paths.is_empty());
+    let running = stopped.iter().filter(|pod| !record::host_paths(pod, facts).is_empty());
+    let names = running.filter_map(|pod| pod.node_name.as_ref()).chain(earlier.map(|pod| &pod.node));
+
+    let nodes = names.filter_map(|name| facts.nodes.named(name)).filter(|node| !is_examined(node));
     Warning::listing(
         "a pod would start even if its disk is missing after the power-on, because these hosts are not examined or gate host only \
          warns: ",

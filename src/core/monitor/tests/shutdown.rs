@@ -161,17 +161,32 @@ fn a_start_without_a_node_needs_the_user() {
     assert_eq!((leader.notifications().len(), leader.open()), (1, vec!["warning"]));
 }
 
-#[test]
-fn the_status_and_the_gates_say_that_the_shutdown_ends_by_itself() {
-    let mut leader = starting();
+/// What `maint status` says of the shutdown.
+fn status_of(leader: &mut Leader) -> crate::health::Problem {
     let case = leader.world.case();
     let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
     let input =
         HealthInput { facts, lease, maintenances: &[], reports: &leader.reports, errors: &[], settings, now: now() };
+    assess(&input).problems.into_iter().find(|one| one.kind == ProblemKind::ShutDown).unwrap()
+}
 
-    let problem = assess(&input).problems.into_iter().find(|one| one.kind == ProblemKind::ShutDown).unwrap();
+#[test]
+fn the_status_advises_no_power_off_after_a_failed_shutdown() {
+    let failure = json!({"cause": "its deadline has passed", "remaining": [], "omitted": 0});
+    for (failure, advice) in [(failure, "Repeat the shutdown before"), (Value::Null, "Unless you switch the nodes off")]
+    {
+        let problem = status_of(&mut shut_down(&failure));
+        assert!(problem.next.advice.starts_with(advice), "{problem:?}");
+    }
+}
+
+#[test]
+fn the_status_and_the_gates_say_that_the_shutdown_ends_by_itself() {
+    let mut leader = starting();
+    let problem = status_of(&mut leader);
     assert!(problem.details[0].contains("waiting for a new boot of worker3"), "{problem:?}");
 
+    let case = leader.world.case();
     let finding = |gate| case.evaluate(spec_of(gate).unwrap());
     assert_eq!(finding(GateId::Control).outlook.unwrap().heals, SelfResolving::Perhaps);
     assert_eq!(finding(GateId::Replacements).message, "only the shutdown prevents new pods from starting");

@@ -156,6 +156,27 @@ fn the_pods_that_an_earlier_release_has_stopped_are_named() {
 }
 
 #[test]
+fn a_repeated_shutdown_still_warns_that_a_missing_disk_would_go_unnoticed() {
+    let config_map = |name, data| json!({"metadata": {"name": name, "namespace": "maint"}, "data": data});
+    let warns = |world: &mut World| {
+        warnings(world).iter().any(|warning| warning.contains("its disk is missing") && warning.ends_with(": worker2"))
+    };
+
+    let mut world = world(&[with_host_path(app("photos", "aaaaa"), "/srv")]);
+    world.of(ConfigMaps).push(config_map("maint-state", json!({})));
+    assert!(warns(&mut world));
+
+    let record = record_of(&world.case());
+    world.of(TargetPods).clear();
+    assert!(!warns(&mut world));
+
+    let shutdown = json!({"by": "anna", "since": record.since, "boots": {}, "hasPolicy": true});
+    let data = json!({"shutdown": shutdown.to_string(), "shutdown-pods": json!(record).to_string()});
+    world.of(ConfigMaps).push(config_map("maint-control", data));
+    assert!(warns(&mut world));
+}
+
+#[test]
 fn a_receiver_in_the_cluster_keeps_running_or_the_plan_says_who_is_not_told() {
     let alerts = || app("alerts", "aaaaa");
     let slack = "[[notify.slack]]\nname = 'chat'\nurl_file = '/url'\n";
