@@ -19,8 +19,13 @@ const MAX_STORED: usize = 20;
 /// The gates' warnings about such moves, for the notification of the start. A run that is held has no result for hours.
 pub fn expected(run: &Run<'_>) -> Vec<String> {
     let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(Finding::lasting_effects);
-    let moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
-    moves.take(MAX_PATHS).map(|part| format!("warning: {}", part.message)).collect()
+    let mut moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
+    let mut lines: Vec<_> = moves.by_ref().take(MAX_PATHS).map(|part| format!("warning: {}", part.message)).collect();
+
+    if moves.next().is_some() {
+        lines.push("warning: further pods can move away from their host paths too".to_owned());
+    }
+    lines
 }
 
 /// Stores the host paths behind the claims of a pod that is being evicted. The end of a run does not read the volumes.

@@ -435,6 +435,27 @@ fn a_host_path_behind_a_claim_is_named_although_the_end_of_a_run_reads_no_volume
 }
 
 #[test]
+fn the_start_of_a_run_says_if_it_names_only_some_pods_with_host_paths() {
+    for (number, has_more) in [(3, false), (4, true)] {
+        let mut sim = Simulation::new(manual());
+        let pods = sim.scene.world.of(SourceId::TargetPods);
+        for index in 0..number {
+            let (mut pod, name) = (pods[0].clone(), json!(format!("app{index}")));
+            for key in ["name", "uid"] {
+                pod["metadata"][key] = name.clone();
+                pod["metadata"]["ownerReferences"][0][key] = name.clone();
+            }
+            pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": format!("/srv/{index}")}}]);
+            pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
+            pods.push(pod);
+        }
+        sim.run_until(Draining, 0);
+
+        assert_eq!(sim.status().outbox[0].text.contains("further pods can move"), has_more, "{}", sim.describe());
+    }
+}
+
+#[test]
 fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
     let mut sim = Simulation::new(manual());
     for pod in sim.scene.world.of(SourceId::TargetPods) {
