@@ -24,7 +24,7 @@ use super::{Cli, Common, Exit, Failure, terminal};
 pub struct Explain {
     /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes; any other word
     /// lists the pages and guides that contain it
-    name: Option<String>,
+    name: Vec<String>,
 }
 
 /// What a name refers to.
@@ -37,7 +37,8 @@ enum Subject {
 impl Explain {
     /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let (text, mut document) = match &self.name {
+        let name = (!self.name.is_empty()).then(|| self.name.join(" "));
+        let (text, mut document) = match &name {
             None => {
                 let settings = common.installation_if_reachable().await?.settings;
                 let own = settings.custom.iter().map(|gate| custom::describe(gate, &settings));
@@ -89,7 +90,9 @@ fn not_found(name: &str, known: Vec<String>) -> String {
     let (pages, guides) = (search::pages_with(name), search::guides_with(name));
     // What the guides say is no misspelling, unless it is the start of a name.
     let is_word = !guides.is_empty() && !known.iter().any(|known| known.starts_with(name));
-    let nearest = UnknownName::new("name", name, known).nearest.filter(|_| !is_word);
+    // A phrase resembles many names by its first letters alone.
+    let is_phrase = name.contains(' ');
+    let nearest = UnknownName::new("name", name, known).nearest.filter(|_| !is_word && !is_phrase);
     let nearest = nearest.map(|nearest| format!(", did you mean `{nearest}`?")).unwrap_or_default();
 
     let mut lines = vec![format!("unknown name `{name}`{nearest}")];

@@ -93,6 +93,11 @@ fn an_everyday_word_leads_to_its_guide() {
         ("slack", "notifications"),
         ("pre-pull", "drain"),
         ("vacation", "symptoms"),
+        ("power off cluster", "power-off"),
+        ("pods pending after power on", "symptoms"),
+        ("node stuck cordoned", "symptoms"),
+        ("replace disk", "nodes"),
+        ("change window", "windows"),
     ];
     for (word, guide) in rows {
         let run = maint(&["explain", word]);
@@ -100,6 +105,8 @@ fn an_everyday_word_leads_to_its_guide() {
         assert!(!run.stderr.contains("did you mean") && !run.stderr.contains("BackupRunning"), "{run}");
     }
     assert!(maint(&["explain", "pause"]).stderr.contains("`maint help halt`"));
+    assert!(maint(&["explain", "uninstall"]).stderr.contains("in the manual, deploy/README.md: Uninstall"));
+    assert_eq!(maint(&["explain", "upgrade", "k3s"]).stderr, maint(&["explain", "upgrade k3s"]).stderr);
 }
 
 #[test]

@@ -2,11 +2,14 @@
 
 macro_rules! guides {
     ($($name:literal),* $(,)?) => {
-        &[$((concat!("runbooks/guide/", $name, ".md"), include_str!(concat!("../../../runbooks/guide/", $name, ".md"))),)*]
+        &[
+            ("deploy/README.md", include_str!("../../../deploy/README.md")),
+            $((concat!("runbooks/guide/", $name, ".md"), include_str!(concat!("../../../runbooks/guide/", $name, ".md"))),)*
+        ]
     };
 }
 
-/// The path and the text of each.
+/// The path and the text of each, beginning with the guide to the installation.
 pub(super) const GUIDES: &[(&str, &str)] = guides![
     "approval",
     "checking",

@@ -39,6 +39,11 @@ fn count(phrase: &[String], text: &str) -> usize {
     if phrase.is_empty() { 0 } else { among(words(text)).max(among(words(&text.to_lowercase()))) }
 }
 
+/// Whether the text has each of the words, in any order.
+fn has_all(phrase: &[String], text: &str) -> bool {
+    !phrase.is_empty() && phrase.chunks(1).all(|word| count(word, text) > 0)
+}
+
 /// The names of the pages that contain the phrase, ignoring case. Those with it in their name come first, and then
 /// those that use it most often.
 pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
@@ -63,7 +68,8 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
     names
 }
 
-/// The guides that contain the phrase, each with its best heading. Those with the phrase in a heading come first.
+/// The guides that contain the phrase or have all its words in a heading, each with its best heading. Those with such a heading
+/// come first.
 pub(super) fn guides_with(phrase: &str) -> Vec<String> {
     let phrase = words(&phrase.to_lowercase());
     let mut found = Vec::new();
@@ -72,11 +78,12 @@ pub(super) fn guides_with(phrase: &str) -> Vec<String> {
         let prose = text.split("\n```").step_by(2).flat_map(str::lines);
         let headings: Vec<&str> =
             prose.filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches(['#', ' '])).collect();
-        let best = headings.iter().find(|heading| count(&phrase, heading) > 0);
+        let exact = headings.iter().find(|heading| count(&phrase, heading) > 0);
+        let best = exact.or_else(|| headings.iter().find(|heading| has_all(&phrase, heading)));
 
         let uses = count(&phrase, &without_links(text));
-        if let Some(heading) = best.or_else(|| headings.first()).filter(|_| uses > 0) {
-            found.push((Reverse((best.is_some(), uses)), format!("{path}: {heading}")));
+        if let Some(heading) = best.or_else(|| headings.first().filter(|_| uses > 0)) {
+            found.push((Reverse((exact.is_some(), best.is_some(), uses)), format!("{path}: {heading}")));
         }
     }
 
