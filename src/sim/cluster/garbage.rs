@@ -15,13 +15,18 @@ pub fn collect(store: &Store) -> Vec<Write> {
             let node = object::text(found, "/spec/nodeName");
             if !node.is_empty() && store.object(&ObjectKey::node(node)).is_none() {
                 writes.push(Write::End(key));
-            } else if observe::owner(&key, Some(found)).is_some_and(|owner| store.object(&owner).is_none()) {
+            } else if observe::owner(&key, Some(found)).is_some_and(|owner| is_gone(store, &owner)) {
                 writes.push(Write::Delete(key));
             }
         }
     }
     writes.extend(orphaned_roles(store).map(Write::Remove));
     writes
+}
+
+/// The owner of maint's own pods is never stored, because the scenario replaces them itself.
+fn is_gone(store: &Store, owner: &ObjectKey) -> bool {
+    store.object(owner).is_none() && *owner != ObjectKey::new("apps", "statefulsets", "maint", "maint")
 }
 
 /// The Roles and RoleBindings that belong to the binding of an admission policy that is gone.
@@ -51,4 +56,23 @@ pub fn unreachable(state: &State, store: &Store, node: &str, now: Timestamp) -> 
         .filter(|pod| !object::is_deleting(pod) && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet")
         .map(|pod| Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod))))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_orphaned_pod_is_deleted_but_no_replica_of_maint() {
+        let mut store = Store::new(1, Timestamp::UNIX_EPOCH);
+        for name in ["maint", "gone"] {
+            let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "controller": true});
+            let metadata = json!({"name": format!("{name}-1"), "namespace": "maint", "ownerReferences": [owner]});
+            store.seed(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}), Timestamp::UNIX_EPOCH);
+        }
+
+        assert!(matches!(&collect(&store)[..], [Write::Delete(key)] if key.name == "gone-1"));
+    }
 }
