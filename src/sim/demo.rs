@@ -20,7 +20,7 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::v1alpha1::MaintenanceReport;
-use maint_core::config::{PodAction, Settings, Window};
+use maint_core::config::{PodAction, ReceiverSettings, Settings, Window};
 
 pub use narrator::{Line, LineSource};
 pub use scenarios::{DEMO_SCENARIOS, DemoScenario};
@@ -117,6 +117,11 @@ impl<'a> Demo<'a> {
             PodAction { enabled: true, image: "demo@sha256:00".to_owned(), ..PodAction::default() };
         // Lets the service examine the hosts.
         setup.settings.image = Some(setup.settings.action.pod.image.clone());
+        // The simulated service delivers to a receiver of this name in memory, and never reads the URL.
+        let url_env = Some("DEMO_SLACK_URL".to_owned());
+        setup.settings.notify.slack =
+            vec![ReceiverSettings { name: "slack".to_owned(), url_env, ..ReceiverSettings::default() }];
+
         if let Some(listeners) = listeners {
             setup.settings.control_plane.api_server_port = listeners.port();
             let prepare = setup.prepare;

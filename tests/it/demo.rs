@@ -115,11 +115,17 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
 }
 
 fn stops_and_starts_its_applications(run_maint: impl Fn(&[&str]) -> Run) {
-    let rows: [(&[&str], &str); 3] = [
-        (&["shutdown", "--yes", "--deadline", "5m"], "STOPPED: the nodes can be switched off"),
-        (&["start"], "the shutdown has ended"),
-        (&["post-check", "--settle", "1s", "--timeout", "2m"], "CLEAR "),
-    ];
+    let stopped = run_maint(&["shutdown", "--yes", "--deadline", "5m"]);
+    for part in ["STOPPED: the nodes can be switched off", "the service lets the applications start"] {
+        assert!(stopped.code == 0 && stopped.stdout.contains(part), "{stopped}");
+    }
+
+    let doctor = run_maint(&["doctor"]);
+    assert!(doctor.stdout.contains("SHUT DOWN"), "{doctor}");
+    assert!(!doctor.stdout.contains("still lists engine") && !doctor.stdout.contains("no receiver"), "{doctor}");
+
+    let rows: [(&[&str], &str); 2] =
+        [(&["start"], "the shutdown has ended"), (&["post-check", "--settle", "1s", "--timeout", "2m"], "CLEAR ")];
     for (args, part) in rows {
         let run = run_maint(args);
         assert!(run.code == 0 && run.stdout.contains(part), "{run}");

@@ -288,6 +288,14 @@ impl Inner {
             });
             return ServerResponse::json(201, &review);
         }
+        // Without an authorizer, everyone may do everything.
+        if request.is_access_review() && self.allow.is_none() {
+            let review = serde_json::json!({
+                "apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "metadata": {}, "spec": {},
+                "status": {"allowed": true},
+            });
+            return ServerResponse::json(201, &review);
+        }
         match request.path.as_str() {
             "/readyz" | "/livez" | "/healthz" => self.readyz(index),
             _ => {

@@ -97,12 +97,17 @@ impl Request {
 
     /// Whether it may change something.
     pub fn is_mutating(&self) -> bool {
-        !matches!(self.verb(), "get" | "list" | "watch") && !self.is_self_review()
+        !matches!(self.verb(), "get" | "list" | "watch") && !self.is_self_review() && !self.is_access_review()
     }
 
     /// Whether it is a SelfSubjectReview, which asks for the caller's name and stores nothing.
     pub fn is_self_review(&self) -> bool {
         self.method == "POST" && self.path == "/apis/authentication.k8s.io/v1/selfsubjectreviews"
+    }
+
+    /// Whether it is a SubjectAccessReview, which asks what a user may do and stores nothing.
+    pub fn is_access_review(&self) -> bool {
+        self.method == "POST" && self.path == "/apis/authorization.k8s.io/v1/subjectaccessreviews"
     }
 
     /// Whether it is an eviction.

@@ -41,6 +41,7 @@ fn detach(sim: &Simulation) -> Vec<(ObjectKey, Arc<Value>)> {
         ("volumes", json!({"spec": {"nodeID": ""}, "status": detached})),
         ("engines", json!({"spec": {"nodeID": ""}, "status": {"currentState": "stopped"}})),
         ("replicas", json!({"status": {"currentState": "stopped"}})),
+        ("instancemanagers", json!({"status": {"instanceEngines": null, "instanceReplicas": null}})),
         ("volumeattachments", json!({"spec": {"attachmentTickets": {"csi": null}}})),
     ];
 
