@@ -97,7 +97,7 @@ impl Request {
 
     /// Whether it may change something.
     pub fn is_mutating(&self) -> bool {
-        !matches!(self.verb(), "get" | "list" | "watch") && !self.is_self_review() && !self.is_access_review()
+        !matches!(self.verb(), "get" | "list" | "watch") && !self.is_self_review()
     }
 
     /// Whether it is a SelfSubjectReview, which asks for the caller's name and stores nothing.
