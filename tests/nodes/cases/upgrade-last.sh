@@ -7,7 +7,8 @@ records=$(record_ids)
 upgrade_during_run
 finish_upgraded_run "$before" "$records"
 # The kubelet has the version that the release stored at the start.
-run_has worker2 '.message | test("kubelet") | not'
+run_has worker2 '.node | .kubeletBefore != null and .kubeletBefore == .kubeletAfter'
+run_has worker2 '.message | test("kubelet [^ ]* ->") | not'
 maint shutdown --dry-run
 
 install_maint
