@@ -110,6 +110,12 @@ impl DowntimeTracker {
                 Account::resume(one, now)
             });
         }
+        if let Some(started) = crate::notification::started_at(status) {
+            for account in accounts.values_mut() {
+                account.restart_if_ahead(started, now);
+            }
+        }
+
         if facts.replica_sets.known().is_some() {
             let owned = facts.replica_sets.valid().filter_map(|set| {
                 let (owner, namespace) = (set.controller.as_ref()?, &set.metadata.namespace);

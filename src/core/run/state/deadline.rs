@@ -52,10 +52,15 @@ impl Run<'_> {
             return;
         }
 
+        let is_future = |time: &Time| time.instant().is_some_and(|time| time > after(now, MAX_SKEW_SECONDS));
         for time in [&mut status.returned_at, &mut status.last_sweep, &mut status.healthy_since].into_iter().flatten() {
-            if time.instant().is_some_and(|time| time > after(now, MAX_SKEW_SECONDS)) {
+            if is_future(time) {
                 *time = Time::from(now);
             }
+        }
+
+        if status.timeline.iter().any(|entry| entry.phase != Phase::Pending && is_future(&entry.at)) {
+            self.warn("maint's clock went back during the run, so some of the reported times may be wrong");
         }
     }
 

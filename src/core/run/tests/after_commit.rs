@@ -360,9 +360,11 @@ fn times_from_a_clock_that_was_ahead_do_not_delay_the_run() {
         for time in [&mut status.returned_at, &mut status.last_sweep, &mut status.healthy_since, &mut status.deadline] {
             *time = Some(ahead.into());
         }
+        status.timeline.last_mut().expect("an entry").at = ahead.into();
 
         sim.run_until(crate::api::Phase::Succeeded, 0);
         assert!(sim.scene.now < crate::api::after(ahead, -6000), "{}", sim.describe());
+        assert!(sim.status().warnings.iter().any(|warning| warning.contains("clock went back")), "{}", sim.describe());
     }
 }
 

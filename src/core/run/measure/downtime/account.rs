@@ -150,6 +150,22 @@ impl Account {
         }
     }
 
+    /// Discards figures that were counted by a clock that was ahead, and counts again from the start of the run. What the
+    /// pods no longer show becomes unknown. If `now` is before that start, it is this clock that is wrong.
+    pub(super) fn restart_if_ahead(&mut self, started: Timestamp, now: Timestamp) {
+        if now < started || self.until <= after(now, MAX_SKEW_SECONDS) {
+            return;
+        }
+
+        let empty = WorkloadDowntime {
+            database: self.is_database,
+            switchover: self.has_switchover,
+            counted_until: Some(Time::from(started)),
+            ..WorkloadDowntime::default()
+        };
+        *self = Self::resume(&empty, now);
+    }
+
     pub(super) const fn is_database(&self) -> bool {
         self.is_database
     }

@@ -155,6 +155,23 @@ impl Measurement {
 const NONE: &str = "no workload was down";
 
 #[test]
+fn time_of_a_clock_that_was_ahead_is_not_downtime() {
+    let waiting = |second| Read(second, vec![pod("b", false, 2)]);
+    // A time before the start of the run is from a clock that is behind, so the earlier figures stay.
+    for (wrong, expected) in [(7_200, "shop/web unknown (at most 40s)"), (-7_200, "shop/web 38s")] {
+        let mut run = Measurement::new(&["web"], &facts(0, &[old("a")]));
+        run.status().timeline =
+            serde_json::from_value(json!([{"at": at(0), "phase": "Cordoning", "message": ""}])).expect("a timeline");
+
+        let events = [Read(1, vec![old("a")]), Evicted(2, "a"), waiting(4), waiting(wrong)];
+        for event in events.into_iter().chain([Read(50, vec![ready("b", 40)])]) {
+            run.apply(event);
+        }
+        assert_eq!(run.summary(), expected);
+    }
+}
+
+#[test]
 fn time_is_counted_as_ready_down_or_unknown() {
     let start = || Read(1, vec![old("a")]);
     let gone = || Read(4, vec![deleted(old("a"), 2), pod("b", false, 2)]);
