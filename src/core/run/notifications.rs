@@ -211,16 +211,21 @@ impl Run<'_> {
 
     /// The end of the headline of a run that has not succeeded: the workloads that worked before it, and do not now.
     fn harm(&self) -> String {
-        let mut harm = String::new();
-        if !self.status.unrecovered.is_empty() {
-            let names = list(self.status.unrecovered.iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
-            harm.extend(["; waiting for ", &names, " to recover"]);
-        }
+        let mut harm = self.unrecovered();
         harm.extend(self.newly_failing().map(|failing| format!("; {failing}")));
         if self.status.skipped_checks.iter().any(|skipped| skipped.check == other_workloads::CHECK) {
             harm.extend(["; not checked: ", other_workloads::CHECK]);
         }
         harm
+    }
+
+    /// The part of a headline about the workloads that the run has stopped, and that are not back. Empty if all are.
+    fn unrecovered(&self) -> String {
+        if self.status.unrecovered.is_empty() {
+            return String::new();
+        }
+        let names = list(self.status.unrecovered.iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
+        format!("; waiting for {names} to recover")
     }
 
     fn newly_failing(&self) -> Option<String> {
@@ -253,7 +258,8 @@ impl Run<'_> {
         let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
-        Notification::new(MessageKind::Finished, severity, format!("{node} {verdict}{warnings}{unchecked}"))
+        let headline = format!("{node} {verdict}{warnings}{unchecked}{}", self.unrecovered());
+        Notification::new(MessageKind::Finished, severity, headline)
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
             .lines(notification::kernel_change(status))
