@@ -75,9 +75,7 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let problem = failure.fold(problem, |problem, failure| {
         problem.detail(format!("the shutdown has failed: {}; a power-off now may lose data", failure.cause))
     });
-    Some(
-        problem.detail(format!("to start the applications without maint: {}", crate::shutdown::policy::lift_command())),
-    )
+    Some(problem.detail(crate::shutdown::policy::lift_advice()))
 }
 
 /// Why the halt cannot be read, if so. maint then acts as if it were halted.

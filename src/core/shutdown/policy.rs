@@ -27,6 +27,14 @@ pub fn lift_command() -> Command {
     command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}")
 }
 
+/// That command, with its risk.
+pub fn lift_advice() -> String {
+    format!(
+        "without maint, pods can start on any node, even away from their host paths; to allow that: {}",
+        lift_command()
+    )
+}
+
 /// Which pods the scheduler may bind during a shutdown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
@@ -135,7 +143,7 @@ impl Rules {
              ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
         );
         let message = format!(
-            "the cluster is shut down since {}; to end that, run maint start, or {}",
+            "the cluster is shut down since {}; to end that, run maint start, or {} (pods then start on any node)",
             self.since,
             lift_command().line()
         );

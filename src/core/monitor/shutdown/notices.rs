@@ -71,7 +71,7 @@ pub(super) fn alert(input: &Input<'_>, update: &mut Update, headline: &str, caus
 
 fn with_start(alert: Notification) -> Notification {
     alert
-        .line(format!("to start the applications without maint: {}", policy::lift_command()))
+        .line(policy::lift_advice())
         .reason(Reason::ClusterShutDown.as_str())
         .next_step(NextStep::required("To start the applications", command!("maint start")))
 }
