@@ -64,6 +64,7 @@ fn the_notification_names_a_reboot_of_an_earlier_round() {
     let start = "post-check passed; kured rebooted worker2 outside maint\n\
                  - trigger: kured rebooted worker2 outside maint; API server worker2 came back\n";
     assert!(text.starts_with(start) && text.ends_with("reboots a node; see:\nmaint doctor"), "{text}");
+    assert!(text.contains("working paths from API servers to kubelets: 9/9"), "{text}");
 }
 
 #[test]
