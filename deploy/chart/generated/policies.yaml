@@ -406,7 +406,9 @@ spec:
     - reason: Forbidden
       message: maint may only move a pod's label pod-template-hash to maint.dev/pod-template-hash, or back; do it as a user
       expression: >-
-        variables.source in variables.oldLabels && !(variables.source in variables.labels) &&
+        variables.source in variables.oldLabels &&
+        (!(variables.source in variables.labels) ||
+        variables.labels[variables.source] == variables.oldLabels[variables.source]) &&
         variables.target in variables.labels &&
         variables.labels[variables.target] == variables.oldLabels[variables.source] &&
         variables.oldLabels.all(key, key == variables.source || variables.labels[?key] == variables.oldLabels[?key]) &&

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::kured::acquired_by;
+use super::surge::is_left_by_surge;
 use super::views::{self, acted_on, changes, node_of, outbox};
 use super::{History, Objects, Rules, Violation, permissions};
 use crate::apiserver::{Change, ObjectKey, object};
@@ -23,7 +24,7 @@ pub fn stop_is_final(rules: &Rules, history: &History) -> Vec<Violation> {
     history.replay(|objects, step| {
         let pod = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
         if let Some(pod) =
-            pod.filter(|pod| rules.is_by_maint(step) && views::is_eviction(step) && !views::is_released(pod))
+            pod.filter(|pod| rules.is_by_maint(step) && views::is_eviction(step) && !is_left_by_surge(pod))
         {
             let is_observing = |statement: &Statement| {
                 matches!(statement, Statement::Observes { during, .. } if step.sent > during.start)

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::handover::MAX_LATENCY;
 use super::recovery::is_serving;
-use super::views::{self, RELEASED, all, changes, is_eviction, is_released, label, node_of};
+use super::views::{self, RELEASED, all, changes, has_surge_label, is_eviction, is_released, label, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
@@ -25,7 +25,7 @@ fn moved(pod: &Value, from: &str, to: &str) -> Option<Value> {
     let mut pod = pod.clone();
     let labels = pod.pointer_mut("/metadata/labels")?.as_object_mut()?;
     let value = labels.remove(from)?;
-    labels.insert(to.to_owned(), value).is_none().then_some(pod)
+    labels.insert(to.to_owned(), value.clone()).is_none_or(|old| old == value).then_some(pod)
 }
 
 /// Whether a change moves the value of one label to another, and does nothing else.
@@ -43,9 +43,21 @@ pub(super) fn releases(change: &Change) -> bool {
     moves(change, HASH_LABEL, RELEASED)
 }
 
-/// Whether a change restores a released pod, and does nothing else.
+/// Whether a change gives a released pod its template hash, removes maint's label from a pod that has it, or both.
 pub(super) fn restores(change: &Change) -> bool {
-    moves(change, RELEASED, HASH_LABEL)
+    let (Some(before), Some(after)) = (change.before.as_deref(), change.after.as_deref()) else { return false };
+    let copies = || {
+        let mut expected = before.clone();
+        expected["metadata"]["labels"][HASH_LABEL] = label(before, RELEASED).into();
+        object::set_meta(&mut expected, "resourceVersion", object::revision(after).into());
+        expected == *after
+    };
+    moves(change, RELEASED, HASH_LABEL) || (is_released(before) && copies())
+}
+
+/// Whether the pod is released, or was restored and has not been adopted.
+pub(super) fn is_left_by_surge(pod: &Value) -> bool {
+    is_released(pod) || (has_surge_label(pod) && controller_uid(pod).is_none())
 }
 
 fn selects(selecting: &Value, pod: &Value) -> bool {
@@ -62,7 +74,7 @@ pub(super) fn set_of<'a>(objects: &'a Objects, pod: &Value) -> Option<&'a Value>
 
 /// Whether a step evicts a released pod that no ReplicaSet would adopt. Nothing else would ever remove such a pod.
 pub(super) fn evicts_abandoned_pod(objects: &Objects, step: &Step) -> bool {
-    let is_abandoned = |pod: &Value| is_released(pod) && set_of(objects, pod).is_none();
+    let is_abandoned = |pod: &Value| is_left_by_surge(pod) && set_of(objects, pod).is_none();
     is_eviction(step) && objects.get(&ObjectKey::pod(&step.namespace, &step.name)).is_some_and(|pod| is_abandoned(pod))
 }
 
@@ -264,6 +276,7 @@ pub fn no_leftover_release(rules: &Rules, history: &History) -> Vec<Violation> {
         let why = match active().find(|pod| object::uid(pod) == object::uid(released)) {
             Some(pod) if is_released(pod) => "is still released",
             Some(pod) if controller_uid(pod).is_none() && set_of(&objects, pod).is_none() => "has no owner",
+            Some(pod) if has_surge_label(pod) => "still has maint's label",
             Some(_) => return None,
             None => {
                 let set = set_of(&objects, released).filter(|set| set["spec"]["replicas"] != 0)?;

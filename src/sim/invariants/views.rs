@@ -74,6 +74,11 @@ pub fn taints(node: &Value) -> &[Value] {
 }
 
 pub fn is_released(pod: &Value) -> bool {
+    has_surge_label(pod) && label(pod, crate::cluster::HASH_LABEL).is_none()
+}
+
+/// Whether the pod is released, or is restored and still has maint's label.
+pub fn has_surge_label(pod: &Value) -> bool {
     label(pod, RELEASED).is_some()
 }
 
