@@ -74,7 +74,7 @@ pub use operator::Operator;
 pub use pinning::{ReturnCause, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
 pub use pulls::{MAX_PULLING_NODES, NeededPull, images_without_space, needed_pulls};
-pub use release::{LEFTOVER_READS, LabelMove, Leftover, leftovers};
+pub use release::{LEFTOVER_READS, LabelAction, LabelMove, Leftover, leftovers};
 pub use replacement::ReplacementCheck;
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};

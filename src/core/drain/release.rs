@@ -12,10 +12,24 @@ use crate::api::{Phase, SourceId};
 use crate::command;
 use crate::command::Command;
 use crate::config::Settings;
-use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Pod, ReplicaSet};
+use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Metadata, Pod, ReplicaSet};
 
 /// The sources of [`leftovers`]. Read them after the pods, so that they show the run that released each.
 pub const LEFTOVER_READS: [SourceId; 3] = [SourceId::Maintenances, SourceId::ReplicaSets, SourceId::ConfigMaps];
+
+/// What a [`LabelMove`] does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LabelAction {
+    /// Moves the template hash to maint's label.
+    Release,
+    /// Sets the template hash again. maint's label stays, so that the pod can still be found if its ReplicaSet is deleted
+    /// before it adopts the pod.
+    Restore,
+    /// Also removes maint's label, for when no leader will look at the pod again.
+    RestoreAndRemove,
+    /// Removes maint's label from a restored pod that was adopted.
+    Remove,
+}
 
 /// The only change that maint makes to a workload's pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,22 +44,22 @@ pub struct LabelMove {
     pub resource_version: String,
     /// The value that moves.
     pub hash: String,
-    /// Whether this releases the pod. Otherwise it restores it.
-    pub releases: bool,
+    /// What happens to the labels.
+    pub action: LabelAction,
 }
 
 impl LabelMove {
     /// Releases a pod. `None` if it has no template hash.
     pub fn release(pod: &Pod) -> Option<Self> {
-        Some(Self::new(pod, pod.metadata.labels.get(LABEL_TEMPLATE_HASH)?, true))
+        Some(Self::new(pod, pod.metadata.labels.get(LABEL_TEMPLATE_HASH)?, LabelAction::Release))
     }
 
     /// Restores a pod. `None` if it is not released.
     pub fn restore(pod: &Pod) -> Option<Self> {
-        Some(Self::new(pod, pod.released_hash()?, false))
+        Some(Self::new(pod, pod.released_hash()?, LabelAction::Restore))
     }
 
-    fn new(pod: &Pod, hash: &str, releases: bool) -> Self {
+    fn new(pod: &Pod, hash: &str, action: LabelAction) -> Self {
         let metadata = &pod.metadata;
         Self {
             namespace: metadata.namespace.clone(),
@@ -53,34 +67,46 @@ impl LabelMove {
             uid: metadata.uid.clone(),
             resource_version: metadata.resource_version.clone(),
             hash: hash.to_owned(),
-            releases,
+            action,
         }
     }
 
-    /// The label that is removed, and the one that is set.
-    pub const fn labels(&self) -> (&'static str, &'static str) {
-        if self.releases { (LABEL_TEMPLATE_HASH, LABEL_RELEASED) } else { (LABEL_RELEASED, LABEL_TEMPLATE_HASH) }
+    /// The same change without a later one: a restored pod loses maint's label at once.
+    #[must_use]
+    pub fn in_one_step(self) -> Self {
+        match self.action {
+            LabelAction::Restore => Self { action: LabelAction::RestoreAndRemove, ..self },
+            _ => self,
+        }
     }
 
     /// The merge patch. It fails if the pod has changed or was replaced.
     pub fn patch(&self) -> Value {
-        let (from, to) = self.labels();
-        json!({"metadata": {
-            "uid": self.uid, "resourceVersion": self.resource_version, "labels": {from: null, to: self.hash},
-        }})
+        let labels = match self.action {
+            LabelAction::Release => json!({LABEL_TEMPLATE_HASH: null, LABEL_RELEASED: self.hash}),
+            LabelAction::Restore => json!({LABEL_TEMPLATE_HASH: self.hash}),
+            LabelAction::RestoreAndRemove => json!({LABEL_TEMPLATE_HASH: self.hash, LABEL_RELEASED: null}),
+            LabelAction::Remove => json!({LABEL_RELEASED: null}),
+        };
+        json!({"metadata": {"uid": self.uid, "resourceVersion": self.resource_version, "labels": labels}})
     }
 
-    /// The same change as a command for a user.
+    /// The change, [in one step](Self::in_one_step), as a command for a user.
     pub fn command(&self) -> Command {
-        let (from, to) = self.labels();
-        command!("kubectl -n {} label pod {} {to}={} {from}-", self.namespace, self.name, self.hash)
+        let Self { namespace, name, hash, .. } = self;
+        let (from, to) = match self.action {
+            LabelAction::Release => (LABEL_TEMPLATE_HASH, LABEL_RELEASED),
+            LabelAction::Restore | LabelAction::RestoreAndRemove => (LABEL_RELEASED, LABEL_TEMPLATE_HASH),
+            LabelAction::Remove => return command!("kubectl -n {namespace} label pod {name} {LABEL_RELEASED}-"),
+        };
+        command!("kubectl -n {namespace} label pod {name} {to}={hash} {from}-")
     }
 }
 
 /// What happens to a released pod that no drain needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Leftover {
-    /// Its ReplicaSet adopts it again, and deletes the pod that it then has too many of.
+    /// Its ReplicaSet adopts it again, and deletes the pod that it then has too many of. A second change removes maint's label.
     Restore(LabelMove),
     /// Nothing would adopt it: its ReplicaSet is gone, or it has finished.
     Evict(Eviction),
@@ -94,14 +120,18 @@ impl Leftover {
     /// What a user can do about a pod that is [kept](Self::Keep).
     pub const KEEP_REMEDY: &str = "finish or undo its Deployment's rollout, or delete the pod";
 
-    /// Decides for a pod. `None` if it is not released, or is terminating.
+    /// Decides for a pod. `None` if it lacks maint's label, is terminating, or is about to be adopted.
     pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
         crate::mutant!(KeepsPodsReleased => return None);
-        let restore = LabelMove::restore(pod).filter(|_| !pod.is_terminating())?;
+        let hash = pod.released_hash().or_else(|| pod.restored_hash()).filter(|_| !pod.is_terminating())?;
+        if !pod.is_released() && pod.controller.is_some() {
+            return Some(Self::Restore(LabelMove::new(pod, hash, LabelAction::Remove)));
+        }
         if outlasts_rollout(pod, replica_sets) {
             return Some(Self::Keep);
         }
-        let LabelMove { namespace, name, uid, hash, .. } = restore.clone();
+
+        let Metadata { namespace, name, uid, .. } = pod.metadata.clone();
         // ReplicaSets with the same hash have the same template, so any of them would select the pod.
         let suffix = format!("-{hash}");
         let adopts = |set: &ReplicaSet| {
@@ -112,7 +142,7 @@ impl Leftover {
             |item: &Item<ReplicaSet>| matches!(item, Item::Malformed(set) if set.object.may_be_in(&namespace));
         if !pod.is_finished() {
             if replica_sets.valid().any(adopts) {
-                return Some(Self::Restore(restore));
+                return LabelMove::restore(pod).map(Self::Restore);
             }
             if replica_sets.known().is_none_or(|sets| sets.iter().any(may_adopt)) {
                 return Some(Self::Unknown);

@@ -220,7 +220,7 @@ fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
     let pod = entry.pod;
     if pod.metadata.annotations.get(ANNOTATION_SURGE).is_some_and(|value| value.eq_ignore_ascii_case("false")) {
         Some(NoSurge::OptedOut)
-    } else if pod.metadata.labels.contains_key(LABEL_RELEASED) {
+    } else if pod.metadata.labels.contains_key(LABEL_RELEASED) && pod.restored_hash().is_none() {
         Some(NoSurge::Labelled)
     } else if let Some(claim) = safety::exclusive_claim(pod, facts) {
         Some(NoSurge::Volume(claim.clone()))

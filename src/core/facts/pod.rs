@@ -310,6 +310,13 @@ impl Pod {
         labels.get(names::LABEL_RELEASED).filter(|_| is_released).map(String::as_str)
     }
 
+    /// The template hash, if maint has given it back to a released pod and has not yet removed its own label.
+    pub fn restored_hash(&self) -> Option<&str> {
+        let labels = &self.metadata.labels;
+        let hash = labels.get(names::LABEL_RELEASED)?;
+        (labels.get(names::LABEL_TEMPLATE_HASH) == Some(hash)).then_some(hash.as_str())
+    }
+
     /// Whether maint has released the pod from its ReplicaSet, so that a replacement starts while it runs.
     pub fn is_released(&self) -> bool {
         self.released_hash().is_some()

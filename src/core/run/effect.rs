@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use crate::api::Owner;
 use crate::api::v1alpha1::HookStage;
 use crate::config::Settings;
-use crate::drain::{Eviction, LabelMove};
+use crate::drain::{Eviction, LabelAction, LabelMove};
 
 /// One write to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -219,8 +219,8 @@ impl Effect {
             Self::Uncordon { .. } => "uncordon",
             Self::DropOwner { .. } => "drop-owner",
             Self::Evict(_) => "evict",
-            Self::MoveLabel(LabelMove { releases: true, .. }) => "release-pod",
-            Self::MoveLabel(LabelMove { releases: false, .. }) => "restore-pod",
+            Self::MoveLabel(LabelMove { action: LabelAction::Release, .. }) => "release-pod",
+            Self::MoveLabel(_) => "restore-pod",
             Self::CreateActionPod { .. } => "create-action-pod",
             Self::DeletePod { role, .. } => role.as_str(),
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",

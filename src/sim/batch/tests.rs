@@ -180,6 +180,9 @@ fn rare_nights_with_an_operator_pass() {
     let rows = [
         (9_132_776, "the leader's reads hang while a halt should restore two pods"),
         (9_132_679, "a hold leaves a cordon, and the next run on that node is held"),
+        (9_200_024, "a Deployment is deleted just as its released pod is restored"),
+        (9_201_021, "a run succeeds on a cordoned node, which keeps a pinned workload down"),
+        (9_200_692, "after a shutdown during a run, the clocks are two hours ahead for a minute"),
     ];
     for (seed, row) in sample::thin(rows, 2, 0) {
         let outcome = simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");

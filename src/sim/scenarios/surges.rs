@@ -12,7 +12,7 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::{HASH_LABEL, START_ANNOTATION, fixture, template_hash};
-use crate::invariants::views::{is_released, is_steering, taints};
+use crate::invariants::views::{has_surge_label, is_released, is_steering, taints};
 use crate::random::Random;
 
 /// The Deployments. The first has no budget, and the second has one with `minAvailable: 1`.
@@ -98,10 +98,7 @@ impl Surge {
 
     /// Applies the edit after the first release.
     pub(super) async fn disturb(self, sim: &Simulation) {
-        // A deletion starts the garbage collector, which would take the replicas' pods, whose owner is not simulated.
-        let Some((edit, delay)) = self.edit.filter(|(edit, _)| !(sim.in_cluster && *edit == Edit::Delete)) else {
-            return;
-        };
+        let Some((edit, delay)) = self.edit else { return };
         while sim.released_pods() == 0 {
             sleep(Duration::from_millis(500)).await;
         }
@@ -134,10 +131,11 @@ impl Simulation {
         self.cluster.lock().store.all("", "pods").filter(|pod| is_released(pod) && !object::is_deleting(pod)).count()
     }
 
-    /// Whether a pod is released or a node has maint's taint. The leader ends both, also after the last run.
+    /// Whether a pod has maint's label or a node its taint. The leader ends both, also after the last run.
     pub(super) fn has_leftovers(&self) -> bool {
-        self.released_pods() > 0
-            || self.cluster.lock().store.all("", "nodes").any(|node| taints(node).iter().any(is_steering))
+        let store = &self.cluster.lock().store;
+        store.all("", "pods").any(|pod| has_surge_label(pod) && !object::is_deleting(pod))
+            || store.all("", "nodes").any(|node| taints(node).iter().any(is_steering))
     }
 }
 

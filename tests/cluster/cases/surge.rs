@@ -227,8 +227,12 @@ impl Surge {
 
     /// Checks that the old pod was given back, and is the only one.
     async fn ensure_restored(&self) -> Result<()> {
+        wait::until(RUN, "the leader to remove its label", || async {
+            Ok(self.old_pod().await?["metadata"]["labels"][LABEL_RELEASED].is_null().then_some(()))
+        })
+        .await?;
         self.wait_only(vec![self.old.as_str()]).await?;
-        self.ensure_writes(2, 0)
+        self.ensure_writes(3, 0)
     }
 }
 

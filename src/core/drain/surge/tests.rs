@@ -442,7 +442,7 @@ fn label_moves_back_and_forth_with_preconditions() {
         |labels: Value| Some(json!({"metadata": {"uid": "uid-a", "resourceVersion": "5", "labels": labels}}));
     let (theirs, own) = ("pod-template-hash", "maint.dev/pod-template-hash");
     assert_eq!(patch(|_| {}, LabelMove::release), expected(json!({theirs: null, own: "7d"})));
-    assert_eq!(patch(World::release, LabelMove::restore), expected(json!({theirs: "7d", own: null})));
+    assert_eq!(patch(World::release, LabelMove::restore), expected(json!({theirs: "7d"})));
     assert_eq!((patch(|_| {}, LabelMove::restore), patch(World::release, LabelMove::release)), (None, None));
 }
 
@@ -524,6 +524,27 @@ fn pod_that_no_run_needs_is_restored_or_evicted() {
         };
         assert_eq!(actual, expected, "{row}");
     }
+}
+
+#[test]
+fn restored_pod_keeps_the_label_until_it_is_adopted() {
+    let decide = |change: Change| {
+        let mut world = World::new(change);
+        world.cluster.pods[0]["metadata"]["labels"]["maint.dev/pod-template-hash"] = json!("7d");
+        let facts = world.facts();
+        facts.target_pods.valid().find_map(|pod| Leftover::of(pod, &facts.replica_sets))
+    };
+
+    assert_eq!(decide(|w| w.cluster.pods[0]["metadata"]["ownerReferences"] = json!([])), None);
+
+    let Some(Leftover::Restore(adopted)) = decide(|_| {}) else { panic!("the label stays") };
+    assert_eq!(adopted.patch()["metadata"]["labels"], json!({"maint.dev/pod-template-hash": null}));
+
+    let abandoned = decide(|w| {
+        w.cluster.pods[0]["metadata"]["ownerReferences"] = json!([]);
+        w.cluster.replica_sets.clear();
+    });
+    assert!(matches!(abandoned, Some(Leftover::Evict(_))), "{abandoned:?}");
 }
 
 #[test]

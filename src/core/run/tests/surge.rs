@@ -8,7 +8,7 @@ use super::world::{Scene, TARGET};
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, Reason, SourceId};
 use crate::command::plain;
-use crate::drain::LabelMove;
+use crate::drain::{LabelAction, LabelMove};
 use crate::gates::testing::now;
 use crate::preview::{Forecast, assume_request, forecast};
 use crate::run::{Rejection, required_facts};
@@ -34,13 +34,14 @@ impl Scene {
         }
         let mut old = pod(&change.name, TARGET, "True");
         let mut replacements = Vec::new();
-        if change.releases {
+        if change.action == LabelAction::Release {
             let status = self.maintenance.as_ref().and_then(|run| run.status.as_ref()).expect("a status");
             assert!(status.surges.iter().any(|surge| surge.uid == change.uid), "released without an intent");
             old["metadata"]["labels"] = json!({"app": "blog", "maint.dev/pod-template-hash": change.hash});
             old["metadata"]["ownerReferences"] = json!([]);
             replacements.push(pod("blog-7d-new", "worker1", "False"));
         } else {
+            old["metadata"]["labels"]["maint.dev/pod-template-hash"] = json!(change.hash);
             replacements.push(old.clone());
         }
         *self.world.named(SourceId::TargetPods, &change.name) = old;

@@ -6,7 +6,7 @@ use crate::api::SourceId;
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::command;
 use crate::command::Command;
-use crate::drain::{Eviction, LabelMove, Leftover};
+use crate::drain::{Eviction, LabelAction, LabelMove, Leftover};
 use crate::facts::{Facts, FailureKind, Observation, Pod, TaintEffect};
 use crate::scheduling::steering::TaintChange;
 
@@ -31,7 +31,7 @@ impl Cleanup {
         let name = pod.metadata.full_name();
         match Leftover::of(pod, &facts.replica_sets) {
             None => Ok(None),
-            Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change))),
+            Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change.in_one_step()))),
             Some(Leftover::Evict(eviction)) => Ok(Some(Self::Evict(eviction))),
             Some(Leftover::Keep) => Err(format!("only the released pod {name} serves; {}", Leftover::KEEP_REMEDY)),
             Some(Leftover::Unknown) => Err(format!("cannot read the ReplicaSet of the released pod {name}")),
@@ -55,6 +55,9 @@ impl fmt::Display for Cleanup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Untaint(change) => write!(f, "{} still has maint's taint {TAINT_REBOOT_PENDING}", change.node),
+            Self::Restore(LabelMove { namespace, name, action: LabelAction::Remove, .. }) => {
+                write!(f, "pod {namespace}/{name} still has maint's label from a surge")
+            }
             Self::Restore(LabelMove { namespace, name, .. }) => {
                 write!(f, "pod {namespace}/{name} is still released from its ReplicaSet")
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::cluster::controller_uid;
-use crate::invariants::views::{changes, is_eviction, is_released, label};
+use crate::invariants::views::{changes, has_surge_label, is_eviction, is_released, label};
 use crate::scenarios::surges::{DEPLOYMENTS, LEFT_RELEASED};
 use crate::trace::Step;
 
@@ -33,7 +33,7 @@ fn check_service(scenario: &Scenario, result: &SimulationResult, row: &str) {
     for name in DEPLOYMENTS {
         let (outages, pods) = service(result, name);
         assert_eq!((outages, pods.len()), (usize::from(replicas == 0), replicas), "{name}, {row}\n{}", details(result));
-        assert!(pods.iter().all(|pod| controller_uid(pod).is_some() && !is_released(pod)), "{name}, {row}");
+        assert!(pods.iter().all(|pod| controller_uid(pod).is_some() && !has_surge_label(pod)), "{name}, {row}");
     }
 }
 
@@ -43,7 +43,8 @@ fn pod_write(step: &Step) -> Option<&'static str> {
     Some(match change.after.as_deref().is_some_and(is_released) {
         _ if is_eviction(step) => "evict",
         true => "release",
-        false => "restore",
+        false if change.before.as_deref().is_some_and(is_released) => "restore",
+        false => "remove-label",
     })
 }
 
@@ -60,7 +61,7 @@ fn single_replicas_serve_whatever_happens_during_their_surge() {
             "surge" | "surge-deleted" => each_twice(&["release", "evict"]),
             "surge-forbidden" => Vec::new(),
             "surge-halted" => each_twice(&["release", "restore", "release", "evict"]),
-            _ if scenario.boots == 0 => each_twice(&["release", "restore"]),
+            _ if scenario.boots == 0 => each_twice(&["release", "restore", "remove-label"]),
             _ => return assert!(writes.starts_with(&["release"; 2]), "{}: {writes:?}", scenario.name),
         };
         assert_eq!(writes, expected, "{}\n{}", scenario.name, details(&result));
@@ -72,7 +73,11 @@ fn leader_cleans_up_without_a_rule_and_after_a_refusal() {
     let result = super::scenarios::check_with(Transport::Typed, &LEFT_RELEASED);
     let steps = result.history.steps.iter().filter(|step| step.name.ends_with("-first"));
     let writes: Vec<_> = steps.filter_map(|step| Some((pod_write(step)?, step.name.split('-').next()?))).collect();
-    assert!(writes.starts_with(&[("restore", "solo"), ("evict", "guarded")]), "{writes:?}");
+    assert_eq!(writes[0], ("restore", "solo"));
+    assert!(
+        [("remove-label", "solo"), ("evict", "guarded")].iter().all(|write| writes[1..3].contains(write)),
+        "{writes:?}"
+    );
 }
 
 #[test]
@@ -102,6 +107,9 @@ fn crash_at_any_write_of_a_surge_leaves_no_orphan_and_causes_no_outage() {
         crashed
     });
     let crashed = crashed.concat();
-    assert_eq!(crashed.iter().flatten().copied().collect::<BTreeSet<_>>(), ["evict", "release", "restore"].into());
+    assert_eq!(
+        crashed.iter().flatten().copied().collect::<BTreeSet<_>>(),
+        ["evict", "release", "remove-label", "restore"].into()
+    );
     println!("figure sim.surge_crash_points {} points", crashed.len());
 }

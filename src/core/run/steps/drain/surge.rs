@@ -114,7 +114,8 @@ pub fn move_labels(run: &mut Run<'_>, moves: Vec<LabelMove>) {
     run.requeue_in(1);
 }
 
-/// Restores the released pods during a halt and after the drain. After the drain, it then removes the intent.
+/// Restores the released pods during a halt and after the drain. After the drain, it then removes the intent. The leader
+/// verifies later that the pods were adopted.
 pub fn restore(run: &mut Run<'_>) {
     let is_draining = run.status.phase == Phase::Draining;
     let is_due = if is_draining { run.status.halted_since.is_some() } else { !run.status.surges.is_empty() };
@@ -126,7 +127,7 @@ pub fn restore(run: &mut Run<'_>) {
     let mut is_known = pods.is_some_and(|all| all.len() == facts.target_pods.valid().count());
     let (mut moves, mut kept) = (Vec::new(), Vec::new());
     let on_node = facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(run.node_name()));
-    for pod in on_node {
+    for pod in on_node.filter(|pod| pod.is_released()) {
         match Leftover::of(pod, &facts.replica_sets) {
             Some(Leftover::Restore(change)) => moves.push(change),
             Some(Leftover::Keep) => kept.push(pod.metadata.full_name()),
