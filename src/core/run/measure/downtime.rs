@@ -182,7 +182,8 @@ impl DowntimeTracker {
             WorkloadDowntime { still_down: figures.still_down && !self.unwanted.contains(key), ..figures }
         });
         let workloads = all.filter(WorkloadDowntime::is_affected).collect();
-        Some(DowntimeStatus { complete: true, workloads, workloads_left_out: self.left_out }.truncated(MAX_LISTED))
+        let complete = !self.accounts.as_ref()?.values().any(|account| account.is_ahead(now));
+        Some(DowntimeStatus { complete, workloads, workloads_left_out: self.left_out }.truncated(MAX_LISTED))
     }
 }
 

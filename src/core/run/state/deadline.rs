@@ -3,7 +3,7 @@
 use super::{Run, Target};
 use crate::api::{POWER_OFF_SCOPE, Phase, Time, after};
 use crate::mutant;
-use crate::working::MAX_SKEW_SECONDS;
+use crate::working::is_in_future;
 
 impl Run<'_> {
     pub fn timeout_of(&self, phase: Phase) -> Option<i64> {
@@ -52,7 +52,7 @@ impl Run<'_> {
             return;
         }
 
-        let is_future = |time: &Time| time.instant().is_some_and(|time| time > after(now, MAX_SKEW_SECONDS));
+        let is_future = |time: &Time| time.instant().is_some_and(|time| is_in_future(time, now));
         for time in [&mut status.returned_at, &mut status.last_sweep, &mut status.healthy_since].into_iter().flatten() {
             if is_future(time) {
                 *time = Time::from(now);

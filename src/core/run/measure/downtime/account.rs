@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::api::v1alpha1::WorkloadDowntime;
 use crate::api::{Time, after};
 use crate::facts::Pod;
-use crate::working::{MAX_SKEW_SECONDS, readiness_changed};
+use crate::working::{MAX_SKEW_SECONDS, is_in_future, readiness_changed};
 pub(super) use database::DatabaseSighting;
 use database::Primary;
 
@@ -150,10 +150,15 @@ impl Account {
         }
     }
 
+    /// Whether the counted time ends in the future. Nothing is counted until then.
+    pub(super) fn is_ahead(&self, now: Timestamp) -> bool {
+        is_in_future(self.until, now)
+    }
+
     /// Discards figures that were counted by a clock that was ahead, and counts again from the start of the run. What the
-    /// pods no longer show becomes unknown. If `now` is before that start, it is this clock that is wrong.
+    /// pods no longer show becomes unknown. If `now` is before that start, this clock may be the wrong one, and they stay.
     pub(super) fn restart_if_ahead(&mut self, started: Timestamp, now: Timestamp) {
-        if now < started || self.until <= after(now, MAX_SKEW_SECONDS) {
+        if now < started || !self.is_ahead(now) {
             return;
         }
 
@@ -180,7 +185,7 @@ impl Account {
     /// without a Ready pod afterward.
     fn ready_since(&self, pod: &Pod, now: Timestamp) -> Option<Timestamp> {
         let is_refuted = |since: Timestamp| self.is_down && after(since, MAX_SKEW_SECONDS) < self.until;
-        last_transition(pod).filter(|since| *since <= after(now, MAX_SKEW_SECONDS) && !is_refuted(*since))
+        last_transition(pod).filter(|since| !is_in_future(*since, now) && !is_refuted(*since))
     }
 
     /// Records the state of one pod. Lists can arrive out of order, and more than once.

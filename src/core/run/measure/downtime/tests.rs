@@ -172,6 +172,15 @@ fn time_of_a_clock_that_was_ahead_is_not_downtime() {
 }
 
 #[test]
+fn a_run_that_ends_before_its_start_does_not_claim_that_nothing_was_down() {
+    let mut run = Measurement::new(&["web"], &facts(0, &[old("a")]));
+    run.apply(Read(1, vec![old("a")]));
+    run.apply(Read(-7_000, vec![ready("b", -7_100)]));
+
+    assert_eq!(run.tracker.result(at(-7_000)).map(|result| result.complete), Some(false));
+}
+
+#[test]
 fn time_is_counted_as_ready_down_or_unknown() {
     let start = || Read(1, vec![old("a")]);
     let gone = || Read(4, vec![deleted(old("a"), 2), pod("b", false, 2)]);
