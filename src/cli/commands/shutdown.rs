@@ -172,10 +172,9 @@ pub async fn start(common: &Common) -> anyhow::Result<Exit> {
     let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
     let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {
         StartError::Request(error) => explain(error, Permission::START),
-        StartError::Forbidden(_) => anyhow::anyhow!(
-            "{error}\n  help: use an administrator's kubeconfig, or let the pods start on any node: {}",
-            policy::lift_command()
-        ),
+        StartError::Forbidden(_) => {
+            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig; {}", policy::lift_advice())
+        }
         StartError::Replaced => Failure { exit: Exit::Conflict, text: error.to_string() }.into(),
     })?;
 

@@ -30,7 +30,7 @@ pub fn lift_command() -> Command {
 /// That command, with its risk.
 pub fn lift_advice() -> String {
     format!(
-        "without maint, pods can start on any node, even away from their host paths; to allow that: {}",
+        "to start the applications without maint, on any node and even away from their host paths: {}",
         lift_command()
     )
 }
