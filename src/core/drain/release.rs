@@ -27,7 +27,7 @@ pub enum LabelAction {
     Restore,
     /// Also removes maint's label, for when no leader will look at the pod again.
     RestoreAndRemove,
-    /// Removes maint's label from a restored pod that was adopted.
+    /// Removes maint's label from a restored pod.
     Remove,
 }
 
@@ -57,6 +57,11 @@ impl LabelMove {
     /// Restores a pod. `None` if it is not released.
     pub fn restore(pod: &Pod) -> Option<Self> {
         Some(Self::new(pod, pod.released_hash()?, LabelAction::Restore))
+    }
+
+    /// Removes maint's label from a pod. `None` if it is not restored, or is terminating.
+    pub fn remove(pod: &Pod) -> Option<Self> {
+        Some(Self::new(pod, pod.restored_hash().filter(|_| !pod.is_terminating())?, LabelAction::Remove))
     }
 
     fn new(pod: &Pod, hash: &str, action: LabelAction) -> Self {
@@ -125,7 +130,7 @@ impl Leftover {
         crate::mutant!(KeepsPodsReleased => return None);
         let hash = pod.released_hash().or_else(|| pod.restored_hash()).filter(|_| !pod.is_terminating())?;
         if !pod.is_released() && pod.controller.is_some() {
-            return Some(Self::Restore(LabelMove::new(pod, hash, LabelAction::Remove)));
+            return LabelMove::remove(pod).map(Self::Restore);
         }
         if outlasts_rollout(pod, replica_sets) {
             return Some(Self::Keep);

@@ -30,7 +30,7 @@ impl Cleanup {
     pub(in crate::setup) fn of_pod(pod: &Pod, facts: &Facts) -> Result<Option<Self>, String> {
         let name = pod.metadata.full_name();
         match Leftover::of(pod, &facts.replica_sets) {
-            None => Ok(None),
+            None => Ok(LabelMove::remove(pod).map(Self::Restore)),
             Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change.in_one_step()))),
             Some(Leftover::Evict(eviction)) => Ok(Some(Self::Evict(eviction))),
             Some(Leftover::Keep) => Err(format!("only the released pod {name} serves; {}", Leftover::KEEP_REMEDY)),
