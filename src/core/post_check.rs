@@ -59,7 +59,7 @@ pub const REASONS: &[Reason] = &[
     Reason::LoadBalancerWithoutAddress,
 ];
 
-/// The sources that [`sample_workloads`] reads.
+/// The sources that `sample_workloads` reads.
 pub const WORKLOAD_SOURCES: [SourceId; 4] =
     [SourceId::Nodes, SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets];
 

@@ -19,7 +19,7 @@ pub const FINALIZER: &str = "maint.dev/in-flight";
 pub struct StepInput<'a> {
     /// The current Maintenance.
     pub maintenance: &'a Maintenance,
-    /// Fresh facts that cover at least [`required_facts`].
+    /// Fresh facts that cover at least [`required_facts`](super::required_facts).
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
@@ -37,7 +37,8 @@ pub struct StepInput<'a> {
     pub downtime: Option<&'a DowntimeTracker>,
     /// The latest outage that this replica has observed.
     pub outage: Option<Outage>,
-    /// The pod that the API server keeps rejecting, or by [`Effect::as_str`] another write that a policy keeps denying.
+    /// The pod that the API server keeps rejecting, or by [`Effect::as_str`](super::Effect::as_str) another write that a
+    /// policy keeps denying.
     pub rejection: Option<&'a Rejection>,
     /// The result of this leader's latest HTTP call for a hook of the run.
     pub hook_response: Option<&'a HookResponse>,
@@ -68,7 +69,7 @@ pub struct Rejection {
 /// The result of an HTTP call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HookResponse {
-    /// The [`HookAttempt::id`].
+    /// The [`HookAttempt::id`](super::HookAttempt::id).
     pub id: String,
     /// The error contains no secret.
     pub result: Result<(), String>,
