@@ -20,13 +20,13 @@ pub(crate) const STABLE_SECONDS: i64 = 30;
 const PROVEN_SECONDS: i64 = 300;
 /// A time that is off by more is from a wrong clock, as that of a node can be at its boot.
 pub(crate) const MAX_SKEW_SECONDS: i64 = 60;
+/// After this many seconds, a replica that is not Ready is not expected to become Ready during a drain.
+const FAILING_SECONDS: i64 = 600;
 
 /// Whether a time is so far after `now` that one of the two clocks is wrong.
 pub(crate) fn is_in_future(time: Timestamp, now: Timestamp) -> bool {
     time > after(now, MAX_SKEW_SECONDS)
 }
-/// After this many seconds, a replica that is not Ready is not expected to become Ready during a drain.
-const FAILING_SECONDS: i64 = 600;
 
 /// When a caller takes the restarts of a pod for a crash loop.
 #[derive(Debug, Clone, Copy)]
