@@ -21,6 +21,8 @@ use crate::facts::{Facts, Namespace, Pod};
 pub(super) const API_VERSION: &str = "admissionregistration.k8s.io/v1";
 /// `NAMESPACE/NAME` of the pod that a Binding is for.
 pub(super) const POD: &str = "(request.namespace + '/' + object.metadata.name)";
+/// What [`lift_command`] does, with its risk. It precedes the command, so that the end of a line can be pasted.
+const LIFT_PURPOSE: &str = "to start the applications without maint, on any node and even away from their host paths";
 
 /// The command that lets pods start without maint.
 pub fn lift_command() -> Command {
@@ -29,10 +31,7 @@ pub fn lift_command() -> Command {
 
 /// That command, with its risk.
 pub fn lift_advice() -> String {
-    format!(
-        "to start the applications without maint, on any node and even away from their host paths: {}",
-        lift_command()
-    )
+    format!("{LIFT_PURPOSE}: {}", lift_command())
 }
 
 /// Which pods the scheduler may bind during a shutdown.
@@ -143,7 +142,7 @@ impl Rules {
              ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
         );
         let message = format!(
-            "the cluster is shut down since {}; to end that, run maint start, or {} (pods then start on any node)",
+            "the cluster is shut down since {}; to end that, run maint start; {LIFT_PURPOSE}: {}",
             self.since,
             lift_command().line()
         );

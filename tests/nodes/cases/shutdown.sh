@@ -2,7 +2,7 @@
 # and so does the uninstallation.
 specs() { kubectl get deployments,poddisruptionbudgets,nodes -A -o json | jq -S '.items | map({name: .metadata.name, spec})'; }
 running_pods() { kubectl -n shop get pods --field-selector=status.phase=Running -o name; }
-is_explained() { kubectl -n shop get pods -o json | jq -e '[.items[].status.conditions[]?.message] | any(. // "" | test("run maint start, or kubectl delete"))'; }
+is_explained() { kubectl -n shop get pods -o json | jq -e '[.items[].status.conditions[]?.message] | any(. // "" | test("run maint start; .*host paths: kubectl delete"))'; }
 has_policy() { kubectl get validatingadmissionpolicybinding maint-shutdown; }
 before=$(specs)
 
