@@ -63,7 +63,12 @@ fn a_pod_that_came_after_the_cordon_joins_when_the_node_goes_down() {
 
 /// A run that has just cordoned the node of `shop/web`, and the pods of that workload.
 fn draining() -> (Simulation, Vec<Value>) {
+    draining_after(|_| {})
+}
+
+fn draining_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
     let mut sim = Simulation::new(manual());
+    setup(&mut sim.scene);
     let waits = &mut sim.scene.settings.run;
     (waits.settle_for_seconds, waits.return_timeout_seconds) = (60, 1200);
     let world = &mut sim.scene.world;
@@ -339,6 +344,22 @@ fn the_headline_of_a_rollback_names_what_it_has_left_down() {
 
     sim.run_until(Cancelled, 0);
     let headline = headlines(&sim, MessageKind::BackedOut).concat();
+    assert!(headline.ends_with("; waiting for ReplicaSet shop/web to recover"), "{headline}");
+}
+
+#[test]
+fn the_headline_of_a_success_names_what_needs_a_node_that_stays_cordoned() {
+    let (mut sim, mut pods) = draining_after(foreign_cordon);
+    sim.advance();
+    for pod in &mut pods {
+        let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable"});
+        pod["spec"]["nodeName"] = Value::Null;
+        pod["status"] = json!({"phase": "Pending", "conditions": [condition]});
+    }
+    set_pods(&mut sim, &pods);
+
+    sim.run_until(Succeeded, 0);
+    let headline = headlines(&sim, MessageKind::Finished).concat();
     assert!(headline.ends_with("; waiting for ReplicaSet shop/web to recover"), "{headline}");
 }
 
