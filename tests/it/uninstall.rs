@@ -88,6 +88,27 @@ fn the_hook_removes_leftovers_without_a_leader() {
 }
 
 #[test]
+fn a_restored_pod_only_loses_the_label_of_maint() {
+    let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-5d8f", "controller": true});
+    for owners in [json!([]), json!([owner])] {
+        let mut pod = released_pod("web");
+        pod["metadata"]["name"] = json!("web-5d8f-y");
+        pod["metadata"]["labels"]["pod-template-hash"] = json!("5d8f");
+        pod["metadata"]["ownerReferences"] = owners;
+        let api = cluster().with_objects([pod]);
+
+        let run = api.maint(&["doctor"]);
+        assert!(run.stdout.contains("pod shop/web-5d8f-y still has maint's label from a surge"), "{run}");
+        assert!(run.stdout.contains("kubectl -n shop label pod web-5d8f-y maint.dev/pod-template-hash-"), "{run}");
+
+        let run = api.maint(&["pre-delete", "--timeout-seconds", "30"]);
+        let patches = writes(&api).into_iter().filter(|(request, _)| request.contains("web-5d8f-y"));
+        let labels: Vec<Value> = patches.map(|(_, patch)| patch["metadata"]["labels"].clone()).collect();
+        assert_eq!((run.code, labels), (0, vec![json!({"maint.dev/pod-template-hash": null})]), "{run}");
+    }
+}
+
+#[test]
 fn the_hook_fails_if_a_leftover_may_remain() {
     // The refused request and its status, then the exit code, the message, and the number of writes.
     let rows = [

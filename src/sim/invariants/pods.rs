@@ -347,6 +347,28 @@ pub(super) mod tests {
             surge::release(history);
             surge::restore(history);
         }),
+        ("restored in two steps", false, |history| {
+            surge::release(history);
+            surge::set_hash(history, "1");
+            surge::restore(history);
+        }),
+        ("restored with another hash", true, |history| {
+            surge::release(history);
+            surge::set_hash(history, "2");
+        }),
+        ("a restored pod that its ReplicaSet will adopt, after the cordon is gone", true, |history| {
+            surge::release(history);
+            surge::set_hash(history, "1");
+            history.uncordon("n1");
+            surge::evict(history);
+        }),
+        ("a restored pod without a ReplicaSet, after the cordon is gone", false, |history| {
+            surge::release(history);
+            surge::set_hash(history, "1");
+            history.uncordon("n1");
+            surge::delete_replica_set(history);
+            surge::evict(history);
+        }),
         ("released and taken out of its budget", true, |history| {
             surge::intend(history);
             history.patch_labels("solo-old", json!({super::views::RELEASED: "1"}));

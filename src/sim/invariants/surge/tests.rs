@@ -55,6 +55,11 @@ pub(crate) fn restore(history: &mut HistoryBuilder) {
     history.patch_labels(OLD, json!({"app": "solo", HASH_LABEL: "1"}));
 }
 
+/// The first step of a restore: the pod gets this template hash, and keeps maint's label.
+pub(crate) fn set_hash(history: &mut HistoryBuilder, hash: &str) {
+    history.patch_labels(OLD, json!({"app": "solo", HASH_LABEL: hash, RELEASED: "1"}));
+}
+
 pub(crate) fn evict(history: &mut HistoryBuilder) {
     history.force_evict(OLD, OLD, None);
 }
@@ -243,6 +248,10 @@ pub(crate) const NO_LEFTOVER_RELEASE: &[Row] = &[
     ("restored", false, |history| {
         release(history);
         restore(history);
+    }),
+    ("restored, with maint's label", true, |history| {
+        release(history);
+        set_hash(history, "1");
     }),
     ("restored without a ReplicaSet", true, |history| {
         release(history);
