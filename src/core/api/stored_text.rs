@@ -83,9 +83,19 @@ pub(crate) fn is_unread(message: &str) -> bool {
     message.ends_with(UNREAD)
 }
 
-/// Whether two messages about an unrecovered workload have the same count and pod. The pod's state follows these.
+/// Whether two messages about an unrecovered workload have the same count, pod and obstacle.
 pub(crate) fn is_same_shortfall(one: &str, other: &str) -> bool {
-    one.split(':').take(2).eq(other.split(':').take(2))
+    one.split(':').take(2).eq(other.split(':').take(2)) && obstacle(one) == obstacle(other)
+}
+
+/// What keeps the pod in such a message from starting. The states that alternate during the kubelet's retries count as one.
+fn obstacle(message: &str) -> Option<&str> {
+    let state = message.splitn(3, ": ").nth(2)?;
+    match state.split(' ').next()? {
+        "Unschedulable" | "phase" | "ContainerCreating" | "CreateContainerConfigError" | "Terminating" => Some(state),
+        "ErrImagePull" | "ImagePullBackOff" => Some("its image"),
+        _ => None,
+    }
 }
 
 /// Stands in for `reminder` of a notification.

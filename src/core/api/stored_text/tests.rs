@@ -55,6 +55,24 @@ fn an_unrecovered_workload_is_unknown_or_has_a_count() {
 }
 
 #[test]
+fn another_obstacle_of_the_same_pod_is_another_shortfall() {
+    let message = |state: &str| format!("Deployment shop/web has not recovered (0/2 Ready): pod web-1: {state}");
+    let cordoned = "Unschedulable (0/3 nodes are available: 1 node(s) were unschedulable)";
+    let rows = [
+        (cordoned, cordoned, true),
+        (cordoned, "Unschedulable (0/3 nodes are available: 1 Insufficient memory)", false),
+        (cordoned, "CreateContainerConfigError (configmap not found)", false),
+        ("ContainerCreating", "ErrImagePull (not found)", false),
+        ("ErrImagePull (not found)", "ImagePullBackOff (back-off)", true),
+        ("ImagePullBackOff", "CrashLoopBackOff, exit code 1: Error", false),
+        ("last exit code 1: Error", "CrashLoopBackOff, exit code 1: Error", true),
+    ];
+    for (one, other, expected) in rows {
+        assert_eq!(is_same_shortfall(&message(one), &message(other)), expected, "{one}, {other}");
+    }
+}
+
+#[test]
 fn a_headline_marks_a_reminder() {
     assert!(is_reminder("worker2 is held (reminder)"));
     assert!(!is_reminder("worker2 is held"));

@@ -196,7 +196,7 @@ pub fn follow(run: &mut Run<'_>) {
     let missing = missing(run);
     let update = |known: &Regression| {
         let current = missing.iter().find(|shortfall| shortfall.is_required && shortfall.object == known.object)?;
-        // The state after the count and the pod's name changes with each restart, which is not worth a write.
+        // The state of a crashing pod changes with each restart, which is not worth a write.
         let is_same = stored_text::is_same_shortfall(&current.message, &known.message);
         Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
     };
