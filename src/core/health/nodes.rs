@@ -45,6 +45,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 enum State {
     NotReady,
     RebootedByKured,
+    LockedAfterRun,
     CordonedByKured,
     LeftByRun,
     CordonedByMaint,
@@ -58,6 +59,7 @@ impl State {
         match self {
             Self::NotReady => (Level::Warning, "NOT READY", ""),
             Self::RebootedByKured => (Level::Warning, "REBOOTING", "by kured, outside maint; "),
+            Self::LockedAfterRun => (Level::Warning, "CORDONED", "rebooted, and kured still holds its lock; "),
             Self::CordonedByKured => (Level::Warning, "CORDONED", "by kured; "),
             Self::LeftByRun => (Level::Broken, "CORDONED", "left by a finished run; "),
             Self::CordonedByMaint => (Level::Broken, "CORDONED", "by maint for an unknown run; "),
@@ -90,6 +92,9 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
     };
     let command = remedy.command(name);
     let next = match remedy {
+        CordonRemedy::WaitForKured if has_returned_since_lock(input, name, locks) => {
+            return Some((State::LockedAfterRun, leave()));
+        }
         CordonRemedy::WaitForKured => return Some((State::RebootedByKured, leave())),
         CordonRemedy::CheckLock => NextStep::optional("kured uncordons it if it holds its lock; see", command),
         CordonRemedy::FollowRun(_) => NextStep::optional("To follow its run", command),
@@ -105,6 +110,13 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
         _ => State::CordonedByOther,
     };
     Some((state, next))
+}
+
+/// Whether a run has seen the reboot for which kured holds its lock. On a node that stays cordoned, it can end before kured.
+fn has_returned_since_lock(input: &HealthInput<'_>, name: &str, locks: &NodeLocks) -> bool {
+    let NodeLock::Held(entry) = locks.of_node(name) else { return false };
+    let mut runs = input.facts.maintenances.valid().filter(|run| run.node_name == name && run.reboot.is_required);
+    entry.created.is_some() && runs.any(|run| run.reboot.returned_at > entry.created)
 }
 
 pub(super) fn is_on_hold(input: &HealthInput<'_>, name: &str) -> bool {

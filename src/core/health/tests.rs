@@ -669,3 +669,19 @@ fn a_workload_for_which_a_post_check_waits_is_named_at_once() {
         assert_eq!((health.level, &health.problems[0].details[..]), (level, &["shop/web is down".to_owned()][..]));
     }
 }
+
+#[test]
+fn the_lock_of_a_finished_run_is_no_reboot_outside_maint() {
+    for (lock_age, expected) in [(90, "rebooted, and kured still holds its lock"), (5, "by kured, outside maint")] {
+        let mut cluster = Cluster::healthy();
+        cluster.cordon("kubectl");
+        cluster.lock("worker2", lock_age);
+        let status = cluster.run("Succeeded", "", 10);
+        status["reboots"] = json!(true);
+        status["returnedAt"] = json!(ago(30));
+
+        let health = cluster.assess();
+        let summary = &health.find(ProblemKind::NodeUnavailable).expect("a problem").summary;
+        assert!(summary.contains(expected), "{summary}");
+    }
+}
