@@ -247,7 +247,7 @@ impl Run<'_> {
         let (severity, warnings) = match (&broken, status.warnings.len()) {
             (Some(failing), _) => (Severity::Warning, format!(", but {failing}")),
             (None, 0) => (Severity::Info, String::new()),
-            _ if is_accepted => (Severity::Warning, String::new()),
+            _ if is_accepted || !status.unrecovered.is_empty() => (Severity::Warning, String::new()),
             (None, number) => (Severity::Warning, format!(", {}", count(number, "warning"))),
         };
         let unchecked = match SkippedCheck::names(&status.skipped_checks) {

@@ -117,7 +117,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     canary::require_pass(run, node)?;
     if run.was_unschedulable() {
         let waiting = run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered);
-        if let Some(message) = waiting.map(|finding| finding.message.clone()) {
+        if let Some(message) = waiting.map(|finding| finding.cause().to_owned()) {
             run.warn(message);
         }
         return success::finish_with_existing_cordon(run, node);

@@ -360,7 +360,7 @@ fn the_headline_of_a_success_names_what_needs_a_node_that_stays_cordoned() {
 
     sim.run_until(Succeeded, 0);
     let headline = headlines(&sim, MessageKind::Finished).concat();
-    assert!(headline.ends_with("; waiting for ReplicaSet shop/web to recover"), "{headline}");
+    assert!(headline.ends_with("verified; waiting for ReplicaSet shop/web to recover"), "{headline}");
 }
 
 #[test]
