@@ -31,10 +31,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
     verification::note_matrix(run);
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     // kured's lock says nothing of health, so the soak overlaps the wait for it.
-    let is_healthy = blocking().all(|finding| finding.reason == Reason::KuredLockNotReleased);
+    let unhealthy = blocking().find(|finding| finding.reason != Reason::KuredLockNotReleased);
     let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
-    run.status.healthy_since = is_healthy.then(|| Time::from(since));
-    if let Some(worst) = blocking().next() {
+    run.status.healthy_since = unhealthy.is_none().then(|| Time::from(since));
+    if let Some(worst) = unhealthy.or_else(|| blocking().next()) {
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));

@@ -364,6 +364,20 @@ fn the_headline_of_a_success_names_what_needs_a_node_that_stays_cordoned() {
 }
 
 #[test]
+fn a_hold_names_a_workload_that_is_down_rather_than_the_lock_of_kured() {
+    let (mut sim, _) = draining_after(quiet_kured);
+    set_pods(&mut sim, &[]);
+    sim.run_until(Settling, 0);
+    let lock = json!({"nodeID": "worker2", "created": sim.scene.now.to_string(), "TTL": 0});
+    sim.scene.set_lock(Some(lock.to_string()));
+
+    sim.run_until(Held, 0);
+    let status = sim.status();
+    assert!(status.findings.iter().any(|one| one.reason.as_str() == "KuredLockNotReleased"), "{}", sim.describe());
+    assert!(status.message.contains("ReplicaSet shop/web has not recovered"), "{}", sim.describe());
+}
+
+#[test]
 fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
     let (mut sim, pods) = draining();
     sim.scene.cluster.away_for = Some(400);
