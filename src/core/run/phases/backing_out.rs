@@ -22,6 +22,8 @@ use crate::{command, const_code};
 
 /// Prefix of the status message while a halt pauses the rollback.
 const HALTED: &str = "waiting for unhalt or cancel: ";
+/// Prefix of the warnings about a cordon that the rollback leaves.
+const STAYS_CORDONED: &str = "the node stays cordoned";
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = match run.target() {
@@ -89,8 +91,12 @@ fn finish(run: &mut Run<'_>, node: Option<&Node>) -> Next {
         let until = run.until_spent();
         run.warn(format!("maint holds kured's lock {until}"));
     }
-    if outcome == Outcome::NodeOnHold && node.is_some_and(|node| !node.unschedulable) {
-        run.status.cordon_off_at = Some(Time::from(run.input.now));
+    if node.is_some_and(|node| !node.unschedulable) {
+        // A user may have uncordoned it while the rollback waited for the workloads.
+        run.status.warnings.retain(|warning| !warning.starts_with(STAYS_CORDONED));
+        if outcome == Outcome::NodeOnHold {
+            run.status.cordon_off_at = Some(Time::from(run.input.now));
+        }
     }
     end(ends_as, outcome, why)
 }
@@ -116,7 +122,7 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
     }
     let on_hold = run.hold_on(node);
     if let Restriction::Unreadable(why) = &on_hold {
-        run.warn(format!("the node stays cordoned: {why}"));
+        run.warn(format!("{STAYS_CORDONED}: {why}"));
     }
     let keep = !on_hold.is_free();
     cordon::release_node(run, node, keep)?;
@@ -126,11 +132,11 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
         if keep || was_kept {
             let name = run.node_name();
             run.warn(format!(
-                "the node stays cordoned because of a hold; after its release, run: {}",
+                "{STAYS_CORDONED} because of a hold; after its release, run: {}",
                 command!("kubectl uncordon {name}")
             ));
         } else {
-            run.warn("the node stays cordoned: maint does not own the cordon");
+            run.warn(format!("{STAYS_CORDONED}: maint does not own the cordon"));
         }
     }
     Continue(())

@@ -378,6 +378,22 @@ fn a_hold_names_a_workload_that_is_down_rather_than_the_lock_of_kured() {
 }
 
 #[test]
+fn a_rollback_does_not_warn_of_a_cordon_that_a_user_has_removed() {
+    let warns = |sim: &Simulation| sim.status().warnings.iter().any(|warning| warning.contains("stays cordoned"));
+    let (mut sim, _) = draining();
+    sim.advance();
+    set_pods(&mut sim, &[]);
+    hold(&mut sim);
+    advance_for(&mut sim, 20);
+    assert!(warns(&sim), "{}", sim.describe());
+
+    release(&mut sim);
+    uncordon(&mut sim);
+    sim.run_until(Cancelled, 0);
+    assert!(!warns(&sim), "{}", sim.describe());
+}
+
+#[test]
 fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
     let (mut sim, pods) = draining();
     sim.scene.cluster.away_for = Some(400);
