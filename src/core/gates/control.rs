@@ -96,7 +96,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 const fn consequence(moment: Moment) -> &'static str {
     match moment {
         Moment::Start => "no run starts",
-        Moment::Cordoned | Moment::Handover => "evictions and the reboot are paused",
+        Moment::Cordoned | Moment::Handover => "maint evicts no more pods and starts no reboot",
         Moment::Verify | Moment::Settle => "the run keeps observing but makes no changes",
     }
 }

@@ -122,7 +122,7 @@ fn halts() -> Table {
 fn halt_says_what_it_stops() {
     for (moment, end) in [
         (Start, "; no run starts"),
-        (Handover, "; evictions and the reboot are paused"),
+        (Handover, "; maint evicts no more pods and starts no reboot"),
         (Verify, "; the run keeps observing but makes no changes"),
     ] {
         let mut case = case(moment);
