@@ -234,7 +234,9 @@ fn progress(text: &mut String, status: &MaintenanceStatus) {
     if let Some(drain) = &status.drain {
         let planned = maint_core::text::count(drain.planned, "pod");
         let line = format!("{planned} planned, {} evicted, {} still on the node", drain.evicted, drain.left);
-        let waiting = drain.waiting.iter().map(|pod| vec![sanitize(pod)]);
+        // A halted run does not update these lines.
+        let when = if status.halted_since.is_some() { "before the halt: " } else { "" };
+        let waiting = drain.waiting.iter().map(|pod| vec![format!("{when}{}", sanitize(pod))]);
         section(text, "drain", &std::iter::once(vec![line]).chain(waiting).collect::<Vec<_>>());
     }
     if let Some(matrix) = &status.matrix {
