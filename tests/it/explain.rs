@@ -114,6 +114,7 @@ fn a_condition_does_not_read_as_the_state_of_the_cluster() {
     for check in ["shutdown", "runs", "unclean-stop"] {
         let text = maint(&["explain", check]).stdout;
         assert!(text.starts_with(&format!("# {check}\n\nThis is a check of")) && !text.contains("]("), "{text}");
+        assert!(text.contains("What it verifies: ") && !text.contains("The cluster is not"), "{text}");
     }
     assert!(maint(&["explain", "shutdown"]).stdout.ends_with("see `maint help shutdown`.\n"));
 

@@ -9,7 +9,7 @@ const HEALTH: &str = include_str!("../../../runbooks/guide/health.md");
 /// The group whose sections state the condition for passing. Alone, that would read as the state of the cluster.
 const CHECKS: &str = "Checks of a post-check";
 const CHECK_CONTEXT: &str =
-    "This is a check of `maint post-check`, which shows its result for your cluster. What it verifies:\n\n";
+    "This is a check of `maint post-check`, which shows its result for your cluster.\n\nWhat it verifies: ";
 
 macro_rules! operations {
     ($($name:literal),* $(,)?) => {
