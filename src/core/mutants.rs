@@ -115,6 +115,10 @@ mutants! {
     SkipsPrePull, "skips-pre-pull", "a run starts before the images of its pods are on the other nodes";
     IgnoresRecord, "ignores-record", "a post-check does not know which workloads worked before the boot";
     SkipsDetach, "skips-detach", "a shutdown succeeds as soon as it has sent its deletions";
+    StartsAtFirstBoot, "starts-at-first-boot", "after a shutdown, the applications start as soon as one node has booted";
+    ReturnsNoPods, "returns-no-pods", "after a shutdown, the scheduler places every pod";
+    TrustsOldFile, "trusts-old-file", "a reboot-required file that has survived a reboot requests another one";
+    HidesMovedData, "hides-moved-data", "a result omits a pod that has left its host path";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";
     IgnoresOtherWorkloads, "ignores-other-workloads", "a result omits a workload that broke on another node";
     ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";

@@ -77,6 +77,7 @@ impl RebootFile {
                 (false, ..) => FileOrigin::EarlierBoot,
             }
         });
+        crate::mutant!(TrustsOldFile => let origin = FileOrigin::Update);
         Some(Self { boot_id: report.boot_id.clone(), written_at, origin })
     }
 }

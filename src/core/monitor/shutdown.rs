@@ -138,6 +138,7 @@ fn phase(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory, check: &mu
     }
 
     let phase = memory.watch.observe(input, shutdown, check);
+    crate::mutant!(StartsAtFirstBoot if !matches!(phase, Phase::AwaitingPowerOff { .. }) => return Phase::Starting { without: None });
     check.cause = match &phase {
         Phase::Starting { without: Some(awaited) } => awaited.clone(),
         _ => String::new(),

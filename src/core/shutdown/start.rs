@@ -138,6 +138,7 @@ impl Start {
     }
 
     fn return_pods(&mut self, record: &StoppedPods, facts: &Facts, settings: &Settings) -> StartStep {
+        crate::mutant!(ReturnsNoPods => return StartStep::Lift);
         let mut vacant = vacant(record, facts);
         vacant.retain(|stopped| !self.left_out.contains(stopped));
         if self.fewest_vacant.is_none_or(|fewest| vacant.len() < fewest) {

@@ -40,6 +40,7 @@ pub fn record(run: &mut Run<'_>, pod: &Pod) {
 
 /// One problem for each workload that writes to a host path, and has a new pod elsewhere in place of one on the node.
 pub fn left_behind(run: &Run<'_>) -> Vec<Regression> {
+    crate::mutant!(HidesMovedData => return Vec::new());
     run.status.workloads.iter().filter_map(|workload| of_workload(run, workload)).collect()
 }
 
