@@ -3,7 +3,6 @@
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{Reason, Status};
 use crate::code;
-use crate::facts::MaintenanceSummary;
 use crate::setup::init::Obstacle;
 use crate::text::count;
 
@@ -16,13 +15,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         return vec![CheckResult::not_applicable("the gates were not evaluated")];
     };
     // That only follows from the state of other nodes, which the families `leftovers` and `health` judge.
-    let mut obstacles: Vec<_> =
-        review.obstacles.iter().filter(|one| one.reason != Reason::TooManyUnavailable).collect();
-    // A warning predicts where pods would go, and the cordon of a run takes a node away only for now.
-    if input.facts.maintenances.valid().any(MaintenanceSummary::in_flight) {
-        obstacles.retain(|one| one.status != Status::Warn);
-    }
-
+    let obstacles: Vec<_> = review.obstacles.iter().filter(|one| one.reason != Reason::TooManyUnavailable).collect();
     if obstacles.is_empty() && review.bypasses.is_empty() {
         return vec![CheckResult::pass(format!(
             "nothing that was checked blocks {} every night",

@@ -67,6 +67,29 @@ fn a_plan_that_takes_nodes_down_without_the_gates_warns() {
 }
 
 #[test]
+fn the_cordon_of_a_run_predicts_nothing_about_dns() {
+    for (phase, expected) in [("Draining", false), ("Cancelled", true)] {
+        let results = run_family(FamilyId::Gates, |world, _| {
+            let hosts: Vec<_> = world.of(SourceId::DnsPods).iter().map(|pod| pod["spec"]["nodeName"].clone()).collect();
+            let mut nodes = world.of(SourceId::Nodes).iter_mut();
+            let spare = nodes.find(|node| !hosts.contains(&node["metadata"]["name"])).expect("a node without DNS");
+            spare["spec"]["unschedulable"] = json!(true);
+
+            let spec =
+                json!({"nodeName": spare["metadata"]["name"], "scope": "reboot", "action": "pod", "trigger": "manual"});
+            let metadata = json!({"name": "run", "uid": "run", "creationTimestamp": ago(60)});
+            world.set(
+                SourceId::Maintenances,
+                &[json!({"metadata": metadata, "spec": spec, "status": {"phase": phase}})],
+            );
+        });
+
+        let predicts = results.iter().any(|result| result.reason == Some(Reason::CoreDNSReplicasColocated));
+        assert_eq!(predicts, expected, "{phase}: {results:?}");
+    }
+}
+
+#[test]
 fn unreadable_sources_never_pass() {
     for family in FAMILIES.iter().filter(|family| !OF_MAINT.contains(&family.id)) {
         // The service may be able to read what a gate needs, although this user is not.

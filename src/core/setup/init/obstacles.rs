@@ -225,6 +225,11 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
 
     for (node, findings) in nodes.iter().zip(&findings) {
         for part in findings.iter().flat_map(persistent_problems).filter(|part| !covered.contains(&part.reason)) {
+            // A warning predicts where pods would go, and the run's cordon takes a node away only for now.
+            if is_run_in_flight && part.status == Status::Warn {
+                continue;
+            }
+
             let status = if is_run_in_flight && part.status == Status::Block { Status::Unknown } else { part.status };
             let command = scale_dns.clone().filter(|_| dns::SHORTAGES.contains(&part.reason));
             let is_same = |known: &&mut Obstacle| known.reason == part.reason || Some(&known.fix) == command.as_ref();
