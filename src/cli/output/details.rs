@@ -580,6 +580,15 @@ notifications
     }
 
     #[test]
+    fn the_pods_of_a_halted_drain_are_not_shown_as_current() {
+        let status =
+            serde_json::json!({"haltedSince": "2026-11-30T01:20:00Z", "drain": {"waiting": ["shop/web-1 waits"]}});
+        let mut text = String::new();
+        progress(&mut text, &serde_json::from_value(status).expect("a status"));
+        assert!(text.contains("before the halt: shop/web-1 waits"), "{text}");
+    }
+
+    #[test]
     fn renders_a_maintenance_without_status() {
         let mut run = maintenance("Pending", |_| {});
         run.status = None;
