@@ -139,8 +139,9 @@ impl CheckOutput {
         ensure!(shown, "{gate} lacks {object}: {field} is {value}: {}", finding["evidence"]);
         ensure!(self.text.contains(&format!("{reason}: ")), "the text output lacks {reason}:\n{}", self.text);
         let needs = finding["outlook"]["needs"].as_str().with_context(|| format!("no remediation: {finding}"))?;
+        // A command ends its line, so that it can be pasted.
         ensure!(
-            self.text.contains(&format!("needs {needs}; ")),
+            ["; ", "\n"].iter().any(|end| self.text.contains(&format!("needs {needs}{end}"))),
             "the text output lacks the remediation:\n{}",
             self.text
         );
