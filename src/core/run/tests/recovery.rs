@@ -368,6 +368,9 @@ fn a_hold_names_a_workload_that_is_down_rather_than_the_lock_of_kured() {
     let (mut sim, _) = draining_after(quiet_kured);
     set_pods(&mut sim, &[]);
     sim.run_until(Settling, 0);
+    // kured releases a lock only when it starts.
+    advance_for(&mut sim, 40);
+    sim.scene.settings.gates.insert(GateId::Kured, Policy::Require);
     let lock = json!({"nodeID": "worker2", "created": sim.scene.now.to_string(), "TTL": 0});
     sim.scene.set_lock(Some(lock.to_string()));
 

@@ -70,6 +70,10 @@ fn a_plan_that_takes_nodes_down_without_the_gates_warns() {
 fn the_cordon_of_a_run_predicts_nothing_about_dns() {
     for (phase, expected) in [("Draining", false), ("Cancelled", true)] {
         let results = run_family(FamilyId::Gates, |world, _| {
+            for pod in world.of(SourceId::DnsPods) {
+                pod["metadata"]["ownerReferences"] =
+                    json!([{"kind": "ReplicaSet", "name": "coredns-1", "controller": true}]);
+            }
             let hosts: Vec<_> = world.of(SourceId::DnsPods).iter().map(|pod| pod["spec"]["nodeName"].clone()).collect();
             let mut nodes = world.of(SourceId::Nodes).iter_mut();
             let spare = nodes.find(|node| !hosts.contains(&node["metadata"]["name"])).expect("a node without DNS");
