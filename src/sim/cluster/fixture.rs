@@ -254,15 +254,6 @@ pub fn application(namespace: &str, name: &str, labels: &Value, replicas: i64) -
     ]
 }
 
-/// A Deployment that writes to the data disk of whichever node it runs on.
-pub fn host_path_application(name: &str, replicas: i64) -> Value {
-    let mut deployment = application("default", name, &json!({"app": name}), replicas).swap_remove(0);
-    let pod = &mut deployment["spec"]["template"]["spec"];
-    pod["volumes"] = json!([{"name": "data", "hostPath": {"path": format!("{}/{name}", super::DATA_DISK)}}]);
-    pod["containers"][0]["volumeMounts"] = json!([{"name": "data", "mountPath": format!("/{name}")}]);
-    deployment
-}
-
 /// A claim and its volume, which any node can attach.
 pub fn bound_claim(namespace: &str, name: &str, volume: &str) -> [Value; 2] {
     let claim = json!({"name": name, "namespace": namespace});

@@ -37,13 +37,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         script: |sim| Box::pin(request_then_cancel(sim)),
         ..CANCELED
     },
-    Scenario {
-        name: "host-path",
-        prepare: |inner, now| {
-            inner.store.seed(fixture::host_path_application("photos", 3), now);
-        },
-        ..SUCCESS
-    },
     Scenario { name: "two-at-once", script: |sim| Box::pin(two_at_once(sim)), ..SUCCESS },
     Scenario {
         name: "window-too-short",

@@ -103,11 +103,11 @@ pub(super) const SEARCHES: &[Search] = &[
     // The power cycle.
     search(Mutant::IgnoresRecord, super::Source::PowerCycle(false), 1),
     search(Mutant::SkipsDetach, super::Source::PowerCycle(true), 1),
-    search(Mutant::StartsAtFirstBoot, Sweep(Family::PowerCycles), 1),
-    search(Mutant::ReturnsNoPods, Sweep(Family::PowerCycles), 1),
+    search(Mutant::StartsAtFirstBoot, Sweep(Family::PowerCycles), 200),
+    search(Mutant::ReturnsNoPods, Sweep(Family::PowerCycles), 71),
     // Files on a host.
-    search(Mutant::TrustsOldFile, Sweep(Family::Rounds), 1),
-    search(Mutant::HidesMovedData, Plain("host-path"), 1),
+    search(Mutant::TrustsOldFile, Sweep(Family::Rounds), 144),
+    search(Mutant::HidesMovedData, Sweep(Family::PowerCycles), 111),
     // Permissions.
     search(Mutant::IgnoresBlockingPods, Kured("blocking-pod"), 1),
     search(Mutant::ForgetsDeletedRuns, Kured("deleted-in-drain"), 1),

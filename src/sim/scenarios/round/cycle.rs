@@ -15,7 +15,7 @@ use serde_json::json;
 use super::{RequestMethod, RoundEnd, RoundResult, WARM_UP, duty, let_replicas_thaw};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Inner;
-use crate::cluster::{NODE_SERVICE, fixture};
+use crate::cluster::{DATA_DISK, NODE_SERVICE, fixture};
 use crate::faults::FaultKind;
 use crate::random::Random;
 use crate::scenarios::{Plan, Setup, Simulation, Transport, inject, kured};
@@ -98,7 +98,10 @@ impl Shape {
 
         let mut manager = fixture::daemon_set("longhorn-manager");
         manager["metadata"]["namespace"] = json!(fixture::LONGHORN_NAMESPACE);
-        let photos = fixture::host_path_application(PHOTOS, 1);
+        let mut photos = fixture::application("default", PHOTOS, &json!({"app": PHOTOS}), 1).swap_remove(0);
+        let pod = &mut photos["spec"]["template"]["spec"];
+        pod["volumes"] = json!([{"name": "data", "hostPath": {"path": format!("{DATA_DISK}/{PHOTOS}")}}]);
+        pod["containers"][0]["volumeMounts"] = json!([{"name": "data", "mountPath": "/photos"}]);
 
         for object in objects.into_iter().chain([fixture::daemon_set(NODE_SERVICE), manager, photos]) {
             inner.store.seed(object, now);
