@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::deploy::{ensure_used, install};
 use super::{Case, case};
 use crate::harness::client::Client;
+use crate::harness::control_plane::Stop;
 use crate::harness::longhorn::Volume;
 use crate::harness::maint::{Maint, NAMESPACE, REPLICAS};
 use crate::harness::objects::is_true;
@@ -203,6 +204,14 @@ async fn the_command_starts_without_a_service(cluster: Arc<Cluster>) -> Result<(
 
 /// The test writes the service's keys, so it shows what the real admission makes of them.
 async fn the_policy_keeps_only_the_waiting_pods(cluster: Arc<Cluster>) -> Result<()> {
+    // The reset after an earlier case removes every policy, which stops an API server's cache of their parameters until its
+    // restart (kubernetes#130887).
+    for server in 1..=3 {
+        cluster.stop_apiserver(server, Stop::Kill).await?;
+        cluster.start_apiserver(server)?;
+        cluster.wait_servers().await?;
+    }
+
     let home = Home::prepare(cluster).await?;
     let config_maps = format!("/api/v1/namespaces/{NAMESPACE}/configmaps");
     let earlier = json!({ "hosts": json!({ HOME: {} }).to_string(), "shutdown-released": "2026-01-01T00:00:00Z",
