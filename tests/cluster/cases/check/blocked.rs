@@ -269,7 +269,14 @@ async fn one_node(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     let pod = json!({ "topologySpreadConstraints": null, "nodeSelector": { "kubernetes.io/hostname": "worker1" } });
     client.merge(objects::COREDNS, &json!({ "spec": { "template": { "spec": pod } } })).await?;
-    wait_for_dns(&cluster, |nodes| nodes == ["worker1", "worker1"]).await
+    wait_for_dns(&cluster, |nodes| nodes == ["worker1", "worker1"]).await?;
+
+    // The autoscaler can turn inactive until the new pods have metrics, which takes up to two rounds of those.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    wait::until(wait::CONTROLLERS, "ScalingActive=True", || async {
+        Ok(objects::is_true(&client.get(objects::COREDNS_HPA).await?, "ScalingActive").then_some(()))
+    })
+    .await
 }
 
 /// Waits until the rollout has finished and the ready DNS endpoints are on the expected nodes.
