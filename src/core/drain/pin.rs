@@ -1,0 +1,33 @@
+//! The command that pins a workload to a node.
+
+use serde_json::json;
+
+use super::node_content::node_selector;
+use crate::api::Fix;
+use crate::command;
+use crate::facts::Facts;
+use crate::text::quoted;
+
+/// The patch that gives all pods of a Deployment or StatefulSet a node selector for `node`. `None` for any other kind.
+///
+/// It suits only a workload that has no pod with data on another node.
+pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &Facts) -> Option<Fix> {
+    let resource = match kind {
+        "Deployment" => "deployment",
+        "StatefulSet" => "statefulset",
+        _ => return None,
+    };
+
+    let selector = node_selector(node, facts);
+    let (key, value) = selector.split_once('=')?;
+    let patch = json!({"spec": {"template": {"spec": {"nodeSelector": {key: value}}}}}).to_string();
+
+    Some(Fix {
+        purpose: "to pin such a workload to its node, which restarts its pod",
+        command: command!("kubectl -n {} patch {resource} {} -p {}", quoted(namespace), quoted(name), quoted(&patch)),
+        at_source: Some(format!(
+            "if Flux, Argo CD, Helm or an operator applies {kind} {namespace}/{name}, add {key}: {value} to its \
+             spec.template.spec.nodeSelector there"
+        )),
+    })
+}
