@@ -776,6 +776,12 @@ spec:
                   had never been set.
                 nullable: true
                 type: string
+              dataLeftAt:
+                description: >-
+                  When a pod was last found to have left its data on the node. It stays set after
+                  the pod's return.
+                nullable: true
+                type: string
               deadline:
                 description: The deadline of the current phase. In Settling, progress extends it.
                 nullable: true
@@ -2207,6 +2213,19 @@ spec:
                       default: ""
                       description: The PascalCase reason.
                       type: string
+                    remedy:
+                      description: The command that resolves it, if there is one.
+                      nullable: true
+                      properties:
+                        advice:
+                          default: ""
+                          description: What it does, and when to run it.
+                          type: string
+                        command:
+                          default: ""
+                          description: A line for a shell.
+                          type: string
+                      type: object
                     unknown:
                       description: Whether the object could not be read, so that it may have no problem.
                       type: boolean
@@ -2317,9 +2336,9 @@ spec:
                   type: object
                 type: array
               unrecovered:
-                description: >-
-                  The workloads that a finished run has left down. No run starts until each is
-                  back, or `resume` accepts them.
+                description: |-
+                  The workloads that a finished run has left down, and in any phase those that are away from their data. No run
+                  starts until each is back, or `resume` accepts them.
                 items:
                   description: >-
                     A problem at the end of a run that did not exist at its start, or has become
@@ -2345,6 +2364,19 @@ spec:
                       default: ""
                       description: The PascalCase reason.
                       type: string
+                    remedy:
+                      description: The command that resolves it, if there is one.
+                      nullable: true
+                      properties:
+                        advice:
+                          default: ""
+                          description: What it does, and when to run it.
+                          type: string
+                        command:
+                          default: ""
+                          description: A line for a shell.
+                          type: string
+                      type: object
                     unknown:
                       description: Whether the object could not be read, so that it may have no problem.
                       type: boolean
@@ -2414,8 +2446,8 @@ spec:
                       additionalProperties:
                         type: string
                       description: >-
-                        The host paths behind the claims of its evicted pods, by the claim's name. The
-                        map can be truncated.
+                        The host paths behind the claims of its pods on the node, by the claim's name.
+                        The map can be truncated.
                       type: object
                     kind:
                       description: The controller's kind, such as Deployment.
@@ -2430,6 +2462,11 @@ spec:
                       description: The number of its pods on the node at the cordon, if known.
                       format: int64
                       type: integer
+                    podNodes:
+                      additionalProperties:
+                        type: string
+                      description: "If it has data in a host path: the node with the data of each of its pods, by the pod's name."
+                      type: object
                     ready:
                       description: >-
                         The number of Ready pods across all nodes, including those on the node that

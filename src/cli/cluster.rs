@@ -357,6 +357,17 @@ impl Session {
         }
         Err(Failure::usage(unknown.to_string()).into())
     }
+
+    /// Like [`Self::maintenance`], but a node's run that still waits for a workload comes before a later request.
+    pub async fn run_to_accept(&self, name: &str) -> anyhow::Result<Maintenance> {
+        let run = self.maintenance(name).await?;
+        if run.name() == name || run.phase().is_in_flight() || !run.unrecovered().is_empty() {
+            return Ok(run);
+        }
+
+        let runs = self.newest(Some(name), MAX_SEARCHED).await?.runs;
+        Ok(runs.into_iter().find(|earlier| !earlier.unrecovered().is_empty()).unwrap_or(run))
+    }
 }
 
 /// The result of [`Session::newest`].

@@ -277,7 +277,8 @@ fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -
     let name = maintenance.name().to_owned();
     match maintenance.phase() {
         Phase::Succeeded => {
-            if let Some(regression) = maintenance.status.as_ref().and_then(|status| status.regressions.first()) {
+            let status = maintenance.status.iter();
+            for regression in status.flat_map(|status| status.away_from_data().chain(status.regressions.first())) {
                 terminal::stderr(&format!("{}\n", sanitize(&regression.next_step().to_string())))?;
             }
             return Ok(Exit::Success);

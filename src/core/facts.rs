@@ -78,7 +78,7 @@ pub use image::{ImageName, LocalImages};
 pub use job::Job;
 pub use kured_pod::{KuredPod, Resolver};
 pub use lease::{Leadership, Lease};
-pub use maintenance::{MaintenanceReport, MaintenanceSummary};
+pub use maintenance::{MaintenanceReport, MaintenanceSummary, Unrecovered};
 pub use manager::Manager;
 pub use mirror_pod::MirrorPod;
 pub use mount::Mount;

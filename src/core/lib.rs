@@ -22,6 +22,7 @@ pub mod gates;
 pub mod health;
 pub mod history;
 pub mod host;
+mod host_data;
 pub mod kured;
 pub mod matrix;
 pub mod meta;

@@ -51,13 +51,8 @@ pub use unclean::Damage;
 pub use wait::{Next, Wait};
 
 /// The reasons that a post-check reports and no gate does.
-pub const REASONS: &[Reason] = &[
-    Reason::RunHeld,
-    Reason::ClusterShutDown,
-    Reason::PodAwayFromData,
-    Reason::UncleanStop,
-    Reason::LoadBalancerWithoutAddress,
-];
+pub const REASONS: &[Reason] =
+    &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop, Reason::LoadBalancerWithoutAddress];
 
 /// The sources that `sample_workloads` reads.
 pub const WORKLOAD_SOURCES: [SourceId; 4] =

@@ -82,7 +82,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, outages, pre_pull, verification, workloads};
+use steps::{canary, denial, hooks, host, host_data, outages, pre_pull, verification, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -182,6 +182,9 @@ fn observe(run: &mut Run<'_>, phase: Phase) {
     host::observe(run);
     pre_pull::observe(run);
     hooks::evaluate(run);
+    if phase.is_in_flight() {
+        host_data::track(run);
+    }
 }
 
 /// Handles commands, steps the phase, and then does what follows from its decision. Breaks if the status is unusable.

@@ -106,7 +106,11 @@ impl Resume {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         let given = self.who.name()?;
-        let maintenance = session.maintenance(&self.name).await?;
+        let maintenance = if self.accept {
+            Box::pin(session.run_to_accept(&self.name)).await?
+        } else {
+            session.maintenance(&self.name).await?
+        };
         let name = maintenance.name().to_owned();
         let release = code!("maint release {}", quoted(&maintenance.spec.node_name));
         let kept_by_hold =
@@ -229,8 +233,8 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         _ if accept && maintenance.has_left_hold() => {
             Ok("accepted; the run continues as if verification had passed, and this is recorded")
         }
-        _ if accept && !maintenance.unrecovered().is_empty() => {
-            Ok("accepted; once the leader has recorded this, no node waits for the workloads that the run left down")
+        phase if accept && phase.is_terminal() && !maintenance.unrecovered().is_empty() => {
+            Ok("accepted; once the leader has recorded this, no node waits for the workloads of this run")
         }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         phase => Err(format!("the run is {phase}: only a Held run can be resumed")),

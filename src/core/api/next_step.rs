@@ -45,6 +45,11 @@ impl NextStep {
         Self::required(advice, accept_command(name))
     }
 
+    /// The alternative to the return of the pods that the finished run `name` has left away from their data.
+    pub fn to_accept_move(name: &str) -> Self {
+        Self::optional("If the data is not needed, accept the move", accept_command(name))
+    }
+
     /// A step that the user may take.
     pub fn optional(advice: impl Into<String>, command: Command) -> Self {
         Self { required: false, ..Self::required(advice, command) }
@@ -68,7 +73,10 @@ impl Maintenance {
 impl Regression {
     /// The step that leads to the remedy.
     pub fn next_step(&self) -> NextStep {
-        NextStep::required("Fix the new problem; see", Command::explain(&self.reason))
+        match &self.remedy {
+            Some(remedy) => NextStep::required(&remedy.advice, Command::new(&remedy.command)),
+            None => NextStep::required("Fix the new problem; see", Command::explain(&self.reason)),
+        }
     }
 }
 
@@ -81,14 +89,19 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => {
             let mut steps = run.finished();
             steps.extend(status.regressions.first().map(Regression::next_step));
-            if !status.unrecovered.is_empty() {
+            let down = status.left_down();
+            if !down.is_empty() {
                 // A retry would be blocked, but an uncordon may be all that the pods need.
                 let is_on_hold = status.outcome == Outcome::NodeOnHold && status.cordon_off_at.is_none();
                 if is_on_hold && let Some(uncordon) = steps.first_mut() {
                     uncordon.required = true;
                 }
                 let position = if is_on_hold || status.phase == Phase::Succeeded { steps.len() } else { 0 };
-                steps.insert(position, NextStep::for_unrecovered(name, &status.unrecovered));
+                steps.insert(position, NextStep::for_unrecovered(name, &down));
+            }
+            if status.away_from_data().next().is_some() {
+                steps.splice(..0, status.away_from_data().map(Regression::next_step));
+                steps.push(NextStep::to_accept_move(name));
             }
             steps.extend(run.newly_failing());
             steps.sort_by_key(|step| !step.required);

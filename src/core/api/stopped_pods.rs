@@ -36,6 +36,15 @@ pub struct WorkloadName {
     pub name: String,
 }
 
+impl WorkloadName {
+    /// Whether the replacement of its pod with this name has the same name.
+    pub fn keeps_name(&self, pod: &str) -> bool {
+        let is_generated = ["Deployment", "ReplicaSet", "ReplicationController", "DaemonSet", "Job"];
+        let is_numbered = pod.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+        is_numbered && !is_generated.contains(&self.kind.as_str())
+    }
+}
+
 /// As in `Deployment shop/web`.
 impl std::fmt::Display for WorkloadName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -74,8 +83,6 @@ impl StoppedPod {
 
     /// Whether its replacement has the same name, as the numbered members of a StatefulSet or a database do.
     pub fn keeps_name(&self) -> bool {
-        let is_generated = ["Deployment", "ReplicaSet", "ReplicationController", "DaemonSet", "Job"];
-        let is_numbered = self.name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
-        is_numbered && !is_generated.contains(&self.workload.kind.as_str())
+        self.workload.keeps_name(&self.name)
     }
 }

@@ -25,6 +25,7 @@ mod report;
 mod roll;
 mod skipped_check;
 mod stability;
+mod workload;
 
 use std::collections::BTreeMap;
 
@@ -51,13 +52,14 @@ pub use message::MessageTopic;
 pub use other_workloads::OtherWorkloads;
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
 pub use pre_pull::{PrePullStatus, PullState, PullStatus};
-pub use regression::Regression;
+pub use regression::{Regression, Remedy};
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
 };
 pub use roll::Roll;
 pub use skipped_check::SkippedCheck;
 pub use stability::StorageWait;
+pub use workload::WorkloadStatus;
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
 pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
@@ -242,6 +244,9 @@ pub struct MaintenanceStatus {
     /// When the run last entered Held. It stays set after the run resumes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_at: Option<Time>,
+    /// When a pod was last found to have left its data on the node. It stays set after the pod's return.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_left_at: Option<Time>,
     /// The deadline of the current phase. In Settling, progress extends it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline: Option<Time>,
@@ -326,7 +331,8 @@ pub struct MaintenanceStatus {
     /// Those of them that are down with a lasting error, as `Kind namespace/name`. Each has been notified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outages: Vec<String>,
-    /// The workloads that a finished run has left down. No run starts until each is back, or `resume` accepts them.
+    /// The workloads that a finished run has left down, and in any phase those that are away from their data. No run
+    /// starts until each is back, or `resume` accepts them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unrecovered: Vec<Regression>,
     /// The other workloads that are failing. Absent if the run does not compare them, as in a large cluster.
@@ -451,42 +457,6 @@ pub struct NodeStatus {
     /// The number of the node's pods in each workload, budget and database at the start. Set only if runs may overlap.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub members: BTreeMap<String, i64>,
-}
-
-/// A controller and its Ready pods before the drain.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct WorkloadStatus {
-    /// The controller's kind, such as Deployment.
-    pub kind: String,
-    /// The controller's namespace.
-    pub namespace: String,
-    /// The controller's name.
-    pub name: String,
-    /// The number of Ready pods across all nodes, including those on the node that were only briefly unready.
-    pub ready: i64,
-    /// The number of its pods on the node at the cordon, if known.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub on_node: i64,
-    /// The UIDs of the pods that `ready` does not count. The list can be truncated.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unready: Vec<String>,
-    /// The host paths behind the claims of its evicted pods, by the claim's name. The map can be truncated.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub host_paths: BTreeMap<String, String>,
-}
-
-impl WorkloadStatus {
-    /// Namespace, kind and name.
-    pub fn key(&self) -> (&str, &str, &str) {
-        (&self.namespace, &self.kind, &self.name)
-    }
-}
-
-impl std::fmt::Display for WorkloadStatus {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}/{}", self.kind, self.namespace, self.name)
-    }
 }
 
 /// The intent to perform the irreversible action.

@@ -10,7 +10,8 @@ use crate::text::quoted;
 
 /// The patch that gives all pods of a Deployment or StatefulSet a node selector for `node`. `None` for any other kind.
 ///
-/// It suits only a workload that has no pod with data on another node.
+/// It suits only a workload that has no pod with data on another node. One that is away from its data is pinned to
+/// the node with that data instead, so that no two messages contradict each other.
 pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &Facts) -> Option<Fix> {
     let resource = match kind {
         "Deployment" => "deployment",
@@ -18,6 +19,7 @@ pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &
         _ => return None,
     };
 
+    let node = facts.left_data(&format!("{kind} {namespace}/{name}")).map_or(node, |(run, _)| &run.node_name);
     let selector = node_selector(node, facts);
     let (key, value) = selector.split_once('=')?;
     let patch = json!({"spec": {"template": {"spec": {"nodeSelector": {key: value}}}}}).to_string();

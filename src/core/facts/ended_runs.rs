@@ -143,7 +143,7 @@ fn entry(run: &Maintenance, status: &MaintenanceStatus, until: Timestamp) -> Val
         },
         "status": {
             "phase": status.phase, "outcome": status.outcome, "reboots": status.reboots,
-            "stepStartedAt": status.step_started_at, "heldAt": status.held_at,
+            "stepStartedAt": status.step_started_at, "heldAt": status.held_at, "dataLeftAt": status.data_left_at,
             "window": status.window.as_ref().map(|window| json!({"opening": window.occurrence})),
             "node": status.node.as_ref().map(|node| json!({"bootIdBefore": node.boot_id_before})),
         },

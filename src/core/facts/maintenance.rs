@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
+use super::{Condition, Facts, Fields, Malformed, Metadata, Reboot, Request, TriState};
 use crate::api::v1alpha1::{CheckStatus, PullStatus, WorkloadStatus};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
@@ -69,12 +69,38 @@ pub struct MaintenanceSummary {
     pub replicated: Vec<WorkloadStatus>,
     /// The namespaces of `status.workloads`.
     pub workload_namespaces: BTreeSet<String>,
-    /// The object and the message of each entry in `status.unrecovered`.
-    pub unrecovered: Vec<(String, String)>,
+    /// `status.unrecovered`
+    pub unrecovered: Vec<Unrecovered>,
+    /// `status.dataLeftAt`: when a pod last left its data on the node.
+    pub data_left_at: Option<Timestamp>,
     /// The number of pods in `status.surges`.
     pub surges: usize,
     /// The pods, as `namespace/name`, whose surge the drain waited for when it failed.
     pub failed_surges: Vec<String>,
+}
+
+/// A workload that keeps other runs from starting.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unrecovered {
+    /// `Kind namespace/name`
+    pub object: String,
+    /// What is wrong with it.
+    pub message: String,
+    /// What resolves that.
+    pub needs: String,
+    /// Whether it is away from its data, as opposed to down.
+    pub is_away_from_data: bool,
+    /// `podNodes` of its entry in `status.workloads`.
+    pub pod_nodes: BTreeMap<String, String>,
+}
+
+impl Facts {
+    /// The run on whose node a workload has left its data, while it is away. `object` is `Kind namespace/name`.
+    pub fn left_data(&self, object: &str) -> Option<(&MaintenanceSummary, &Unrecovered)> {
+        let entries = self.maintenances.valid().flat_map(|run| run.unrecovered.iter().map(move |entry| (run, entry)));
+        let away = entries.filter(|(_, entry)| entry.is_away_from_data && entry.object == object);
+        away.min_by_key(|(run, _)| run.started_at)
+    }
 }
 
 /// Reads the name and the count of a workload that had several Ready pods.
@@ -112,8 +138,21 @@ fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
 }
 
 /// Reads `unrecovered` of a status.
-fn unrecovered(status: &Fields<'_>) -> Result<Vec<(String, String)>, Malformed> {
-    let read = |entry: &Fields<'_>| Ok((entry.str("object")?.to_owned(), entry.str("message")?.to_owned()));
+fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unrecovered>, Malformed> {
+    let name_of = |one: &Fields<'_>| {
+        Some(format!("{} {}/{}", one.str("kind").ok()?, one.str("namespace").ok()?, one.str("name").ok()?))
+    };
+    let read = |entry: &Fields<'_>| {
+        let object = entry.str("object")?;
+        let workload = workloads.iter().find(|workload| name_of(workload).as_deref() == Some(object));
+        Ok(Unrecovered {
+            object: object.to_owned(),
+            message: entry.str("message")?.to_owned(),
+            needs: entry.optional_str("needs")?.unwrap_or_default().to_owned(),
+            is_away_from_data: entry.optional_str("reason")? == Some(Reason::PodAwayFromData.as_str()),
+            pod_nodes: workload.map(|workload| workload.string_map("podNodes")).transpose()?.unwrap_or_default(),
+        })
+    };
     status.objects("unrecovered")?.iter().map(read).collect()
 }
 
@@ -150,6 +189,11 @@ impl MaintenanceSummary {
     /// Whether its duration suits an estimate: it succeeded without being Held, which includes the wait for an operator.
     pub fn is_typical(&self) -> bool {
         self.phase == Phase::Succeeded && self.held_at.is_none() && self.started_at.is_some()
+    }
+
+    /// When it was last held or a pod last left its data. Either stops the window, even if the run succeeds.
+    pub fn troubled_at(&self) -> Option<Timestamp> {
+        self.held_at.max(self.data_left_at)
     }
 
     /// Whether it is in a terminal phase.
@@ -219,7 +263,8 @@ impl Source for MaintenanceSummary {
                 .iter()
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
-            unrecovered: unrecovered(&status)?,
+            unrecovered: unrecovered(&status, &workloads)?,
+            data_left_at: status.optional_time("dataLeftAt")?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
             failed_surges: failed_surges(&status).unwrap_or_default(),
             phase: phase.unwrap_or("Pending").into(),
@@ -247,6 +292,8 @@ pub struct MaintenanceReport {
     pub routine: bool,
     /// The message of its finding that a workload has not recovered.
     pub unrecovered: Option<String>,
+    /// The message of its finding that a pod is away from its data.
+    pub away_from_data: Option<String>,
     /// Whether the user was told that a workload is down with an error that will not pass.
     pub has_broken_workload: bool,
 }
@@ -294,18 +341,18 @@ impl Source for MaintenanceReport {
         // No gate reads these, so invalid ones do not make the report unreadable.
         let findings = check.as_ref().and_then(|check| check.objects("findings").ok()).unwrap_or_default();
         let told = check.as_ref().and_then(|check| check.strings("told").ok()).unwrap_or_default();
-        let is_unrecovered =
-            |finding: &&Fields<'_>| blocker(finding).as_deref() == Some(Reason::WorkloadNotRecovered.as_str());
+        let message_of = |reason: Reason| {
+            let finding = findings.iter().find(|finding| blocker(finding).as_deref() == Some(reason.as_str()))?;
+            Some(finding.str("message").ok()?.to_owned())
+        };
         Ok(Self {
             metadata: Metadata::of(root)?,
             created: created.ok_or_else(|| metadata.malformed("creationTimestamp", "is missing"))?,
             kind: spec.str("kind")?.to_owned(),
             verdict: status.optional_str("verdict")?.map(str::to_owned),
             message: status.optional_str("message")?.unwrap_or_default().to_owned(),
-            unrecovered: findings
-                .iter()
-                .find(is_unrecovered)
-                .and_then(|finding| Some(finding.str("message").ok()?.to_owned())),
+            unrecovered: message_of(Reason::WorkloadNotRecovered),
+            away_from_data: message_of(Reason::PodAwayFromData),
             has_broken_workload: told.iter().any(|entry| entry == CheckStatus::TOLD_BROKEN),
             accepted_by: accepted_by(&spec, check.as_ref())?,
             routine: check.as_ref().map_or(Ok(None), |check| check.optional_bool("routine"))? == Some(true),

@@ -250,6 +250,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
         if let Some(until) = stops_until {
             let what = match maintenance.phase.get() {
                 Ok(Phase::Failed | Phase::Held) => format!("{}{outcome}", maintenance.phase),
+                _ if maintenance.held_at.is_none() => "the run in which a pod left its data".to_owned(),
                 _ => "Held earlier".to_owned(),
             };
             let consequence = if is_of_occurrence && until == open.occurrence.ends_at {
@@ -259,7 +260,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
             };
             let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
-            draft.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.held_at));
+            draft.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.troubled_at()));
         } else if maintenance.node_name == input.target && failures::was_cancelled_in(maintenance, &id) {
             let message =
                 format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");

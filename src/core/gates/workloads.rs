@@ -42,7 +42,7 @@
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
-//! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`
+//! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `PodAwayFromData.md`
 
 pub(crate) mod bystanders;
 mod capacity;
@@ -114,6 +114,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
         Reason::WorkloadNotRecovered,
+        Reason::PodAwayFromData,
         Reason::DeviceMissing,
         Reason::StatefulSetDegraded,
     ],

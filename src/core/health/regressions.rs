@@ -37,7 +37,7 @@ fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
     all.sort_by_key(|entry| std::cmp::Reverse(entry.ended));
     let mut seen = BTreeSet::new();
     all.retain(|&Open { regression, ended, .. }| {
-        // A later run sees the pod on its new node, and cannot tell that the data is on another.
+        // Earlier releases stored this. A later run cannot tell that the data is on another node than the pod.
         if regression.reason == Reason::HostPathDataLeftBehind.as_str() {
             return true;
         }

@@ -25,6 +25,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     }
     let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
+    problems.extend(input.maintenances.iter().flat_map(away_from_data));
     problems.extend(input.maintenances.iter().filter_map(outage));
     problems.extend(input.maintenances.iter().filter_map(unrecovered));
     problems.extend(overdue(input));
@@ -91,13 +92,29 @@ fn outage(maintenance: &Maintenance) -> Option<Problem> {
         .then(|| Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next))
 }
 
+/// One problem for each workload that is away from its data, because each has its own command.
+fn away_from_data(maintenance: &Maintenance) -> Vec<Problem> {
+    let Some(status) = &maintenance.status else { return Vec::new() };
+    let accept = maintenance.phase().is_terminal().then(|| NextStep::to_accept_move(maintenance.name()).to_string());
+
+    let problem = |entry: &Regression| {
+        let summary = format!("AWAY FROM ITS DATA on {}: {}", maintenance.spec.node_name, entry.object);
+        Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, entry.next_step())
+            .detail(if entry.remedy.is_some() { entry.message.clone() } else { entry.to_string() })
+            .detail(accept.clone().unwrap_or_default())
+            .since(status.data_left_at.as_ref().and_then(Time::instant))
+    };
+    status.away_from_data().map(problem).collect()
+}
+
 /// The workloads that a finished run has left down.
 fn unrecovered(maintenance: &Maintenance) -> Option<Problem> {
-    let workloads = Some(maintenance.unrecovered()).filter(|workloads| !workloads.is_empty())?;
+    let workloads =
+        maintenance.status.as_ref().map(MaintenanceStatus::left_down).filter(|workloads| !workloads.is_empty())?;
     let names = list(workloads.iter().map(|workload| &workload.object), MAX_NAMES);
-    let state = if Regression::are_unread(workloads) { "RECOVERY UNKNOWN" } else { "NOT RECOVERED" };
+    let state = if Regression::are_unread(&workloads) { "RECOVERY UNKNOWN" } else { "NOT RECOVERED" };
     let summary = format!("{state} since the run of {}: {names}", maintenance.spec.node_name);
-    let next = NextStep::for_unrecovered(maintenance.name(), workloads);
+    let next = NextStep::for_unrecovered(maintenance.name(), &workloads);
     let problem = Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next);
     let details = workloads.iter().map(|workload| workload.message.clone()).collect();
     Some(Problem { details, ..problem }.since(entered(maintenance)))

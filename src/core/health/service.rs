@@ -173,6 +173,11 @@ fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
         return None;
     }
     let command = command!("maint report {}", quoted(&report.metadata.name));
+    if let (Some(message), None) = (&report.away_from_data, &report.accepted_by) {
+        let (summary, next) = ("AWAY FROM ITS DATA: a pod has moved", NextStep::required("For the faults", command));
+        let problem = Problem::new(ProblemKind::CheckFailed, Level::Broken, summary, next);
+        return Some(problem.detail(message).since(Some(report.created)));
+    }
     if report.verdict.is_none() {
         return awaited_workloads(report, command);
     }

@@ -108,7 +108,7 @@ impl FinishedRuns {
     /// The latest runs of the last day that did not simply succeed. They block, so a user may delete them, and kured's
     /// queries are recorded in them. Also the runs that wait for a workload.
     pub fn may_change(&self, now: Timestamp) -> impl Iterator<Item = &str> {
-        let blocks = |run: &&MaintenanceSummary| run.phase != Phase::Succeeded || run.held_at.is_some();
+        let blocks = |run: &&MaintenanceSummary| run.phase != Phase::Succeeded || run.troubled_at().is_some();
         let mut runs: Vec<&MaintenanceSummary> =
             self.runs().filter(blocks).filter(|run| run.ended() > Some(after(now, -DAY))).collect();
         runs.sort_by_key(|run| run.ended());
@@ -170,7 +170,7 @@ type Member<'a> = (Series<'a>, usize, Option<i64>);
 
 fn of_node(run: &MaintenanceSummary, is_recent: bool, is_latest_boot: bool) -> impl Iterator<Item = Member<'_>> {
     let (node, created, ended) = (run.node_name.as_str(), newest(run.created), newest(run.ended()));
-    let of_window = Series::Window(node, run.occurrence.as_deref(), run.phase.as_str(), run.held_at.is_some());
+    let of_window = Series::Window(node, run.occurrence.as_deref(), run.phase.as_str(), run.troubled_at().is_some());
     let members = [
         (true, (Series::Created(node), repeats::MAX_COUNTED + 2, created)),
         (true, (ended_series(node, run), 1, ended)),

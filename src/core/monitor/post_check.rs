@@ -14,10 +14,13 @@ use crate::api::{
 };
 use crate::command;
 use crate::config::Severity;
+use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
 use crate::notification::{self, Notification};
-use crate::post_check::{CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine};
+use crate::post_check::{
+    CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, pods_away_from_data,
+};
 use crate::text::{list, plural};
 use crate::working::Fault;
 
@@ -196,6 +199,11 @@ fn handle_failure(
     let verdict = found.verdict;
     let failures: Vec<&FindingStatus> = all.iter().filter(|finding| finding.blocks()).collect();
     let worst = failures.first().map_or_else(String::new, |failure| format!("{} ({})", failure.gate, failure.reason));
+
+    let has_failed_pods = failures.iter().any(|failure| failure.gate == PODS);
+    let away = if has_failed_pods { pods_away_from_data(input.facts, input.settings) } else { Vec::new() };
+    notify_of_moved_pods(input, update, check, &away);
+
     let was_failed = is_failed(&update.1);
     let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
     if !was_failed && (!is_late || input.is_run_active()) {
@@ -211,21 +219,41 @@ fn handle_failure(
     update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
     let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason.to_string()));
     if is_new {
-        check.told = failures.iter().map(|failure| failure.reason.to_string()).collect();
+        check.told.retain(|told| told.starts_with(CheckStatus::TOLD_AWAY));
+        check.told.extend(failures.iter().map(|failure| failure.reason.to_string()));
         check.told.extend(sweep::broken_paths(input));
     }
     let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
     let gate = failures.first().map_or("", |failure| failure.gate.as_str());
+    let cause = away_headline(&away).unwrap_or_else(|| gate.to_owned());
     let failed = Notification::new(
         MessageKind::PostCheck,
         severity,
-        headline(&format!("post-check {how}: {gate}"), check, found),
+        headline(&format!("post-check {how}: {cause}"), check, found),
     )
     .line(format!("trigger: {}", check.cause))
     .line(format!("maint restarted nothing{meanwhile}"))
     .needs_action(acceptance(&update.0).is_none());
     let failed = reports::with_failures(failed, update, &failures);
     reports::notify_failure(update, failed, is_new, input);
+}
+
+fn away_headline(away: &[AwayFromData]) -> Option<String> {
+    host_data::headline(away.iter().map(|one| one.workload.to_string()))
+}
+
+/// Tells the user at once of each workload that is away from its data, because no wait brings it back.
+fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, away: &[AwayFromData]) {
+    let subjects = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload));
+    let new: Vec<String> = subjects.filter(|subject| !check.told.contains(subject)).collect();
+    if new.is_empty() || acceptance(&update.0).is_some() {
+        return;
+    }
+    check.told.extend(new);
+
+    let headline = format!("{} since the shutdown", away_headline(away).unwrap_or_default());
+    let described = away.iter().map(|one| (one.to_string(), one.remedy(input.facts, input.now)));
+    reports::queue(update, host_data::alert(MessageKind::PostCheck, headline, described.collect()), input);
 }
 
 /// Tells the user of a workload whose error will not pass, as early as a run does. The post-check goes on until its deadline.

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 
 use super::state::Run;
-use super::steps::{host, other_workloads, regressions, workloads};
+use super::steps::{host, host_data, other_workloads, regressions, workloads};
 use super::transition::{Flow, Transition};
 use crate::api::v1alpha1::HeldFrom;
 use crate::api::{Lenient, Outcome, Phase, Time, after};
@@ -122,6 +122,7 @@ impl Run<'_> {
         }
         self.status.outcome = outcome;
         self.enter_with_findings(phase, why.clone());
+        self.status.message.extend(host_data::headline(&self.status).map(|away| format!("; {away}")));
         self.status.message.push_str(&unrecovered);
         self.status.message.push_str(&new_problems);
         self.notify_ended(phase, &why);

@@ -8,8 +8,8 @@ use super::steps::workloads::MAX_IN_HEADLINE;
 use super::steps::{hooks, host, host_data, other_workloads, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
-    Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason, Strategy, Time,
-    Trigger, explain_run, next_steps,
+    Attention, Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason,
+    Strategy, Time, Trigger, explain_run, next_steps,
 };
 use crate::command;
 use crate::command::Command;
@@ -174,7 +174,7 @@ impl Run<'_> {
         repeated.filter_map(|entry| entry.created_at.instant()).filter(|at| resumed < Some(*at)).last()
     }
 
-    /// Reports the result, which resolves every open notification of the run.
+    /// Reports the result, which resolves every open notification of the run but that of a pod away from its data.
     pub fn notify_ended(&mut self, phase: Phase, why: &str) {
         let explanation = self.store_explanation(Vec::new());
         let is_explained = explanation.is_some();
@@ -205,7 +205,12 @@ impl Run<'_> {
             None if ended.severity == Severity::Info => ended,
             None => ended.command(self.show_command()),
         };
-        let ended = ended.resolves(notification::open(&self.status.outbox));
+
+        let alerts = host_data::open_alerts(self);
+        if !alerts.is_empty() {
+            ended = ended.attention(Attention::Now);
+        }
+        let ended = ended.resolves(notification::open(&self.status.outbox).filter(|entry| !alerts.contains(entry)));
         self.notify(ended);
     }
 
@@ -221,11 +226,9 @@ impl Run<'_> {
 
     /// The part of a headline about the workloads that the run has stopped, and that are not back. Empty if all are.
     fn unrecovered(&self) -> String {
-        if self.status.unrecovered.is_empty() {
-            return String::new();
-        }
-        let names = list(self.status.unrecovered.iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
-        format!("; waiting for {names} to recover")
+        let names = list(self.status.left_down().iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
+        let down = (!names.is_empty()).then(|| format!("waiting for {names} to recover"));
+        host_data::headline(&self.status).iter().chain(&down).flat_map(|part| ["; ", part]).collect()
     }
 
     fn newly_failing(&self) -> Option<String> {

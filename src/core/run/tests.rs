@@ -16,6 +16,7 @@ mod grant;
 mod happy;
 mod hooks;
 mod host;
+mod host_data;
 mod incidents;
 mod kured;
 mod kured_flags;

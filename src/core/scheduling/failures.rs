@@ -1,4 +1,4 @@
-//! How long a run that failed or was held keeps other unattended runs from starting.
+//! How long a run that failed, was held or parted a pod from its data keeps other unattended runs from starting.
 //!
 //! It stops the window occurrence in which it started. It also stops the open period in which it failed, which may
 //! consist of several windows, for at most a day. That limit lets a window that never closes recover.
@@ -35,11 +35,11 @@ pub(crate) fn stops_until(
 ) -> Option<Timestamp> {
     let is_failing = run.phase == Phase::Failed || run.phase == Phase::Held;
     let is_unattended = run.occurrence.is_some() || counts_as_unattended(run);
-    if !is_unattended || (!is_failing && run.held_at.is_none()) {
+    if !is_unattended || (!is_failing && run.troubled_at().is_none()) {
         return None;
     }
     let of_occurrence = (run.occurrence == Some(open.occurrence.id())).then_some(open.occurrence.ends_at);
-    let failed_at = run.held_at.max(run.step_started.filter(|_| is_failing));
+    let failed_at = run.troubled_at().max(run.step_started.filter(|_| is_failing));
     // The period also extends over the windows of other pools.
     let since = match settings.schedule().state(now) {
         WindowState::Open(of_cluster) => of_cluster.since.min(open.since),

@@ -77,6 +77,8 @@ pub struct CheckStatus {
 impl CheckStatus {
     /// The entry in `told` for the notification of the workloads that a boot has broken.
     pub const TOLD_BROKEN: &'static str = "broken workloads";
+    /// The start of the entry in `told` for a workload that is away from its data.
+    pub const TOLD_AWAY: &'static str = "away from its data: ";
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::api::stored_text;
+use super::MaintenanceStatus;
+use crate::api::{Reason, stored_text};
 
 /// A problem at the end of a run that did not exist at its start, or has become worse.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -22,9 +23,39 @@ pub struct Regression {
     /// Whether the object could not be read, so that it may have no problem.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unknown: bool,
+    /// The command that resolves it, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Remedy>,
+}
+
+/// A command for the user.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Remedy {
+    /// What it does, and when to run it.
+    pub advice: String,
+    /// A line for a shell.
+    pub command: String,
+}
+
+impl MaintenanceStatus {
+    /// The entries of `unrecovered` for the workloads that are away from their data.
+    pub fn away_from_data(&self) -> impl Iterator<Item = &Regression> {
+        self.unrecovered.iter().filter(|entry| entry.is_away_from_data())
+    }
+
+    /// The other entries of `unrecovered`.
+    pub fn left_down(&self) -> Vec<Regression> {
+        self.unrecovered.iter().filter(|entry| !entry.is_away_from_data()).cloned().collect()
+    }
 }
 
 impl Regression {
+    /// Whether it is about a workload that is away from its data.
+    pub fn is_away_from_data(&self) -> bool {
+        self.reason == Reason::PodAwayFromData.as_str()
+    }
+
     /// Whether none of these workloads was seen to be down.
     pub(crate) fn are_unread(workloads: &[Self]) -> bool {
         workloads.iter().all(|workload| workload.unknown || stored_text::is_unread(&workload.message))

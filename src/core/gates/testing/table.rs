@@ -151,7 +151,7 @@ const WITHOUT_ROW: &[Reason] = {
     &[
         BreakerOpen, EtcdMembersUnknown, IdentityProviderOnlyOnTarget, JobRunningOnTarget, KuredAlertActive,
         KuredVersionUnknown, NoRoomElsewhere, NodeAddressChanged, OwnPodCannotRestart, ParallelRunConflict,
-        PoolCanaryPending, PoolSoaking, WebhookOnlyOnTarget, WorkloadNotRecovered,
+        PoolCanaryPending, PoolSoaking, WebhookOnlyOnTarget, WorkloadNotRecovered, PodAwayFromData,
         DeviceMissing, KuredBlockingPod, HostDeviceLeftBehind, ImagePullFailed,
     ]
 };

@@ -246,6 +246,10 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
             .cluster(|w| run_status(w, "worker1", CURRENT, &json!({"heldAt": "2026-11-30T00:50:00Z"})))
             .input(|c| limit(c, 3))
             .blocks(WindowStopped, "Maintenance run-1 on worker1 was Held earlier in window nightly-2026-11-29"),
+        when("a pod left its data in one, and is back")
+            .cluster(|w| run_status(w, "worker1", CURRENT, &json!({"dataLeftAt": "2026-11-30T00:50:00Z"})))
+            .input(|c| limit(c, 3))
+            .blocks(WindowStopped, "Maintenance run-1 on worker1 was the run in which a pod left its data in window"),
         when("one failed in another window")
             .cluster(|w| run_status(w, "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})))
             .input(|c| limit(c, 3))

@@ -1,4 +1,4 @@
-//! Keeps a run from starting while a finished run has left a workload down.
+//! Keeps a run from starting while another has left a workload down, or away from its data.
 
 use crate::api::{Evidence, Reason, SourceId, Status, accept_command};
 use crate::gates::support::reading::installed;
@@ -12,13 +12,17 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let continues_work = run.node_name == input.target
             && input.facts.nodes.named(input.target).is_some_and(|node| node.unschedulable);
         let status = if continues_work { Status::Warn } else { Status::Block };
-        for (object, message) in &run.unrecovered {
-            let message = format!("since the run of {}, {message}", run.node_name);
-            let evidence = Evidence::new(object, "recovered", "false", "true");
-            let needs = format!("the workload's recovery, or {}", accept_command(&run.metadata.name).code());
-            draft.push(
-                Problem::new(status, Reason::WorkloadNotRecovered, message, evidence).since(run.ended()).needs(needs),
-            );
+        for entry in &run.unrecovered {
+            let accept = accept_command(&run.metadata.name).code();
+            let (reason, needs) = match (entry.is_away_from_data, run.is_finished()) {
+                (true, true) => (Reason::PodAwayFromData, format!("{}. To accept the move: {accept}", entry.needs)),
+                (true, false) => (Reason::PodAwayFromData, entry.needs.clone()),
+                (false, _) => (Reason::WorkloadNotRecovered, format!("the workload's recovery, or {accept}")),
+            };
+
+            let message = format!("since the run of {}, {}", run.node_name, entry.message);
+            let evidence = Evidence::new(&entry.object, "recovered", "false", "true");
+            draft.push(Problem::new(status, reason, message, evidence).since(run.ended()).needs(needs));
         }
     }
 }

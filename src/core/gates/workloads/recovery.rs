@@ -181,7 +181,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
             ready: workload.count(counts) + returning,
             on_node: workload.count(|pod| is_affected(&pod)),
             unready: unready.map(|pod| pod.metadata.uid.clone()).collect(),
-            host_paths: BTreeMap::new(),
+            ..WorkloadStatus::default()
         }
     };
     Ok(workloads

@@ -259,3 +259,40 @@ fn a_workload_with_a_lasting_error_is_told_before_the_deadline_of_the_post_check
     lifts_after(&mut leader, 200);
     assert!(leader.notifications()[1].starts_with("post-check"), "its result follows: {:?}", leader.notifications());
 }
+
+#[test]
+fn a_pod_that_has_started_away_from_its_data_is_told_at_once_and_fails_the_status() {
+    let mut leader = Leader::new();
+    leader.mutate = |case| case.settings.monitor.post_check_timeout_seconds = 600;
+    let workload = json!({"namespace": "shop", "kind": "Deployment", "name": "web"});
+    let old = json!({"workload": workload, "name": "old", "node": "worker2", "template": "", "dataPaths": ["/srv"]});
+    leader.set_control(&json!({
+        "shutdown": json!({"by": "anna", "since": ago(900), "boots": {}, "hasEnded": true}).to_string(),
+        "shutdown-pods": json!({"since": ago(900), "pods": [old]}).to_string(),
+    }));
+
+    let mut pod = crate::testing::pod("new");
+    pod["metadata"]["labels"]["pod-template-hash"] = json!("1");
+    pod["spec"] = json!({"nodeName": "worker1", "volumes": [{"name": "a", "hostPath": {"path": "/srv"}}],
+        "containers": [{"volumeMounts": [{"name": "a"}]}]});
+    leader.world.set(SourceId::WorkloadPods, &[pod]);
+    leader.boots("worker2");
+
+    leader.poll_times(4, leader.mutate);
+    let sent = leader.notifications();
+    let is_it = |text: &str| text.starts_with("Deployment shop/web is away from its data") && text.contains(" patch ");
+    assert!(matches!(sent[..], [only] if is_it(only)), "{sent:?}");
+
+    let mut case = leader.world.case();
+    case.facts.maintenance_reports = valid(&[serde_json::to_value(&leader.reports[0]).expect("JSON")]);
+    let health = assess(&HealthInput {
+        facts: &case.facts,
+        lease: &Observation::NotQueried,
+        maintenances: &[],
+        reports: &[],
+        errors: &[],
+        settings: &case.settings,
+        now: now(),
+    });
+    assert_eq!(health.find(ProblemKind::CheckFailed).map(|problem| problem.level.status()), Some(Status::Block));
+}

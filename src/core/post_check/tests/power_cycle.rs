@@ -280,7 +280,7 @@ fn a_pod_that_has_started_away_from_its_host_data_blocks_until_the_workloads_are
         let (found, message) = status_of(&mut world, "pods");
         assert_eq!(found, status, "{message}");
         assert_eq!(
-            message.contains("its data is in /srv on worker2") && message.contains("To bring it back"),
+            message.contains("its data is in /srv on worker2") && message.contains("To bring shop/web-1 back"),
             status == Block
         );
     }

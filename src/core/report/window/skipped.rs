@@ -51,6 +51,7 @@ fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
         let what = match maintenance.phase() {
             Phase::Failed => format!("failed ({})", status.outcome),
             Phase::Held => format!("is held ({})", status.outcome),
+            _ if status.data_left_at.is_some() => "parted a pod from its data".to_owned(),
             _ => format!("was {}", earlier_hold(status)?),
         };
         Some(format!("the run on {} {what}, so no other run started", maintenance.spec.node_name))

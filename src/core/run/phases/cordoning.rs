@@ -6,7 +6,7 @@ use crate::gates::recovery;
 use crate::mutant;
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, drain, hooks, other_workloads, preconditions, preflight};
+use crate::run::steps::{cordon, drain, hooks, host_data, other_workloads, preconditions, preflight};
 use crate::run::transition::{Next, back_out, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -45,6 +45,7 @@ fn prepare_drain(run: &mut Run<'_>, node: &Node) -> Next {
         Ok(workloads) => run.status.workloads = workloads,
         Err(why) => return preconditions::wait_while_blocked(run, &why),
     }
+    host_data::record_nodes(run);
     other_workloads::record(run);
     run.start_downtime();
     // From here on, kured has observed the cordon when it queries.

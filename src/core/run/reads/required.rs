@@ -10,7 +10,7 @@ use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
 use crate::run::steps::drain::storage;
-use crate::run::steps::{hooks, host};
+use crate::run::steps::{hooks, host, host_data};
 use crate::{gates, mutant};
 
 /// The sources that show whether the replacement of a released pod serves.
@@ -193,11 +193,19 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         let is_due = matches!(phase, Phase::Settling | Phase::BackingOut)
             || (phase == Phase::Held && maintenance.spec.cancel.is_some())
             || !status.unrecovered.is_empty()
-            || (phase.is_in_flight() && !status.outages.is_empty())
+            || (phase.is_in_flight() && (!status.outages.is_empty() || host_data::is_at_risk(status)))
             || unsettled
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
         is_due && (!status.workloads.is_empty() || status.other_workloads.is_some())
     });
+    if phase == Phase::Cordoning {
+        // Shows the claims that are host paths.
+        sources.insert(SourceId::PersistentVolumes);
+    }
+    if maintenance.status.as_ref().is_some_and(|status| status.away_from_data().next().is_some()) {
+        // The remedy removes no cordon while kured holds its lock for the node.
+        sources.insert(SourceId::DaemonSets);
+    }
     if phase == Phase::Cordoning || checks_recovery {
         sources.extend(gates::recovery::READS);
     }

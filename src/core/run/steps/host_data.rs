@@ -1,26 +1,34 @@
-//! Finds the pods that a run has moved away from a host path. They can be Ready without their data, so no gate notices.
+//! Reports a pod that was replaced on another node than the one with its host path, whether the run evicted it or not.
+//!
+//! Its workload is in `status.unrecovered` from that moment until a pod is Ready on the node again. The run goes on,
+//! because the pod can return only after the uncordon.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::v1alpha1::{Regression, WorkloadStatus};
-use crate::api::{Finding, GateId, Moment, Reason};
-use crate::drain::{claimed_data_paths, data_paths, node_selector};
-use crate::facts::Pod;
-use crate::gates::recovery;
-use crate::notification::started_at;
+use crate::api::v1alpha1::{MaintenanceStatus, OutboxEntry, Regression, Remedy, WorkloadStatus};
+use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Time, WorkloadName};
+use crate::config::Severity;
+use crate::drain::{claimed_data_paths, data_paths};
+use crate::facts::{Facts, Pod};
+use crate::gates::recovery::{self, Workload};
+use crate::host_data::{self, AwayFromData, Comparison, Place};
+use crate::notification::{Notification, started_at};
 use crate::run::state::Run;
-use crate::text::list;
 
-/// The most paths that a message names.
-const MAX_PATHS: usize = 3;
+const REASON: Reason = Reason::PodAwayFromData;
+/// The most pods that a notification describes.
+const MAX_DESCRIBED: usize = 3;
 /// The most paths that are stored for a workload.
-const MAX_STORED: usize = 20;
+const MAX_PATHS: usize = 20;
+/// The most pods of a workload whose nodes are stored.
+const MAX_PODS: usize = 50;
 
 /// The gates' warnings about such moves, for the notification of the start. A run that is held has no result for hours.
 pub fn expected(run: &Run<'_>) -> Vec<String> {
     let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(Finding::lasting_effects);
     let mut moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
-    let mut lines: Vec<_> = moves.by_ref().take(MAX_PATHS).map(|part| format!("warning: {}", part.message)).collect();
+    let mut lines: Vec<_> =
+        moves.by_ref().take(MAX_DESCRIBED).map(|part| format!("warning: {}", part.message)).collect();
 
     if moves.next().is_some() {
         lines.push("warning: further pods can move away from their host paths too".to_owned());
@@ -28,53 +36,179 @@ pub fn expected(run: &Run<'_>) -> Vec<String> {
     lines
 }
 
-/// Stores the host paths behind the claims of a pod that is being evicted. The end of a run does not read the volumes.
-pub fn record(run: &mut Run<'_>, pod: &Pod) {
+/// At the cordon: stores where the pods are of each workload that has data on the node.
+pub fn record_nodes(run: &mut Run<'_>) {
     let facts = run.input.facts;
-    let workload = run.status.workloads.iter_mut().find(|workload| recovery::belongs_to(pod, workload, facts));
-    let Some(WorkloadStatus { host_paths, .. }) = workload else { return };
-
-    let claimed = claimed_data_paths(pod, facts).take(MAX_STORED.saturating_sub(host_paths.len()));
-    host_paths.extend(claimed.map(|(claim, path)| (claim.clone(), path.clone())));
+    for pod in facts.target_pods.valid().filter(|pod| !data_paths(pod, facts).is_empty()) {
+        if let Some(workload) = run.status.workloads.iter_mut().find(|one| recovery::belongs_to(pod, one, facts)) {
+            workload.pod_nodes = pod_nodes(workload, facts);
+        }
+    }
 }
 
-/// One problem for each workload that writes to a host path, and has a new pod elsewhere in place of one on the node.
-pub fn left_behind(run: &Run<'_>) -> Vec<Regression> {
-    crate::mutant!(HidesMovedData => return Vec::new());
-    run.status.workloads.iter().filter_map(|workload| of_workload(run, workload)).collect()
-}
-
-fn of_workload(run: &Run<'_>, workload: &WorkloadStatus) -> Option<Regression> {
-    let (facts, node) = (run.input.facts, run.node_name());
-    let pods = recovery::live_pods(workload, facts);
-    let (here, elsewhere): (Vec<&Pod>, Vec<&Pod>) = pods.iter().partition(|pod| pod.node_name.as_deref() == Some(node));
-    // A workload whose pod arrived after the cordon has no count.
-    if i64::try_from(here.len()).is_ok_and(|count| count >= workload.on_node.max(1)) {
-        return None;
+fn pod_nodes(workload: &WorkloadStatus, facts: &Facts) -> BTreeMap<String, String> {
+    // A pod that is away already has its data where the earlier run found it.
+    if let Some((_, earlier)) = facts.left_data(&workload.to_string()) {
+        return earlier.pod_nodes.clone();
     }
 
-    let started = started_at(&run.status);
-    let mut new = elsewhere.into_iter().filter(|pod| pod.metadata.created >= started);
-    let (other, paths) = new.find_map(|pod| {
-        let stored = pod.placement.lasting_claims().filter_map(|claim| workload.host_paths.get(claim).cloned());
-        let paths: BTreeSet<String> = data_paths(pod, facts).into_iter().chain(stored).collect();
-        pod.node_name.as_ref().filter(|_| !paths.is_empty()).map(|other| (other, list(paths, MAX_PATHS)))
-    })?;
+    let pods = recovery::live_pods(workload, facts);
+    if pods.len() > MAX_PODS {
+        return BTreeMap::new();
+    }
+    pods.iter().filter_map(|pod| Some((pod.metadata.name.clone(), pod.node_name.clone()?))).collect()
+}
 
-    // A nodeSelector would take the other replicas away from their data.
-    let remedy = match (pods.len(), workload.ready) {
-        (1, ..=1) => format!(
-            "a nodeSelector for the node with its data ({} if this was its first move)",
-            node_selector(node, facts)
-        ),
-        _ => "its data in a volume that follows the pod".to_owned(),
-    };
-    Some(Regression {
-        gate: GateId::Workloads.as_str().to_owned(),
-        reason: Reason::HostPathDataLeftBehind.as_str().to_owned(),
-        object: workload.to_string(),
-        message: format!("a pod of {workload} moved to {other}, away from host path {paths} on {node}"),
-        needs: format!("{remedy}, unless all nodes share that storage"),
-        unknown: false,
+/// Stores the host paths behind the claims of a pod on the node. The phases after the drain do not read the volumes.
+pub fn record_paths(run: &mut Run<'_>, pod: &Pod) {
+    let facts = run.input.facts;
+    for (claim, path) in claimed_data_paths(pod, facts) {
+        let workload = run.status.workloads.iter_mut().find(|workload| recovery::belongs_to(pod, workload, facts));
+        if let Some(workload) = workload.filter(|workload| workload.host_paths.len() < MAX_PATHS) {
+            workload.host_paths.insert(claim.clone(), path.clone());
+        }
+    }
+}
+
+/// Whether a pod could leave its data in any phase of the run, so that each step must read the workloads.
+pub fn is_at_risk(status: &MaintenanceStatus) -> bool {
+    status.workloads.iter().any(|workload| !workload.pod_nodes.is_empty() || !workload.host_paths.is_empty())
+}
+
+/// Updates the workloads that are away from their data, and notifies of changes. A failed read changes nothing.
+pub fn track(run: &mut Run<'_>) {
+    crate::mutant!(HidesMovedData => return);
+    let (facts, followed) = (run.input.facts, followed(run));
+    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
+    let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
+    if followed.is_empty() || !is_read || facts.nodes.known().is_none() {
+        return;
+    }
+
+    let mut all =
+        recovery::group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect());
+    let before: Vec<Regression> = run.status.away_from_data().cloned().collect();
+    let (mut entries, mut new) = (Vec::new(), Vec::new());
+    for recorded in followed {
+        let object = recorded.to_string();
+        let known = before.iter().find(|known| known.object == object);
+        let workload = all.remove(&recorded.key()).unwrap_or_default();
+        let Some(entry) = examine(run, recorded, &workload, known.is_some()) else { continue };
+
+        if known.is_none() {
+            new.push(entry.message.clone());
+        }
+        // An outdated CRD drops the remedy, which must not cause a write in each step.
+        let same = known.filter(|known| known.message == entry.message && known.needs == entry.needs);
+        entries.push(same.cloned().unwrap_or(entry));
+    }
+
+    let has_ended = entries.is_empty() && !before.is_empty();
+    run.status.unrecovered.retain(|entry| !entry.is_away_from_data());
+    run.status.unrecovered.splice(..0, entries);
+    if !new.is_empty() {
+        report(run, new);
+    } else if has_ended {
+        report_end(run);
+    }
+}
+
+/// The workloads to examine. A finished run answers only for those that it still waits for.
+fn followed<'r>(run: &'r Run<'_>) -> Vec<&'r WorkloadStatus> {
+    let is_awaited = |object: String| run.status.unrecovered.iter().any(|entry| entry.object == object);
+    let is_in_flight = run.status.phase.effective().is_in_flight();
+    run.status.workloads.iter().filter(|workload| is_in_flight || is_awaited(workload.to_string())).collect()
+}
+
+/// The entry of a workload that is away from its data, or was and is not back yet.
+fn examine(run: &Run<'_>, recorded: &WorkloadStatus, workload: &Workload<'_>, was_away: bool) -> Option<Regression> {
+    let (facts, node) = (run.input.facts, run.node_name());
+    let is_returning =
+        |pod: &Pod| was_away && recorded.ready > 0 && pod.node_name.as_deref() == Some(node) && !pod.is_ready();
+    let is_placed = |pod: &Pod| pod.is_live() && pod.node_name.is_some() && !is_returning(pod);
+    let pods: Vec<&Pod> = workload.pods.iter().copied().filter(|pod| is_placed(pod)).collect();
+
+    let WorkloadStatus { namespace, kind, name, .. } = recorded;
+    let name = WorkloadName { namespace: namespace.clone(), kind: kind.clone(), name: name.clone() };
+    let comparison = Comparison::of(name, &places(run, recorded, &pods), &pods);
+    let away = comparison.away(facts, run.input.settings, |place, pod| {
+        if place.node == node { paths(pod, recorded, facts) } else { Vec::new() }
+    });
+    if let Some(first) = away.first() {
+        return Some(away_entry(run, recorded, first));
+    }
+
+    // The remedy deletes the pod, and its replacement can go to the wrong node again.
+    let lacks_pod = workload.count(is_placed) < workload.wanted(kind).unwrap_or(recorded.ready);
+    (was_away && lacks_pod && comparison.is_vacant(node)).then(|| {
+        let needs = format!("a Ready pod on {node}, which must be Ready and uncordoned for that");
+        entry(recorded, format!("{recorded} is not back with its data on {node} yet"), needs)
     })
+}
+
+/// Where the pods of a workload were at the cordon.
+fn places<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus, pods: &[&'a Pod]) -> Vec<Place<'a>> {
+    if !recorded.pod_nodes.is_empty() {
+        return recorded.pod_nodes.iter().map(|(pod, node)| Place { pod, node }).collect();
+    }
+
+    // Without that record, as in a run of an earlier release, the pods that are older than the run show the other nodes.
+    let (node, started) = (run.node_name(), started_at(&run.status));
+    let older = pods.iter().filter(|pod| pod.metadata.created < started).filter_map(|pod| pod.node_name.as_deref());
+    // A workload whose pod arrived after the cordon has no count.
+    let here = (0..recorded.on_node.max(1)).take(MAX_PODS).map(|_| node);
+    older.filter(|other| *other != node).chain(here).map(|node| Place { pod: "", node }).collect()
+}
+
+fn paths(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) -> Vec<String> {
+    let stored = pod.placement.lasting_claims().filter_map(|claim| recorded.host_paths.get(claim).cloned());
+    let all: BTreeSet<String> = data_paths(pod, facts).into_iter().chain(stored).collect();
+    all.into_iter().collect()
+}
+
+fn away_entry(run: &Run<'_>, recorded: &WorkloadStatus, away: &AwayFromData) -> Regression {
+    let step = away.remedy(run.input.facts, run.input.now);
+    let needs = format!("its return. {}: {}", step.advice, step.command.code());
+    let remedy = Remedy { command: step.command.line().to_owned(), advice: step.advice };
+    Regression { remedy: Some(remedy), ..entry(recorded, away.to_string(), needs) }
+}
+
+fn entry(recorded: &WorkloadStatus, message: String, needs: String) -> Regression {
+    let (gate, reason) = (GateId::Workloads.as_str().to_owned(), REASON.as_str().to_owned());
+    Regression { gate, reason, object: recorded.to_string(), message, needs, ..Regression::default() }
+}
+
+/// The part of a headline about the workloads that are away.
+pub fn headline(status: &MaintenanceStatus) -> Option<String> {
+    host_data::headline(status.away_from_data().map(|entry| entry.object.clone()))
+}
+
+/// The open notifications of workloads that are away.
+pub fn open_alerts(run: &Run<'_>) -> Vec<OutboxEntry> {
+    run.open_for(MessageKind::Incident, REASON.as_str())
+}
+
+/// Records the new moves, and notifies of all workloads that are away.
+fn report(run: &mut Run<'_>, new: Vec<String>) {
+    run.status.data_left_at = Some(Time::from(run.input.now));
+    for message in new {
+        run.warn(message);
+    }
+
+    let headline = format!("{} on {}", headline(&run.status).unwrap_or_default(), run.node_name());
+    let described = run.status.away_from_data().map(|entry| (entry.message.clone(), entry.next_step()));
+    let alert = host_data::alert(MessageKind::Incident, headline, described.collect());
+    run.notify(alert.resolves(&open_alerts(run)));
+}
+
+fn report_end(run: &mut Run<'_>) {
+    // A finished run has a notification of its own for the last of its workloads.
+    if run.status.phase.effective().is_terminal() && run.status.unrecovered.is_empty() {
+        return;
+    }
+
+    let headline = format!("the workloads that left their data on {} are back or no longer need it", run.node_name());
+    run.note(&headline);
+    let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
+    run.notify(back.resolves(&open_alerts(run)));
 }

@@ -1,7 +1,6 @@
 //! Records what a run leaves worse than it found it. The outcome stays the same, but the result needs the user.
 
 use super::drain::storage;
-use super::host_data;
 use crate::api::v1alpha1::{FindingStatus, Regression};
 use crate::api::{Finding, Moment, SelfResolving};
 use crate::code;
@@ -16,7 +15,7 @@ const MAX_WARNED: usize = 5;
 
 /// Stores the regressions of a run that is ending, and warns about them. Returns the end of the run's message.
 pub fn record(run: &mut Run<'_>) -> String {
-    let mut found = [find(run), host_data::left_behind(run)].concat();
+    let mut found = find(run);
     for regression in found.iter().take(MAX_WARNED) {
         run.warn(format!("new since the start of the run: {regression}"));
     }
@@ -57,7 +56,7 @@ fn compare(run: &Run<'_>, findings: &[Finding], least: SelfResolving) -> Vec<Reg
             object: part.evidence.as_ref().map(|evidence| evidence.object.clone()).unwrap_or_default(),
             message: part.message.clone(),
             needs: part.outlook.needs.clone(),
-            unknown: false,
+            ..Regression::default()
         })
         .collect()
 }

@@ -1,8 +1,10 @@
 //! Keeps the workloads that a run has disrupted until each is back, scaled down, deleted or accepted.
 //!
 //! Settling waits for them on the way to success. A rollback waits for a minute. What is missing at the end of a run is
-//! stored in `status.unrecovered`, which keeps other runs from starting. The leader then only removes entries, so a
-//! workload that breaks again later is not blamed on the run.
+//! stored in `status.unrecovered`, which keeps other runs from starting. The leader then adds no workload, so
+//! one that breaks again later is not blamed on the run.
+
+use std::collections::BTreeSet;
 
 use super::host_data;
 use crate::api::v1alpha1::{MaintenanceStatus, Regression, WorkloadStatus};
@@ -56,8 +58,8 @@ pub fn join(run: &mut Run<'_>) {
             run.status.workloads.push(WorkloadStatus { ready: is_working.into(), ..workload });
         }
 
-        if is_evicted {
-            host_data::record(run, pod);
+        if is_evicted || run.enters_phase() {
+            host_data::record_paths(run, pod);
         }
     }
 }
@@ -168,7 +170,7 @@ pub fn conclude(run: &mut Run<'_>) -> String {
         run.warn(format!("also not recovered: {}", names(others)));
     }
     if !is_accepted(run) {
-        run.status.unrecovered = missing.iter().filter(|shortfall| shortfall.is_required).map(entry).collect();
+        run.status.unrecovered.extend(missing.iter().filter(|shortfall| shortfall.is_required).map(entry));
     }
     format!("; not recovered: {}", names(&missing))
 }
@@ -181,6 +183,7 @@ fn entry(shortfall: &Shortfall) -> Regression {
         message: shortfall.message.clone(),
         needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
         unknown: !shortfall.is_known,
+        remedy: None,
     }
 }
 
@@ -188,19 +191,24 @@ fn entry(shortfall: &Shortfall) -> Regression {
 pub fn follow(run: &mut Run<'_>) {
     let maintenance = run.input.maintenance;
     let Some(stored) = maintenance.status.as_ref().filter(|status| !status.unrecovered.is_empty()) else { return };
-    let names = list(stored.unrecovered.iter().map(|known| &known.object), MAX_NAMED);
+    let names = list(stored.unrecovered.iter().map(|known| &known.object).collect::<BTreeSet<_>>(), MAX_NAMED);
     let resume = maintenance.spec.resume.as_ref().filter(|resume| !resume.is_handled(stored.heard_resume.as_ref()));
     if let Some(resume) = resume.filter(|resume| resume.accept) {
         return close(run, format!("{} accepted the state of {names}", resume.author()));
     }
+
+    host_data::track(run);
     let missing = missing(run);
     let update = |known: &Regression| {
+        if known.is_away_from_data() {
+            return Some(known.clone());
+        }
         let current = missing.iter().find(|shortfall| shortfall.is_required && shortfall.object == known.object)?;
         // The state of a crashing pod changes with each restart, which is not worth a write.
         let is_same = stored_text::is_same_shortfall(&current.message, &known.message);
         Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
     };
-    run.status.unrecovered = stored.unrecovered.iter().filter_map(update).collect();
+    run.status.unrecovered = run.status.unrecovered.iter().filter_map(update).collect();
     if run.status.unrecovered.is_empty() {
         return close(run, format!("recovered or no longer required: {names}"));
     }
@@ -216,7 +224,8 @@ fn close(run: &mut Run<'_>, why: String) {
     let headline = format!("maint no longer waits for the workloads of {}", run.node_name());
     // A failure or another new problem stays open.
     let is_over = run.status.phase != Phase::Failed && run.status.regressions.is_empty() && !run.has_finalizer();
-    let resolved = notification::open(&run.status.outbox).filter(|_| is_over);
+    let alerts = host_data::open_alerts(run);
+    let resolved = notification::open(&run.status.outbox).filter(|entry| is_over || alerts.contains(entry));
     let closed = Notification::new(MessageKind::Incident, Severity::Info, headline)
         .line(why)
         .reason(Reason::WorkloadNotRecovered.as_str())

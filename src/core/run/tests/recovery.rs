@@ -88,11 +88,11 @@ fn held() -> (Simulation, Vec<Value>) {
     (sim, pods)
 }
 
-fn set_pods(sim: &mut Simulation, pods: &[Value]) {
+pub(super) fn set_pods(sim: &mut Simulation, pods: &[Value]) {
     sim.scene.world.set(SourceId::WorkloadPods, pods);
 }
 
-fn advance_for(sim: &mut Simulation, seconds: i64) {
+pub(super) fn advance_for(sim: &mut Simulation, seconds: i64) {
     let end = after(sim.scene.now, seconds);
     while sim.scene.now < end {
         sim.advance();
@@ -100,7 +100,7 @@ fn advance_for(sim: &mut Simulation, seconds: i64) {
 }
 
 /// The headlines of one kind, without reminders.
-fn headlines(sim: &Simulation, kind: MessageKind) -> Vec<String> {
+pub(super) fn headlines(sim: &Simulation, kind: MessageKind) -> Vec<String> {
     let contents =
         sim.status().outbox.into_iter().filter(|entry| entry.kind == kind.as_str()).filter_map(|entry| entry.content);
     contents.filter(|content| !content.reminder).map(|content| content.headline).collect()
@@ -437,55 +437,6 @@ fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
     sim.edit_spec(|spec| spec.resume = operator_command(true));
     sim.run_until(Succeeded, 0);
     assert_eq!(sim.status().newly_failing(), ["shop/client"]);
-}
-
-#[test]
-fn a_pod_that_has_moved_away_from_its_host_path_needs_the_user() {
-    let moved = "a pod of ReplicaSet shop/web moved to worker3, away from host path /srv/web on worker2";
-    let rows = [("/srv/web", "worker3", Some(moved)), ("/srv/web", "worker2", None), ("/var/log", "worker3", None)];
-    for (path, node, expected) in rows {
-        let (mut sim, mut pods) = draining();
-        for pod in &mut pods {
-            pod["metadata"]["creationTimestamp"] = json!(sim.scene.now);
-            pod["spec"]["nodeName"] = json!(node);
-            pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": path}}]);
-            pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
-        }
-        set_pods(&mut sim, &pods);
-        sim.run_until(Succeeded, 0);
-
-        assert_eq!(sim.status().regressions.first().map(|found| found.message.as_str()), expected, "{path} {node}");
-        let needs_user = sim.scene.maintenance.as_ref().unwrap().next_steps().iter().any(|step| step.required);
-        assert_eq!([needs_user, has_problem(&sim, "DEGRADED since the run of worker2")], [expected.is_some(); 2]);
-    }
-}
-
-#[test]
-fn a_host_path_behind_a_claim_is_named_although_the_end_of_a_run_reads_no_volumes() {
-    let (mut sim, mut pods) = draining();
-    let world = &mut sim.scene.world;
-    for pod in world.of(SourceId::TargetPods).iter_mut().chain(&mut pods) {
-        pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "web"}}]);
-        pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
-    }
-    let claim = json!({"namespace": "shop", "name": "web"});
-    world
-        .of(SourceId::PersistentVolumeClaims)
-        .push(json!({"metadata": claim, "spec": {"volumeName": "web"}, "status": {"phase": "Bound"}}));
-    let spec = json!({"claimRef": claim, "hostPath": {"path": "/srv/web"}});
-    world.of(SourceId::PersistentVolumes).push(json!({"metadata": {"name": "web"}, "spec": spec}));
-
-    for pod in &mut pods {
-        (pod["metadata"]["creationTimestamp"], pod["spec"]["nodeName"]) = (json!(sim.scene.now), json!("worker3"));
-    }
-    set_pods(&mut sim, &pods);
-    sim.run_until(Verifying, 0);
-    sim.scene.world.of(SourceId::PersistentVolumes).pop();
-    sim.run_until(Succeeded, 0);
-
-    let found = sim.status().regressions.first().map(ToString::to_string).unwrap_or_default();
-    // The workload has two replicas, so a nodeSelector is no remedy.
-    assert!(found.contains("host path /srv/web on worker2; needs its data in a volume"), "{}", sim.describe());
 }
 
 #[test]

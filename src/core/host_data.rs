@@ -1,0 +1,218 @@
+//! Decides whether a pod is away from the data in its host path, and how it gets back. A run and the post-check of a
+//! shutdown both use this. Such a pod can be Ready, with an empty directory.
+
+use jiff::Timestamp;
+
+use crate::api::{MessageKind, NextStep, Reason, WorkloadName};
+use crate::command::Command;
+use crate::config::{Settings, Severity};
+use crate::cordon::{Cordon, CordonRemedy};
+use crate::drain::{DeletionCheck, node_selector, pin_to_node};
+use crate::facts::{Constraints, Facts, HOST_NAME, Pod};
+use crate::kured::NodeLocks;
+use crate::notification::Notification;
+use crate::text::{list, lowercase_first, plural, quoted};
+use crate::{code, command};
+
+/// The most paths or workloads that a message names.
+const MAX_NAMED: usize = 3;
+/// The taint with which a user keeps a replacement off the other nodes. Unlike an uncordon, its removal cannot undo
+/// the cordon of someone else.
+const TAINT: &str = "maint.dev/returning-pod:NoSchedule";
+/// The time that a controller and the scheduler get to replace a deleted pod.
+const REPLACEMENT_SECONDS: i64 = 15;
+
+/// Where a pod ran before a run or a shutdown.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Place<'a> {
+    pub pod: &'a str,
+    pub node: &'a str,
+}
+
+/// Where the pods of one workload are, compared with where they were.
+pub(crate) struct Comparison<'a> {
+    workload: WorkloadName,
+    /// The places without a pod.
+    vacant: Vec<Place<'a>>,
+    /// The scheduled pods that are in none of the places.
+    others: Vec<&'a Pod>,
+    had_one_node: bool,
+}
+
+impl<'a> Comparison<'a> {
+    /// `pods` are the live pods of the workload.
+    pub fn of(workload: WorkloadName, places: &[Place<'a>], pods: &[&'a Pod]) -> Self {
+        let mut others: Vec<&Pod> = pods.iter().copied().filter(|pod| pod.node_name.is_some()).collect();
+        // Of two replicas on one node, the newer one has moved.
+        others.sort_by_key(|pod| pod.metadata.created);
+
+        let mut vacant = Vec::new();
+        for place in places {
+            let occupies = |pod: &&Pod| pod.node_name.as_deref() == Some(place.node) && succeeds(pod, place, &workload);
+            match others.iter().position(occupies) {
+                Some(at) => drop(others.remove(at)),
+                None => vacant.push(*place),
+            }
+        }
+
+        let had_one_node = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one.node == next.node);
+        Self { workload, vacant, others, had_one_node }
+    }
+
+    /// Whether the node lacks a pod that it had.
+    pub fn is_vacant(&self, node: &str) -> bool {
+        self.vacant.iter().any(|place| place.node == node)
+    }
+
+    /// The pods that are away from their data. `paths` returns the host paths that a pod has left in a place.
+    pub fn away(
+        &self,
+        facts: &Facts,
+        settings: &Settings,
+        paths: impl Fn(&Place<'_>, &Pod) -> Vec<String>,
+    ) -> Vec<AwayFromData> {
+        let (mut others, mut found) = (self.others.clone(), Vec::new());
+        for place in &self.vacant {
+            let has_left = |pod: &&Pod| {
+                succeeds(pod, place, &self.workload)
+                    && !paths(place, pod).is_empty()
+                    && !was_moved_by_user(pod, place.node, facts, settings)
+            };
+            let Some(at) = others.iter().position(has_left) else { continue };
+
+            let pod = others.remove(at);
+            found.push(AwayFromData {
+                workload: self.workload.clone(),
+                pod: pod.clone(),
+                data_node: place.node.to_owned(),
+                paths: paths(place, pod),
+                can_be_pinned: self.had_one_node,
+            });
+        }
+        found
+    }
+}
+
+/// Whether a pod of the workload is the one of this place, or can be its replacement.
+fn succeeds(pod: &Pod, place: &Place<'_>, workload: &WorkloadName) -> bool {
+    !workload.keeps_name(place.pod) || pod.metadata.name == place.pod
+}
+
+/// A user who has pinned the pod elsewhere, or has a rule that evicts it, has made a choice. A taint of its former node,
+/// or the loss of that node, is none.
+fn was_moved_by_user(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
+    let is_pinned_elsewhere = match facts.nodes.named(former) {
+        Some(node) => !Constraints::of(pod, facts).select(node),
+        None => !pod.placement.pinned_to.is_empty() || pod.placement.node_selector.get(HOST_NAME).is_some(),
+    };
+    is_pinned_elsewhere || DeletionCheck::new(facts, settings).names_its_node(pod)
+}
+
+/// A pod on another node than the one that has its data.
+#[derive(Debug, Clone)]
+pub(crate) struct AwayFromData {
+    pub workload: WorkloadName,
+    pub pod: Pod,
+    pub data_node: String,
+    paths: Vec<String>,
+    /// A node selector would take no other replica away from its data.
+    can_be_pinned: bool,
+}
+
+impl std::fmt::Display for AwayFromData {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (pod, paths) = (self.pod.metadata.full_name(), list(&self.paths, MAX_NAMED));
+        write!(f, "pod {pod} has started on {}, but its data is in {paths} on {}", self.node(), self.data_node)
+    }
+}
+
+impl AwayFromData {
+    /// The node on which the pod is now.
+    pub fn node(&self) -> &str {
+        self.pod.node_name.as_deref().unwrap_or_default()
+    }
+
+    /// The command that brings the pod back. It also removes a cordon that nothing else will remove.
+    pub fn remedy(&self, facts: &Facts, now: Timestamp) -> NextStep {
+        let name = &self.data_node;
+        let node = facts.nodes.named(name).filter(|node| node.is_ready());
+        let cordon = node.and_then(|node| Cordon::of(node, facts, &NodeLocks::of(facts, now), now));
+        let uncordons = cordon.as_ref().is_some_and(|cordon| cordon.remedy == CordonRemedy::Uncordon);
+        let waits = node.is_none() || (cordon.is_some() && !uncordons);
+
+        let pin = self.pin(facts);
+        let how = match (pin.is_some(), waits) {
+            (true, false) => format!("pin it to {name}"),
+            (true, true) => format!("pin it to {name}, where it starts once that node is Ready and uncordoned"),
+            (false, false) => "replace its pod while the other nodes are tainted".to_owned(),
+            (false, true) => format!("wait until {name} is Ready and uncordoned, and only then replace its pod"),
+        };
+        let command = pin.unwrap_or_else(|| self.replace(facts));
+
+        let purpose = format!("To bring {}/{} back", self.workload.namespace, self.workload.name);
+        if uncordons {
+            let both = Command::chain(&[command!("kubectl uncordon {}", quoted(name)), command]);
+            return NextStep::required(format!("{purpose}, uncordon {name} and {how}"), both);
+        }
+        NextStep::required(format!("{purpose}, {how}"), command)
+    }
+
+    fn pin(&self, facts: &Facts) -> Option<Command> {
+        if !self.can_be_pinned {
+            return None;
+        }
+        let WorkloadName { kind, namespace, name } = &self.workload;
+        let mut commands = vec![pin_to_node(kind, namespace, name, &self.data_node, facts)?.command];
+
+        let controller = self.pod.controller.as_ref()?;
+        if controller.kind == "StatefulSet" {
+            // Its controller updates no pod that is unready, and none at all with the strategy OnDelete.
+            commands.push(self.delete("pod", &self.pod.metadata.name));
+        } else if self.pod.placement.lasting_claims().next().is_some() {
+            // A rolling update keeps this pod until the new one is Ready, which may need its attached volume.
+            commands.push(self.delete("replicaset", &controller.name));
+        }
+        Some(Command::chain(&commands))
+    }
+
+    /// Deletes the pod while only the node with its data admits a replacement. The taint goes even after a failure.
+    fn replace(&self, facts: &Facts) -> Command {
+        let others = quoted(&node_selector(&self.data_node, facts).replacen('=', "!=", 1));
+        let taint = format!("kubectl taint nodes -l {others} {TAINT}");
+        let delete = self.delete("pod", &self.pod.metadata.name);
+        command!("{taint} --overwrite && {} && sleep {REPLACEMENT_SECONDS}; {taint}-", delete.line())
+    }
+
+    fn delete(&self, resource: &str, name: &str) -> Command {
+        command!(
+            "kubectl -n {} delete {resource} {} --ignore-not-found",
+            quoted(&self.workload.namespace),
+            quoted(name)
+        )
+    }
+}
+
+/// `Deployment shop/web is away from its data`, or `None` without a workload.
+pub(crate) fn headline(workloads: impl IntoIterator<Item = String>) -> Option<String> {
+    let names: std::collections::BTreeSet<String> = workloads.into_iter().collect();
+    let state = plural(names.len(), "is away from its data", "are away from their data");
+    (!names.is_empty()).then(|| format!("{} {state}", list(&names, MAX_NAMED)))
+}
+
+/// The notification of pods that are away, from the description and the remedy of each.
+pub(crate) fn alert(kind: MessageKind, headline: String, pods: Vec<(String, NextStep)>) -> Notification {
+    let mut alert = Notification::new(kind, Severity::Critical, headline)
+        .reason(Reason::PodAwayFromData.as_str())
+        .lines(pods.iter().take(MAX_NAMED).map(|(message, _)| message.clone()))
+        .line("such a pod can be Ready without its data, and what it writes stays on the other node");
+    if pods.len() > MAX_NAMED {
+        let all = if kind == MessageKind::PostCheck { "post-check --timeout 0s" } else { "status" };
+        alert = alert.line(format!("{} shows the others", code!("maint {all}")));
+    }
+
+    let mut steps = pods.into_iter().take(MAX_NAMED).map(|(_, step)| step);
+    let Some(first) = steps.next() else { return alert };
+    // A command has a line of its own, because long lines are cut.
+    let others = steps.flat_map(|step| [format!("{}:", lowercase_first(&step.advice)), step.command.code()]);
+    alert.lines(others).next_step(first)
+}
