@@ -11,6 +11,7 @@ mod canary_pod;
 mod cilium_node;
 pub mod cnpg;
 mod common;
+pub mod components;
 mod config_map;
 pub mod custom;
 mod daemon_set;

@@ -52,7 +52,6 @@ pub(crate) use disruption_budgets::operators::resembled_operator;
 pub(crate) use exclusive::retry_obstacle;
 pub(crate) use kubelet_reachability::failed_servers;
 pub(crate) use longhorn_volumes::replenishment_ends;
-pub(crate) use replacements::announcers::announces_addresses;
 pub(crate) use replacements::node_services::resembles_node_service;
 pub(crate) use static_pods::ready_static_pods;
 pub use support::batch::BatchEvaluation;
@@ -61,6 +60,7 @@ pub(crate) use support::dns::READS as DNS_READS;
 pub(crate) use support::dns::outdated_endpoint as outdated_dns_endpoint;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
+pub(crate) use support::drain::drain_input;
 pub use support::problem::Problem;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
@@ -153,6 +153,8 @@ pub struct GateInput<'a> {
     pub moment: Moment,
     /// What triggered the evaluation.
     pub trigger: Trigger,
+    /// The action that a preview has chosen. A run has its own, and without either the gates predict it.
+    pub action: Option<Action>,
     /// The run, if there is one.
     pub run: Option<&'a RunContext>,
     /// The current time.
@@ -182,6 +184,8 @@ pub struct RunContext {
     pub was_unschedulable: bool,
     /// The [cutoff](crate::drain::cutoff) of the run's drain, once that has begun.
     pub drain_cutoff: Option<Timestamp>,
+    /// Which pods [stay](crate::drain::StayInput::decisions), once the run has started.
+    pub stays: Option<BTreeMap<String, bool>>,
     /// When the run was committed, once it is.
     pub committed_at: Option<Timestamp>,
     /// When the node came back, once it has.

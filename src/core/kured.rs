@@ -36,11 +36,11 @@ pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
 pub use gating::{Gating, gating};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
 pub use installation::{Installation, installations, lags_only_away, pods_of, template_flags};
+pub(crate) use lint::recommended_period;
 pub use lint::{
     ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_alert_filter, lint_flags, queries_any_installation,
     validate_url,
 };
-pub(crate) use lint::{host_of, recommended_period};
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };

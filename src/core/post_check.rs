@@ -328,6 +328,7 @@ fn gate_input<'a>(request: &PostCheckInput<'a>, settings: &'a Settings, scope: &
         strategy: scope.strategy,
         moment: Moment::Settle,
         trigger: Trigger::Manual,
+        action: None,
         run: None,
         now: request.now,
     }

@@ -238,7 +238,9 @@ struct Intended<'a> {
 fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Option<HeldBack>) -> Preview {
     let Input { facts, settings, now, .. } = *input;
     let (scope, trigger) = (&intended.scope, intended.trigger);
-    let mut findings = evaluate(&gate_input(input, name, scope, intended.strategy, trigger));
+    let query =
+        GateInput { action: intended.acts.action, ..gate_input(input, name, scope, intended.strategy, trigger) };
+    let mut findings = evaluate(&query);
     // The time-dependent gates are evaluated at the requested time, and all others now.
     if let Some(at) = input.at {
         let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger, now };
@@ -246,7 +248,7 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Optio
     }
 
     if let Some(request) = &intended.request {
-        gates::pulls::add_recorded(&gate_input(input, name, scope, intended.strategy, trigger), request, &mut findings);
+        gates::pulls::add_recorded(&query, request, &mut findings);
     }
 
     let active = active_maintenances(input, name);
@@ -261,7 +263,7 @@ fn gate_input<'a>(
     trigger: Trigger,
 ) -> GateInput<'a> {
     let Input { facts, settings, now, .. } = *input;
-    GateInput { facts, settings, target, scope, strategy, moment: Moment::Start, trigger, run: None, now }
+    GateInput { facts, settings, target, scope, strategy, moment: Moment::Start, trigger, action: None, run: None, now }
 }
 
 /// Builds the preview from the findings of the gates and the node's active Maintenances.
@@ -278,7 +280,7 @@ fn finish(
     let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
     let is_approved = active.iter().any(|maintenance| maintenance.approved);
     let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::of);
-    let query = gate_input(input, name, &scope, strategy, trigger);
+    let query = GateInput { action: acts.action, ..gate_input(input, name, &scope, strategy, trigger) };
     excuse_kured(&mut findings, &query, acts.action);
     since.fill(&mut findings);
     for request in active {
@@ -289,7 +291,7 @@ fn finish(
     for finding in findings.iter_mut().filter(|finding| finding.blocks() && is_overridden(finding)) {
         finding.status = Status::Warn;
     }
-    let (view, evicts) = (view_of(input, name, acts.action), strategy == Strategy::Drain);
+    let (view, evicts) = (DrainView::of(input.facts, &gates::drain_input(&query)), strategy == Strategy::Drain);
     let downtime = view.as_ref().ok().map(|view| drain::expected_downtime(view, evicts, scope.reboots));
     let drain = evicts.then(|| match view {
         Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
@@ -413,11 +415,6 @@ fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<
             *finding = result;
         }
     }
-}
-
-fn view_of<'a>(input: &Input<'a>, node: &'a str, action: Option<Action>) -> Result<DrainView<'a>, String> {
-    let query = drain::DrainInput { node, settings: input.settings, action, cutoff: None, now: input.now };
-    DrainView::of(input.facts, &query)
 }
 
 /// Lists the unreadable sources that only the drain warnings need.

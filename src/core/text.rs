@@ -175,6 +175,13 @@ pub fn list(items: impl IntoIterator<Item = impl Display>, limit: usize) -> Stri
     }
 }
 
+/// The host of a URL, without the port.
+pub(crate) fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split_once('/').map_or(rest, |(authority, _)| authority);
+    authority.rsplit_once(':').map_or(authority, |(host, _)| host)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -39,7 +39,10 @@ impl Config {
                 let settings = common.installation_if_reachable().await?.settings;
                 match common.output {
                     Output::Text => terminal::document(&settings.to_toml()?)?,
-                    Output::Json => terminal::json(&terminal::of_kind("Settings", json!({"settings": settings})))?,
+                    Output::Json => terminal::json(&terminal::of_kind(
+                        "Settings",
+                        json!({"settings": settings.with_effective_rules()}),
+                    ))?,
                 }
             }
         }

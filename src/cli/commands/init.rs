@@ -69,7 +69,8 @@ impl Init {
         let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
 
         let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, settings)).await?;
-        let Review { mut obstacles, lasting_effects, .. } = review;
+        let Review { mut obstacles, mut lasting_effects, unpinned, .. } = review;
+        lasting_effects.extend(unpinned);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
         let look_alikes = trust::look_alikes(&gathered.facts);
 

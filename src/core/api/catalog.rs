@@ -336,7 +336,13 @@ macro_rules! reason_table {
         /// A pod can move to another node without its serial or USB device.
         HostDeviceLeftBehind: Target, No, Exemptible, [OutlastsRun], "a node selector for its node";
         /// A pod shares a claim with another pod, although only one node or pod can use it.
-        ClaimShared: Target, No, Exemptible, [], "a pod affinity between the pods, or a ReadWriteMany claim";
+        ClaimShared: Target, No, Exemptible, [OutlastsRun],
+            "a pod affinity between the pods, or a ReadWriteMany claim";
+        /// An eviction erases the only storage of a StatefulSet.
+        EmptyDirDataLost: Target, No, Exemptible, [OutlastsRun], "a PersistentVolumeClaim for the data";
+        /// A single replica that serves at its node's address moves to another node.
+        PodAddressChanges: Target, No, Exemptible, [OutlastsRun],
+            "a node selector for its node, or an address that follows the pod";
         /// A running pod violates the Pod Security level that its namespace enforces.
         PodSecurityViolated: Target, No, Exemptible, [OutlastsRun],
             "a pod template that meets the level, or a lower level";

@@ -94,7 +94,7 @@ macro_rules! source_table {
         WebhookServices = "webhook-services", webhook_services: Service, OF_WEBHOOKS, FollowUp, Optional;
         /// Services in all namespaces. Read only if there are network volumes, whose servers they may select.
         VolumeServices = "volume-services", volume_services: Service, OF_VOLUMES, FollowUp, Optional;
-        /// Services in all namespaces, for the addresses of load balancers. Only the post-check of a small cluster reads them.
+        /// Services in all namespaces, for the addresses of load balancers. Only a small cluster reads them.
         LoadBalancers = "load-balancers", load_balancers: Service, LOAD_BALANCERS, FollowUp, Optional;
         /// The EndpointSlices of Services without a selector. Read only if there are network volumes.
         VolumeEndpoints = "volume-endpoints", volume_endpoints: EndpointSlice, OF_VOLUMES, FollowUp, Optional;

@@ -454,6 +454,9 @@ pub struct NodeStatus {
     /// `namespace/name` of the static pods that were Ready at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub static_pods: Vec<String>,
+    /// Whether the pods that depend on a node stay for the reboot, by `namespace/name` of the pod or its ReplicaSet.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub stays: BTreeMap<String, bool>,
     /// The number of the node's pods in each workload, budget and database at the start. Set only if runs may overlap.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub members: BTreeMap<String, i64>,

@@ -34,9 +34,9 @@ pub struct DrainRule {
     /// Label selector in `kubectl -l` syntax. Empty means all.
     #[serde(default)]
     pub pods: PodSelection,
-    /// Whether the pods are evicted, skipped or waited for.
-    #[serde(default = "Then::default_value")]
-    pub then: Then,
+    /// Whether the pods are evicted, skipped or waited for. If it is not set, they are evicted unless a move harms them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub then: Option<Then>,
     /// Lower values are evicted first. Pods without a rule have order 0. maint's own pod is always last.
     #[serde(default)]
     pub order: i32,
@@ -56,6 +56,16 @@ pub struct DrainRule {
 }
 
 impl super::Settings {
+    /// The settings for the JSON output, in which every drain rule has a `then`.
+    #[must_use]
+    pub fn with_effective_rules(&self) -> Self {
+        let mut settings = self.clone();
+        for rule in &mut settings.drain.rules {
+            rule.then.get_or_insert(Then::Evict);
+        }
+        settings
+    }
+
     /// Whether requests pull images before their cordon. Gate `workloads` judges the results.
     pub fn pre_pulls(&self) -> bool {
         self.drain.pre_pull && self.gates.get(&GateId::Workloads) != Some(&Policy::Off)
@@ -74,7 +84,7 @@ impl DrainSettings {
             name: "surge-all".to_owned(),
             namespaces: Vec::new(),
             pods: PodSelection::default(),
-            then: Then::Evict,
+            then: None,
             order: 0,
             grace_seconds: None,
             force: false,
@@ -97,11 +107,5 @@ crate::api::names! {
         Skip = "skip",
         /// Wait for the pods to finish, up to the drain deadline.
         WaitForCompletion = "wait-for-completion",
-    }
-}
-
-impl Then {
-    const fn default_value() -> Self {
-        Self::Evict
     }
 }

@@ -14,7 +14,7 @@ use super::rules::Treatment;
 use super::surge_state::Surge;
 use super::view::{DatabaseBaseline, DrainInput, DrainView, PodEntry, Workloads, current};
 use super::waves::Wave;
-use super::{database, guarded, postponed, servers, surge};
+use super::{database, guarded, postponed, servers, staying, surge};
 use crate::api::Action;
 use crate::api::names;
 use crate::config::Settings;
@@ -33,7 +33,7 @@ fn is_created_by_maint(pod: &Pod, settings: &Settings) -> bool {
 impl<'a> DrainView<'a> {
     /// Classifies a node's pods, except those that maint has created.
     /// Fails if the pods could not be read, or one of them is malformed.
-    pub fn of(facts: &'a Facts, input: &DrainInput<'a>) -> Result<Self, String> {
+    pub fn of(facts: &'a Facts, input: &DrainInput<'a, '_>) -> Result<Self, String> {
         let now = input.now;
         let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)
             .map_err(|why| format!("cannot read the node's pods: {why}"))?;
@@ -95,6 +95,7 @@ impl<'a> DrainView<'a> {
                 pinned,
                 returns,
                 obstacle,
+                cannot_stay: None,
                 scalable,
                 guarded,
                 dns,
@@ -123,6 +124,7 @@ impl<'a> DrainView<'a> {
             workloads,
             unscheduled,
         };
+        staying::decide(&mut view, input);
         postponed::order(&mut view);
         servers::order(&mut view.entries, facts, input.node);
         database::order(&mut view.entries, facts);
@@ -188,7 +190,7 @@ fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
 }
 
 /// Why a pod that could be evicted is left running.
-fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &DrainInput<'_>) -> Option<StayReason> {
+fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &DrainInput<'_, '_>) -> Option<StayReason> {
     if treatment.then != Then::Evict {
         None
     } else if has_returned(pod, input.cutoff) {

@@ -1,5 +1,6 @@
 //! Decides what happens to each pod when its node is drained.
 
+use super::loss::Loss;
 use super::obstacle::Obstacle;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
@@ -32,6 +33,8 @@ pub enum StayReason {
     Finished,
     /// A rule or label skips the pod.
     Skipped(TreatmentSource),
+    /// A move would cost the pod these.
+    Kept(Vec<Loss>),
     /// Its controller created it on the node after the drain began, and would do so again.
     Returned,
     /// maint's own pod, which no other node admits. Nothing would continue the run without it.
@@ -47,11 +50,16 @@ impl std::fmt::Display for StayReason {
             Self::DaemonSet => f.write_str("DaemonSet"),
             Self::Finished => f.write_str("finished"),
             Self::Skipped(by) => write!(f, "skipped by {by}"),
+            Self::Kept(losses) => write!(f, "keeps its {}", describe_losses(losses)),
             Self::Returned => f.write_str("returned after its eviction"),
             Self::Own => f.write_str("maint's own pod, which no other node admits"),
             Self::Dns => f.write_str("DNS of the only node"),
         }
     }
+}
+
+pub(super) fn describe_losses(losses: &[Loss]) -> String {
+    losses.iter().map(Loss::to_string).collect::<Vec<_>>().join(" and its ")
 }
 
 /// Why a pod that must leave the node cannot be evicted.

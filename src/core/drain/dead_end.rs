@@ -25,6 +25,7 @@ pub(super) fn find(view: &DrainView<'_>, waiting: &[(&PodEntry<'_>, &WaitReason)
     let dead_end = |&(entry, why): &(&PodEntry<'_>, &WaitReason)| {
         let gate = match why {
             WaitReason::Returned { is_lasting: true, .. } => GateId::Workloads,
+            WaitReason::Kept { is_lasting: true, .. } => GateId::DisruptionBudgets,
             // Any other pod can finish by itself.
             WaitReason::Unevictable(_) if entry.pod.restarts_always => GateId::Workloads,
             WaitReason::Budget(Refusal::TwoBudgets(_)) => GateId::DisruptionBudgets,

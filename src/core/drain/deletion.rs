@@ -4,13 +4,10 @@
 use jiff::Timestamp;
 
 use super::classify::DaemonSets;
-use super::node_content::{data_paths, device_paths};
 use super::obstacle::{Obstacle, unknown_claims};
-use super::pinning::is_pinned;
 use super::replacement::pod_security;
 use super::rules::Treatment;
 use super::view::Workloads;
-use super::warnings::loses_data;
 use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod, Taints};
 use crate::text::excerpt;
@@ -93,47 +90,5 @@ impl<'a> DeletionCheck<'a> {
             .map(Rejection::ReplicaFailure)
             .or_else(|| tainted.map(|node| Rejection::Tainted(node.metadata.name.clone())))
             .or_else(|| pod_security(self.facts, pod, false).map(Rejection::PodSecurity))
-    }
-}
-
-/// The names of the volumes on a disk that are deleted with the pod. One in memory does not survive a reboot either.
-pub fn lost_volumes(pod: &Pod) -> Vec<&str> {
-    let directories = pod.placement.empty_dirs.iter().filter(|one| !one.in_memory && loses_data(pod));
-    directories.map(|one| &one.name).chain(pod.placement.ephemeral_volumes()).map(String::as_str).collect()
-}
-
-/// What a pod has on its node, and its replacement would lack on another. The scheduler considers none of it.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct NodeDependencies {
-    /// The host paths in which it writes data.
-    pub data_paths: Vec<String>,
-    /// The paths of its serial and USB devices.
-    pub devices: Vec<String>,
-    /// The images that no node pulls.
-    pub images: Vec<String>,
-}
-
-impl NodeDependencies {
-    /// There are none if the replacement cannot go to another node.
-    pub fn of(pod: &Pod, facts: &Facts) -> Self {
-        let images = pod.node_content.images.iter().cloned().collect();
-        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod), images };
-
-        let can_move = |node| pod.would_move() && !is_pinned(pod, node, facts);
-        if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }
-    }
-
-    /// Whether the replacement works on any node that admits it.
-    pub const fn is_empty(&self) -> bool {
-        self.data_paths.is_empty() && self.devices.is_empty() && self.images.is_empty()
-    }
-}
-
-/// All of them, as in `host path /srv/photos, device /dev/ttyUSB0`.
-impl std::fmt::Display for NodeDependencies {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let kinds = [("host path", &self.data_paths), ("device", &self.devices), ("image", &self.images)];
-        let all = kinds.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| format!("{kind} {name}")));
-        f.write_str(&crate::text::list(all, usize::MAX))
     }
 }

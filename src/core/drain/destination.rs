@@ -19,7 +19,7 @@ impl DrainView<'_> {
     /// Where the pod's replacement can run. Unlike [`super::is_pinned`], this also counts the devices that the pod requests.
     pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
         let (pod, nodes) = (entry.pod, &self.facts.nodes);
-        if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
+        if entry.is_kept() || pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
             return Destination::SameNode;
         }
         if !entry.pinned && pod.devices.is_empty() {

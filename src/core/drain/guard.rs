@@ -180,7 +180,7 @@ fn wait_among<'p>(
 /// workload's only one on the node, and all others have been failing for a long time.
 pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Timestamp) -> Option<&'a Pod> {
     let pod = entry.pod;
-    let here = || view.to_evict().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
+    let here = || view.disrupted().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
     if !is_replaceable(view, entry) || here().count() > 1 {
         return None;
     }

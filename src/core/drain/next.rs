@@ -38,10 +38,12 @@ pub struct DrainStep {
     /// The evictions to send now. Those in one queue are sent sequentially in this order.
     pub send: Vec<Eviction>,
     /// All pods that must still leave the node, in eviction order, including those in `send`. They are followed by the
-    /// pods that have returned and cannot go down with the node.
+    /// pods that stay and cannot go down with the node.
     pub waiting: Vec<WaitingPod>,
     /// How many of them are terminating.
     pub terminating: usize,
+    /// How many of them are kept, and so are never evicted.
+    pub kept: usize,
     /// The changes that should trigger the next step.
     pub triggers: DrainTriggers,
     /// When to re-evaluate even if nothing changes. `None` means that only a change can help.
@@ -109,7 +111,8 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
         waits.push((*entry, why));
     }
     let is_drained = to_evict.is_empty();
-    waits.extend(view.returned().filter_map(|entry| Some((entry, queues.check_returned(entry, is_drained)?))));
+    waits.extend(view.stopping_in_place().filter_map(|entry| Some((entry, queues.check_staying(entry, is_drained)?))));
+    found.kept = waits.iter().filter(|(entry, _)| entry.is_kept()).count();
     let reasons: Vec<_> = waits.iter().map(|(entry, why)| (*entry, why)).collect();
     found.triggers = DrainTriggers::of(&reasons, view.facts);
     found.dead_ends = dead_end::find(view, &reasons, now);
@@ -374,19 +377,24 @@ impl<'v, 'a> Queues<'v, 'a> {
         })
     }
 
-    /// Returns why the node cannot go down with a pod that has returned. What only takes time matters once all other
+    /// Returns why the node cannot go down with a pod that stays. What only takes time matters once all other
     /// pods have left.
-    fn check_returned(&self, entry: &PodEntry<'_>, is_drained: bool) -> Option<WaitReason> {
+    fn check_staying(&self, entry: &PodEntry<'_>, is_drained: bool) -> Option<WaitReason> {
         if entry.pod.is_terminating() {
             return None;
         }
+
+        let wait = |why, is_lasting| match entry.is_kept() {
+            true => Some(WaitReason::Kept { why, is_lasting }),
+            false => Some(WaitReason::Returned { why, is_lasting }),
+        };
         if let Some(why) = returns::lasting_harm(self.view, entry) {
-            return Some(WaitReason::Returned { why, is_lasting: true });
+            return wait(why, true);
         }
         if let Some(conflict) =
             returns::budget_conflict(self.view, entry).filter(|conflict| conflict.is_lasting || is_drained)
         {
-            return Some(WaitReason::Returned { why: format!("it {}", conflict.why), is_lasting: conflict.is_lasting });
+            return wait(format!("it {}", conflict.why), conflict.is_lasting);
         }
         if !is_drained {
             return None;
@@ -441,8 +449,8 @@ impl<'v, 'a> Queues<'v, 'a> {
                 wait("its status is older than the last eviction".to_owned())
             }
             StatefulSetLookup::Found(set) => {
-                // A member that has returned counts as one on another node until it is the one to go down.
-                let returned = self.view.returned().filter(|_| entry.has_returned());
+                // A member that stays counts as one on another node until it is the one to go down.
+                let returned = self.view.stopping_in_place().filter(|_| entry.stops_in_place());
                 let here = self.view.to_evict().chain(returned).filter(|other| other.queue == entry.queue);
                 let (count, ready) =
                     here.fold((0, 0), |(count, ready), other| (count + 1, ready + i64::from(other.pod.is_ready())));
@@ -453,8 +461,8 @@ impl<'v, 'a> Queues<'v, 'a> {
                         return wait(format!("{node} is also being drained, and its pods are evicted first"));
                     }
                     Ok(Some(listed)) => {
-                        let returned = self.view.returned().filter(|other| {
-                            !entry.has_returned() && other.queue == entry.queue && other.pod.is_ready()
+                        let returned = self.view.stopping_in_place().filter(|other| {
+                            !entry.stops_in_place() && other.queue == entry.queue && other.pod.is_ready()
                         });
                         found = found.min(i64::try_from(listed + returned.count()).unwrap_or(i64::MAX));
                     }

@@ -5,7 +5,7 @@ use super::destination::{Destination, destinations};
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
-use crate::facts::{Facts, HOST_NAME, ImageName, Node, Pod};
+use crate::facts::{Constraints, Facts, HOST_NAME, ImageName, Node, Pod, Taints};
 
 /// The other nodes that the replacement can go to. There are none if it must follow a pod that waits for this node.
 pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
@@ -40,6 +40,19 @@ fn images<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a String> {
     entry.pod.node_content.images.iter().filter(is_here).collect()
 }
 
+/// Whether a node that admits the pod does not list an image that it cannot pull. A node lists only its largest images, so
+/// that is a reason for the pod to stay, but not always a proof.
+pub(super) fn may_lack_image(view: &DrainView<'_>, pod: &Pod, image: &str) -> bool {
+    let (name, constraints) = (ImageName::of(image), Constraints::of(pod, view.facts));
+    let may_lack = |node: &Node| {
+        node.metadata.name != view.node
+            && node.local_images.as_ref().is_some_and(|listed| listed.size_of(&name).is_none())
+            && constraints.allow(node, Taints::Lasting)
+    };
+    let nodes = &view.facts.nodes;
+    nodes.named(view.node).is_some_and(|own| !omits(view, own, image)) && nodes.valid().any(may_lack)
+}
+
 pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
     images(view, entry).into_iter().find_map(|image| {
         let lacking = other_nodes(view, entry).filter(|node| omits(view, node, image));
@@ -66,18 +79,19 @@ pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'
         && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(view, node, image)))
 }
 
-/// The host paths in which the pod writes data, unless its volume says where that data is. A pod that runs to completion
-/// has none, because each of its runs can be on another node anyway.
+/// The host paths in which the pod writes data, unless they are on a network share or their volume says where that data
+/// is. A pod that runs to completion has none, because each of its runs can be on another node anyway.
 pub(crate) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     let claimed = claimed_data_paths(pod, facts).map(|(_, path)| path);
-    pod.node_content.data_paths.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
+    let inline = pod.node_content.data_paths.iter().filter(|path| !facts.is_on_share(path, pod));
+    inline.chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
 }
 
 /// Each claim to which the pod writes, with its path, if its volume is a host path on no particular node.
 pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Iterator<Item = (&'a String, &'a String)> {
     facts.volumes_of(pod).filter(|volume| volume.nodes.is_empty()).filter_map(|volume| {
         let ((_, claim), path) = volume.claim.as_ref().zip(volume.data_path.as_ref())?;
-        (!pod.node_content.unwritten_claims.contains(claim)).then_some((claim, path))
+        (!pod.node_content.unwritten_claims.contains(claim) && !facts.is_on_share(path, pod)).then_some((claim, path))
     })
 }
 
@@ -88,13 +102,13 @@ pub(super) fn device_paths(pod: &Pod) -> Vec<String> {
 
 pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
     let paths = data_paths(entry.pod, view.facts);
-    let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
+    let is_left = !paths.is_empty() && !entry.treatment.accepts_move && other_nodes(view, entry).next().is_some();
     is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view.node, view.facts) })
 }
 
 /// The API does not show which nodes have a device, and few clusters have two of a kind.
 pub(super) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
     let paths = device_paths(entry.pod);
-    let is_left = !paths.is_empty() && other_nodes(view, entry).next().is_some();
+    let is_left = !paths.is_empty() && !entry.treatment.accepts_move && other_nodes(view, entry).next().is_some();
     is_left.then(|| Obstacle::HostDevice { paths, selector: node_selector(view.node, view.facts) })
 }

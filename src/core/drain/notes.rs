@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::classify::{Disposition, StayReason, describe_losses};
 use super::database::commits_wait_until;
 use super::destination::Destination;
+use super::loss::{is_scratch, loses_data};
 use super::view::{DrainView, PodEntry};
-use super::warnings::loses_data;
 use super::webhooks::lost_webhooks;
 use crate::facts::cnpg::Database;
 use crate::facts::{Pod, cnpg};
@@ -23,6 +24,8 @@ crate::api::names! {
         BrieflyDown = "briefly-down",
         /// Pods that no other node admits are unavailable until the node returns.
         WaitsForNode = "waits-for-node",
+        /// Pods that a move would harm are not evicted, and restart with the node.
+        Stays = "stays",
         /// Not even this node admits the replacements of these pods.
         MatchesNoNode = "matches-no-node",
         /// The images of these workloads are pulled before the cordon.
@@ -66,6 +69,7 @@ impl NoteKind {
         match self {
             Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
+            Self::Stays => format!("stays on {node} for the reboot, because a move would harm it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
             Self::PulledFirst => "has its images pulled before the cordon".to_owned(),
             Self::NotPulledFirst => "has a pull secret, so its images are not pulled before the cordon".to_owned(),
@@ -104,11 +108,18 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         if entry.surge.is_planned() && !entry.pod.has_probe && !has_ready_delay(view, entry.pod) {
             add(NoteKind::NoReadinessProbe, workload_name(entry.pod));
         }
-        if loses_data(entry.pod) {
-            let names: Vec<&str> = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str()).collect();
+        let directories = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str());
+        let names: Vec<&str> = directories.filter(|name| !is_scratch(name)).collect();
+        if loses_data(entry.pod) && !names.is_empty() {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
     }
+    for entry in &view.entries {
+        if let Disposition::Stays(StayReason::Kept(losses)) = &entry.disposition {
+            add(NoteKind::Stays, format!("{} ({})", workload_name(entry.pod), describe_losses(losses)));
+        }
+    }
+
     let pulling = if view.settings.pre_pulls() { super::pulls::pods_that_pull(view) } else { Vec::new() };
     for pod in pulling {
         let kind = if pod.node_content.has_pull_secrets { NoteKind::NotPulledFirst } else { NoteKind::PulledFirst };

@@ -1,5 +1,6 @@
 //! Decides whether a pod can come back after an eviction or a reboot has stopped it.
 
+use super::loss::NodeAddress;
 use super::rules::Treatment;
 use crate::api::{Evidence, Reason};
 use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod, SecurityLevel};
@@ -54,6 +55,17 @@ pub enum Obstacle {
         claim: String,
         /// The other pod, as `namespace/name`.
         other: String,
+        /// The other pod runs on the same node, and belongs to another long-running workload.
+        is_neighbor: bool,
+    },
+    /// Its replacement starts without these volumes, which are all the state that its application has.
+    State(Vec<String>),
+    /// Its replacement serves at the address of another node.
+    Address {
+        /// How it uses the address.
+        address: NodeAddress,
+        /// The node selector that keeps the pod on its node.
+        selector: String,
     },
     /// Pod Security admission refuses its replacement, unless the API server's configuration exempts it.
     PodSecurity {
@@ -99,10 +111,24 @@ impl Obstacle {
         match self {
             Self::DeletedClaim(_) | Self::DeletedVolume(_) | Self::DeletedController(_) => true,
             Self::MissingDriver { is_certain, .. } | Self::MissingImage { is_certain, .. } => *is_certain,
-            Self::HostData { .. } | Self::HostDevice { .. } | Self::SharedClaim { .. } | Self::PodSecurity { .. } => {
-                false
-            }
+            Self::HostData { .. }
+            | Self::HostDevice { .. }
+            | Self::SharedClaim { .. }
+            | Self::State(_)
+            | Self::Address { .. }
+            | Self::PodSecurity { .. } => false,
         }
+    }
+
+    /// Whether an application can be broken until a user repairs it, although a reboot without a drain would not harm it.
+    pub const fn breaks_application(&self) -> bool {
+        matches!(
+            self,
+            Self::HostData { .. }
+                | Self::HostDevice { .. }
+                | Self::MissingImage { .. }
+                | Self::SharedClaim { is_neighbor: true, .. }
+        )
     }
 
     /// Returns the evidence about the pod.
@@ -121,9 +147,11 @@ impl Obstacle {
                 ("writable hostPath".to_owned(), text::list(paths, 3), "none, or a node selector")
             }
             Self::HostDevice { paths, .. } => ("device".to_owned(), text::list(paths, 3), "none, or a node selector"),
-            Self::SharedClaim { claim, other } => {
+            Self::SharedClaim { claim, other, .. } => {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
             }
+            Self::State(volumes) => ("only storage".to_owned(), text::list(volumes, 3), "a claim"),
+            Self::Address { address, .. } => ("address".to_owned(), address.to_string(), "one that follows the pod"),
             Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
         };
         Evidence::new(format!("Pod {}", pod.metadata.full_name()), field, value, wanted)
@@ -140,6 +168,8 @@ impl Obstacle {
             Self::HostData { .. } => Reason::HostPathDataLeftBehind,
             Self::HostDevice { .. } => Reason::HostDeviceLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
+            Self::State(_) => Reason::EmptyDirDataLost,
+            Self::Address { .. } => Reason::PodAddressChanges,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
         }
     }
@@ -159,6 +189,10 @@ impl Obstacle {
             Self::HostDevice { selector, .. } => {
                 return format!("unless the other nodes have that device, give the pod the nodeSelector {selector}");
             }
+            Self::Address { selector, .. } => {
+                return format!("if clients use that address, give the pod the nodeSelector {selector}");
+            }
+            Self::State(_) => "if you need that data, give it a PersistentVolumeClaim",
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
             Self::DeletedController(_) => "finish the deletion, and recreate the workload if you need it",
@@ -195,11 +229,18 @@ impl std::fmt::Display for Obstacle {
             Self::HostDevice { paths, .. } => {
                 return write!(f, "uses device {}, which stays behind when the pod moves", text::list(paths, 3));
             }
-            Self::SharedClaim { claim, other } => {
+            Self::SharedClaim { claim, other, .. } => {
                 return write!(
                     f,
                     "shares claim {claim} with pod {other}, and its access mode can keep one from starting"
                 );
+            }
+            Self::State(volumes) => {
+                let volumes = text::list(volumes, 3);
+                return write!(f, "has only emptyDir or ephemeral storage ({volumes}), which its eviction erases");
+            }
+            Self::Address { address, .. } => {
+                return write!(f, "serves at its node's address through {address}, and gets another when it moves");
             }
             Self::PodSecurity { level, controls, stays } => {
                 let controls = text::list(controls, 4);

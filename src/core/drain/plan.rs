@@ -122,7 +122,7 @@ impl DrainPlan {
     pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
         let budgets = budgets::summaries(view);
         let never: Vec<UnevictablePod> =
-            view.to_evict().filter_map(|entry| unevictable(view, entry, &budgets)).collect();
+            view.disrupted().filter_map(|entry| unevictable(view, entry, &budgets)).collect();
         let stays = view.entries.iter().filter_map(|entry| match &entry.disposition {
             Disposition::Stays(why) => Some(StayingPod {
                 namespace: entry.pod.metadata.namespace.clone(),
@@ -133,7 +133,7 @@ impl DrainPlan {
         });
         let stays = stays.collect();
         let waves = waves_of(view, &budgets);
-        let mut unknown: Vec<String> = view.to_evict().filter_map(|entry| entry.budgets_unknown.clone()).collect();
+        let mut unknown: Vec<String> = view.disrupted().filter_map(|entry| entry.budgets_unknown.clone()).collect();
         unknown.sort();
         unknown.dedup();
         let blocked = budgets.iter().any(|budget| {

@@ -5,9 +5,12 @@ use std::collections::BTreeSet;
 
 use super::classify::Disposition;
 use super::destination::destinations;
+use super::guard::is_same_workload;
+use super::loss::{self, Loss};
 use super::node_content;
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
+use super::workload::workload_of;
 use crate::config::Then;
 use crate::facts::{Facts, Node, Pod};
 
@@ -41,7 +44,12 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
             pod_security(view.facts, entry.pod, false),
             shared_claim(view, entry, &self.elsewhere),
         ];
-        found.into_iter().flatten().collect()
+        found.into_iter().flatten().chain(lesser_losses(view, entry)).collect()
+    }
+
+    /// Whether a run that no user has confirmed must not evict the pod.
+    pub fn needs_user(entry: &PodEntry<'_>, obstacle: &Obstacle) -> bool {
+        obstacle.breaks_application() && loss::is_protected(entry)
     }
 
     /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
@@ -54,6 +62,23 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
 fn is_replaced(entry: &PodEntry<'_>) -> bool {
     let is_evicted = matches!(entry.disposition, Disposition::Evict(_)) && entry.treatment.then == Then::Evict;
     is_evicted && entry.pod.is_recreated()
+}
+
+/// The losses of a pod that cannot stay, and whose replacement works all the same.
+fn lesser_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle> {
+    if entry.cannot_stay.is_none() {
+        return Vec::new();
+    }
+
+    let describe = |loss| match loss {
+        Loss::Dependencies(_) => None,
+        Loss::State(volumes) => Some(Obstacle::State(volumes)),
+        Loss::Address(address) => {
+            let selector = node_content::node_selector(view.node, view.facts);
+            node_content::other_nodes(view, entry).next().map(|_| Obstacle::Address { address, selector })
+        }
+    };
+    loss::of(view, entry).into_iter().filter_map(describe).collect()
 }
 
 /// The scheduler does not check that a node has a volume's driver, and a pod stays on the node that it was bound to.
@@ -108,17 +133,21 @@ pub(super) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obst
 fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<Obstacle> {
     let pod = entry.pod;
     let follows = |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
-    let mut volumes = view
+    let volumes = view
         .facts
         .volumes_of(pod)
         .filter(|volume| volume.is_for_one_pod || (volume.exclusive && !volume.is_file_share));
-    volumes.find_map(|volume| {
+    let is_neighbor = |other: &Pod| workload_of(other).is_some() && !is_same_workload(pod, other);
+
+    let found = volumes.filter_map(|volume| {
         let competes = |other: &Pod| volume.is_used_by(other) && other.is_live();
         let may_part = |other: &&PodEntry<'a>| {
             let stay_together = || {
                 entry.pinned
                     || follows(pod, other.pod)
                     || (is_replaced(other) && follows(other.pod, pod))
+                    || (is_replaced(other)
+                        && view.entries.iter().any(|third| follows(pod, third.pod) && follows(other.pod, third.pod)))
                     || land_together(view, entry, other)
             };
             other.pod.metadata.name != pod.metadata.name && competes(other.pod) && !stay_together()
@@ -129,12 +158,16 @@ fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Po
                 || pod.deployment().is_some_and(|name| other.deployment() == Some(name));
             competes(other) && !is_sibling && (!entry.pinned || volume.is_for_one_pod)
         };
-        let here = view.entries.iter().find(may_part).map(|other| other.pod.metadata.full_name());
-        let other =
-            here.or_else(|| elsewhere.iter().copied().find(takes_over).map(|other| other.metadata.full_name()))?;
+        let here = view.entries.iter().filter(may_part).map(|other| other.pod).min_by_key(|other| !is_neighbor(other));
+        let other = here.or_else(|| elsewhere.iter().copied().find(takes_over))?.metadata.full_name();
         let (namespace, claim) = volume.claim.as_ref()?;
-        Some(Obstacle::SharedClaim { claim: format!("{namespace}/{claim}"), other })
-    })
+        Some(Obstacle::SharedClaim {
+            claim: format!("{namespace}/{claim}"),
+            other,
+            is_neighbor: here.is_some_and(is_neighbor),
+        })
+    });
+    found.min_by_key(|obstacle| !obstacle.breaks_application())
 }
 
 /// Whether both replacements have the same single node to go to, or none.

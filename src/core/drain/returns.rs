@@ -103,7 +103,7 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
 /// not known in advance, but it favors an emptied node.
 pub(super) fn predicted_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     entry.returns?;
-    let down: Vec<_> = peers(view, entry).filter(|other| other.returns.is_some() || other.pinned).collect();
+    let down: Vec<_> = peers(view, entry).filter(|other| other.returns.is_some() || other.waits_for_node()).collect();
     // Pinned pods are down in any case, and a single pod needs only its own eviction. Both have their own checks.
     let is_crowded = !entry.pinned && down.len() > 1;
     let crowding = || exceeds_budget(view, entry, &down).or_else(|| exceeds_stateful_set(view, entry, down.len()));
@@ -114,6 +114,6 @@ pub(super) fn predicted_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Opti
 
 /// During a drain: why the run cannot finish with this pod that has returned, other than because of its budget.
 pub(super) fn lasting_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
-    let down = peers(view, entry).filter(|other| other.has_returned()).count();
+    let down = peers(view, entry).filter(|other| other.stops_in_place()).count();
     holds_instance_manager(view, entry).or_else(|| exceeds_stateful_set(view, entry, down))
 }

@@ -53,6 +53,8 @@ pub struct Treatment {
     pub then: Then,
     /// Where `then` comes from.
     pub source: TreatmentSource,
+    /// A rule says `then = "evict"`, so the pod moves whatever it leaves on its node.
+    pub accepts_move: bool,
     /// Lower values are evicted first.
     pub order: i32,
     /// The grace period in seconds, if a rule sets one.
@@ -72,13 +74,14 @@ impl Treatment {
         let label = pod.metadata.labels.get(names::LABEL_DRAIN).and_then(|value| parse_drain_label(value));
         let (then, source) = match (label, rule) {
             (Some(then), _) => (then, TreatmentSource::Label),
-            (None, Some(rule)) => (rule.then, TreatmentSource::Rule(rule.name.clone())),
+            (None, Some(rule)) => (rule.then.unwrap_or(Then::Evict), TreatmentSource::Rule(rule.name.clone())),
             (None, None) => (Then::Evict, TreatmentSource::Default),
         };
         let annotated = pod.metadata.annotations.get(names::ANNOTATION_EVICT).is_some_and(|value| value == "true");
         Self {
             then,
             source,
+            accepts_move: label.is_none() && rule.is_some_and(|rule| rule.then == Some(Then::Evict)),
             order: rule.map_or(0, |rule| rule.order),
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),

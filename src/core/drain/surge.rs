@@ -64,7 +64,7 @@ pub fn surge_candidates<'a>(facts: &'a Facts, settings: &'a Settings) -> impl It
 pub fn surging_workloads(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<String> {
     let mut found = BTreeSet::new();
     for node in facts.nodes.valid() {
-        let input = DrainInput { node: &node.metadata.name, settings, action: None, cutoff: None, now };
+        let input = DrainInput::new(&node.metadata.name, settings, now);
         let Ok(view) = DrainView::of(facts, &input) else { continue };
         let replacements = ReplacementCheck::new(&view, Vec::new());
         let planned = view.to_evict().filter(|entry| entry.surge.is_planned());
@@ -120,7 +120,7 @@ fn bypassed_budget(pod: &Pod, facts: &Facts) -> Option<NoSurge> {
 }
 
 /// Decides for each pod of the view.
-pub(super) fn assess(view: &mut DrainView<'_>, input: &DrainInput<'_>) {
+pub(super) fn assess(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
     if !view.entries.iter().any(|entry| is_candidate(entry.pod, &entry.treatment)) {
         return;
     }
@@ -255,7 +255,7 @@ fn obstacle_of_deployment(deployment: &Deployment) -> Result<Option<NoSurge>, St
 }
 
 /// Places the replacements together. Requests count only where gate `workloads` can count them too.
-fn check_room(view: &DrainView<'_>, input: &DrainInput<'_>, found: &mut [Surge]) {
+fn check_room(view: &DrainView<'_>, input: &DrainInput<'_, '_>, found: &mut [Surge]) {
     let facts = view.facts;
     let possible = view.entries.iter().zip(found.iter()).filter(|(_, surge)| **surge == Surge::Possible);
     let wanted: Vec<(&Pod, Resources)> = possible.filter_map(|(entry, _)| with_requests(entry.pod)).collect();

@@ -142,7 +142,21 @@ pub(super) fn with_view<T>(
     at: Timestamp,
     inspect: impl FnOnce(&DrainView<'_>) -> T,
 ) -> T {
-    let input = DrainInput { node: NODE, settings, action: Some(Action::Pod), cutoff: Some(after(now(), -1)), now: at };
-    let view = DrainView::of(facts, &input).unwrap_or_else(|why| panic!("{why}"));
-    inspect(&view)
+    inspect(&view(facts, settings, at, Action::Pod))
+}
+
+/// The same for a reboot by kured, for which no pod stays.
+pub(super) fn with_kured_view<T>(
+    facts: &Facts,
+    settings: &Settings,
+    at: Timestamp,
+    inspect: impl FnOnce(&DrainView<'_>) -> T,
+) -> T {
+    inspect(&view(facts, settings, at, Action::Kured))
+}
+
+fn view<'a>(facts: &'a Facts, settings: &'a Settings, at: Timestamp, action: Action) -> DrainView<'a> {
+    let input =
+        DrainInput { action: Some(action), cutoff: Some(after(now(), -1)), ..DrainInput::new(NODE, settings, at) };
+    DrainView::of(facts, &input).unwrap_or_else(|why| panic!("{why}"))
 }

@@ -10,6 +10,7 @@ use super::obstacle::Obstacle;
 use super::operator::Operator;
 use super::pinning::{ReturnCause, is_only_node};
 use super::rules::Treatment;
+use super::staying::{CannotStay, StayInput};
 use super::surge_state::Surge;
 use super::waves::Wave;
 use crate::api::Action;
@@ -20,7 +21,7 @@ use crate::facts::{
 
 /// The parameters of a [`DrainView`].
 #[derive(Debug, Clone, Copy)]
-pub struct DrainInput<'a> {
+pub struct DrainInput<'a, 's> {
     /// Name of the node.
     pub node: &'a str,
     /// The settings.
@@ -29,8 +30,17 @@ pub struct DrainInput<'a> {
     pub action: Option<Action>,
     /// The [cutoff](super::cutoff) of a drain that has begun.
     pub cutoff: Option<Timestamp>,
+    /// What decides whether a pod can stay for the maintenance.
+    pub stay: StayInput<'s>,
     /// The current time.
     pub now: Timestamp,
+}
+
+impl<'a> DrainInput<'a, '_> {
+    /// The input for a reboot that has not started, and whose action is not decided.
+    pub fn new(node: &'a str, settings: &'a Settings, now: Timestamp) -> Self {
+        Self { node, settings, action: None, cutoff: None, stay: StayInput::default(), now }
+    }
 }
 
 /// A snapshot of a node's pods, each classified for the drain.
@@ -83,6 +93,8 @@ pub struct PodEntry<'a> {
     pub returns: Option<ReturnCause>,
     /// Why the pod cannot come back once it is stopped.
     pub obstacle: Option<Obstacle>,
+    /// Why the pod is evicted although a move harms it.
+    pub cannot_stay: Option<CannotStay>,
     /// A second replica could serve from another node.
     pub scalable: bool,
     /// The pod may have to stay as the last Ready replica of its workload.
@@ -101,9 +113,24 @@ impl PodEntry<'_> {
         matches!(self.disposition, Disposition::Stays(StayReason::Returned))
     }
 
+    /// Whether the pod stays for the reboot, because a move would harm it.
+    pub const fn is_kept(&self) -> bool {
+        matches!(self.disposition, Disposition::Stays(StayReason::Kept(_)))
+    }
+
+    /// Whether the reboot stops the pod in place of an eviction, and so needs the permission of one.
+    pub const fn stops_in_place(&self) -> bool {
+        self.has_returned() || self.is_kept()
+    }
+
+    /// Whether neither the pod nor a replacement runs while the node is down.
+    pub const fn waits_for_node(&self) -> bool {
+        self.pinned || self.is_kept()
+    }
+
     /// Whether maint leaves the pod running although `kubectl drain` would evict it, as kured's drain does.
     pub const fn is_left_running(&self) -> bool {
-        matches!(self.disposition, Disposition::Stays(StayReason::Returned | StayReason::Own | StayReason::Dns))
+        self.stops_in_place() || matches!(self.disposition, Disposition::Stays(StayReason::Own | StayReason::Dns))
     }
 
     /// The clients that must be gone before the pod is evicted.
@@ -297,6 +324,21 @@ impl<'a> DrainView<'a> {
     /// Returns the pods that arrived on the node after the drain began, and stay.
     pub fn returned(&self) -> impl Iterator<Item = &PodEntry<'a>> {
         self.entries.iter().filter(|entry| entry.has_returned())
+    }
+
+    /// Returns the pods that stay, because a move would harm them.
+    pub fn kept(&self) -> impl Iterator<Item = &PodEntry<'a>> {
+        self.entries.iter().filter(|entry| entry.is_kept())
+    }
+
+    /// Returns the pods that have returned or are kept.
+    pub(super) fn stopping_in_place(&self) -> impl Iterator<Item = &PodEntry<'a>> {
+        self.entries.iter().filter(|entry| entry.stops_in_place())
+    }
+
+    /// Returns the pods whose budgets and workloads must allow the run: those that leave, and those that are kept.
+    pub fn disrupted(&self) -> impl Iterator<Item = &PodEntry<'a>> {
+        self.to_evict().chain(self.kept())
     }
 
     /// Returns the pods that must leave the node, including unevictable ones, in eviction order.

@@ -154,6 +154,13 @@ pub enum WaitReason {
         /// Waiting does not help.
         is_lasting: bool,
     },
+    /// The pod stays because a move would harm it, but the node cannot go down with it.
+    Kept {
+        /// What prevents that.
+        why: String,
+        /// Waiting does not help.
+        is_lasting: bool,
+    },
     /// Pods of another database cluster are being evicted.
     Database {
         /// The other cluster.
@@ -200,6 +207,7 @@ impl WaitReason {
             Self::Budget(_)
                 | Self::Refused { .. }
                 | Self::Returned { .. }
+                | Self::Kept { .. }
                 | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. }
         )
     }
@@ -236,6 +244,7 @@ impl WaitReason {
                 format!("is blocked by StatefulSet {name}")
             }
             Self::Returned { .. } => "is on the node again after its eviction".to_owned(),
+            Self::Kept { .. } => "stays for the reboot".to_owned(),
             Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
             Self::Surge(wait) => wait.summary().to_owned(),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
@@ -273,6 +282,7 @@ impl WaitReason {
             Self::StatefulSet { why, .. }
             | Self::LastReplica { why, .. }
             | Self::Returned { why, .. }
+            | Self::Kept { why, .. }
             | Self::ClientsUnknown(why)
             | Self::ClaimsUnknown(why) => why.clone(),
             Self::Clients(names) => crate::text::list(names, MAX_NAMED_CLIENTS),

@@ -8,6 +8,7 @@ use super::classify::{Disposition, StayReason};
 use super::database::{self, cluster_of_instance};
 use super::destination::Destination;
 use super::guard::is_replaceable;
+use super::loss::loses_data;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -118,11 +119,6 @@ pub(super) fn grace_of(entry: &PodEntry<'_>) -> i64 {
 /// The time in seconds that the pod is assumed to need to terminate.
 pub(super) fn stop_seconds(view: &DrainView<'_>, entry: &PodEntry<'_>) -> i64 {
     grace_of(entry).min(database::stop_seconds(view, entry.pod).unwrap_or(i64::MAX))
-}
-
-/// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
-pub(super) fn loses_data(pod: &Pod) -> bool {
-    !pod.placement.empty_dirs.is_empty() && cluster_of_instance(pod).is_none()
 }
 
 fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
@@ -263,7 +259,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::DrainPlan;
-    use super::super::testing::{Cluster, now, pod_document, settings, stateful_pod, with_view, workload};
+    use super::super::testing::{
+        Cluster, now, pod_document, settings, stateful_pod, with_kured_view, with_view, workload,
+    };
     use super::*;
     use crate::command::plain;
 
@@ -337,7 +335,7 @@ mod tests {
             });
             let mut facts = cluster.facts(now());
             facts.persistent_volumes = Observation::Known { value: volume.into_iter().collect(), at: now() };
-            let found = with_view(&facts, &settings(""), now(), workload_warnings);
+            let found = with_kured_view(&facts, &settings(""), now(), workload_warnings);
             assert_eq!(found[0].remedy.contains("scale up"), expected, "{row}: {found:?}");
         }
     }

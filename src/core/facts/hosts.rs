@@ -1,15 +1,32 @@
 //! Reads the service's record of the hosts.
 
-use super::{Facts, Node};
+use super::{ConfigMap, Constraints, Facts, Node, Pod, Taints};
 use crate::api::{Document as _, HostRecord, HostRecords, Shutdown, names};
 use crate::config::Settings;
 
 impl Facts {
     /// A record that cannot be parsed is empty, and is replaced by the next.
     pub fn host_records(&self, settings: &Settings) -> HostRecords {
-        let state = self.config_map(settings, names::STATE_CONFIG_MAP);
-        state.and_then(|map| HostRecords::parse(map.data.get(names::STATE_HOSTS_KEY)?).ok()).unwrap_or_default()
+        self.config_map(settings, names::STATE_CONFIG_MAP).and_then(records_in).unwrap_or_default()
     }
+
+    /// Whether the pod's node and all others that admit it are known to mount the same network share at a host path.
+    pub fn is_on_share(&self, path: &str, pod: &Pod) -> bool {
+        // Only a dump can have several, from different namespaces. None of them is trusted then.
+        let mut states = self.config_maps.valid().filter(|map| map.metadata.name == names::STATE_CONFIG_MAP);
+        let (Some(records), None) = (states.next().and_then(records_in), states.next()) else { return false };
+
+        let share_on = |node: &Node| records.of(node)?.status.latest_report()?.share_of(path);
+        let own = pod.node_name.as_deref().and_then(|name| self.nodes.named(name)).and_then(share_on);
+
+        let constraints = Constraints::of(pod, self);
+        let mut admitting = self.nodes.valid().filter(|node| constraints.allow(node, Taints::Lasting));
+        own.is_some() && self.nodes.is_complete() && admitting.all(|node| share_on(node) == own)
+    }
+}
+
+fn records_in(state: &ConfigMap) -> Option<HostRecords> {
+    HostRecords::parse(state.data.get(names::STATE_HOSTS_KEY)?).ok()
 }
 
 impl HostRecords {

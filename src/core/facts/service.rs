@@ -26,6 +26,8 @@ pub struct Service {
     pub is_external_name: bool,
     /// Whether `spec.type` is `LoadBalancer`, and its status has no address.
     pub awaits_address: bool,
+    /// Whether `spec.externalTrafficPolicy` is `Local`, so that only the nodes with its pods answer.
+    pub has_local_traffic: bool,
 }
 
 impl Service {
@@ -72,6 +74,7 @@ impl Source for Service {
         let ingress = root.object_or_empty("status")?.object_or_empty("loadBalancer")?.objects("ingress")?.len();
         Ok(Self {
             awaits_address: spec.optional_str("type")? == Some("LoadBalancer") && ingress == 0,
+            has_local_traffic: spec.optional_str("externalTrafficPolicy")? == Some("Local"),
             metadata: Metadata::of(root)?,
             selector: spec.string_map("selector")?,
             cluster_ip: spec.optional_str("clusterIP")?.unwrap_or_default().to_owned(),

@@ -3,6 +3,7 @@
 //! Checks:
 //! - Two budgets on one pod block, as does a budget that never allows an eviction, or fewer than its pinned pods need.
 //!   Several pinned pods of a StatefulSet without a budget block too.
+//! - A pod that stays because a move would harm it counts like a pinned one.
 //! - A budget does not block a pod that surges, unless it forbids all evictions.
 //! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
@@ -143,7 +144,7 @@ fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a P
 
 fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     let may_fail = may_have_failing_replica(input.facts, input.settings);
-    for entry in view.to_evict().filter(|entry| may_fail(entry.pod)) {
+    for entry in view.disrupted().filter(|entry| may_fail(entry.pod)) {
         let Some(other) = failing_sibling(view, entry, input.now) else { continue };
         let (name, cause) = (entry.pod.metadata.full_name(), other.not_ready_reason());
         let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);
@@ -192,9 +193,9 @@ fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> 
 fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
     let needs_pods =
         |entry: &PodEntry<'_>| entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty());
-    if view.to_evict().any(needs_pods) {
+    if view.disrupted().any(needs_pods) {
         read_built_in(draft, SourceId::OtherPods, &input.facts.other_pods);
-    } else if view.to_evict().any(|entry| entry.guarded) {
+    } else if view.disrupted().any(|entry| entry.guarded) {
         require_readable(draft, SourceId::OtherPods, &input.facts.other_pods);
     }
     if view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_))) {

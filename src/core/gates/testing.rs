@@ -99,6 +99,7 @@ impl Case {
             strategy: self.strategy,
             moment: self.moment,
             trigger: self.trigger,
+            action: None,
             run: self.run.as_ref(),
             now: self.now,
         }

@@ -8,8 +8,9 @@
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
-//! - Start: an evicted pod warns if it can move away from an image that it cannot pull, from data in a host path, or
-//!   from a serial or USB device.
+//! - Start: a pod that cannot stay blocks an unattended run if it can move away from an image that it cannot pull, from
+//!   data in a host path, from a serial or USB device, or from another workload on its claim. A manual run only warns.
+//! - Start: a pod that cannot stay warns if it loses the only storage of its StatefulSet, or its address.
 //! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
@@ -21,7 +22,7 @@
 //! - Start: a pod that can return to the cordoned node warns, and blocks if the run could then not finish.
 //! - Start: a pod that serves a volume to others on the node warns. So does one that cannot move and has clients
 //!   on other nodes.
-//! - Handover: only pods that stay remain, and the budgets of those that have returned allow their loss.
+//! - Handover: only pods that stay remain, and the budgets of those that have returned or are kept allow their loss.
 //! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
 //! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
 //!   does not settle and checks this at verify.
@@ -42,7 +43,8 @@
 //! `StatefulSetDegraded.md`, `PodReturnsToNode.md`, `OwnPodCannotRestart.md`, `ClaimBeingDeleted.md`,
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
-//! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `PodAwayFromData.md`
+//! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `EmptyDirDataLost.md`, `PodAddressChanges.md`,
+//! `PodAwayFromData.md`
 
 pub(crate) mod bystanders;
 mod capacity;
@@ -83,6 +85,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::OtherPods,
         SourceId::VolumeServices,
         SourceId::VolumeEndpoints,
+        SourceId::LoadBalancers,
         SourceId::StatefulSets,
         SourceId::ReplicaSets,
         SourceId::Jobs,
@@ -100,6 +103,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::HostPathDataLeftBehind,
         Reason::HostDeviceLeftBehind,
         Reason::ClaimShared,
+        Reason::EmptyDirDataLost,
+        Reason::PodAddressChanges,
         Reason::PodSecurityViolated,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
@@ -147,6 +152,7 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::OtherPods,
     SourceId::VolumeServices,
     SourceId::VolumeEndpoints,
+    SourceId::LoadBalancers,
     SourceId::StatefulSets,
     SourceId::ReplicaSets,
     SourceId::Jobs,

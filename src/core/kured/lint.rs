@@ -11,6 +11,7 @@ use super::{LockLocations, find_locks, kured_container};
 use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, Observation};
+use crate::text::host_of;
 
 /// A problem with a kured's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -173,13 +174,6 @@ fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
 /// The `--prometheus-url` that kured should use.
 pub(super) fn expected_url(settings: &Settings) -> String {
     format!("http://maint.{}/kured/$(KURED_NODE_ID)", settings.namespace)
-}
-
-/// The host of a URL, without the port.
-pub(crate) fn host_of(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let authority = rest.split_once('/').map_or(rest, |(authority, _)| authority);
-    authority.rsplit_once(':').map_or(authority, |(host, _)| host)
 }
 
 /// Checks that a `--prometheus-url` points to maint and names this node.

@@ -2,10 +2,11 @@
 
 use super::flag::Flag;
 use super::flags::Flags;
-use super::lint::{ConfigIssue, expected_url, host_of, validate_url};
+use super::lint::{ConfigIssue, expected_url, validate_url};
 use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::KuredPod;
+use crate::text::host_of;
 
 /// Why the pod cannot resolve the host of a `--prometheus-url` that is otherwise correct. A host in `[kured] hosts` or
 /// in the pod's `hostAliases` is taken to resolve.

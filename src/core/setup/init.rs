@@ -250,6 +250,7 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
             strategy: scope.strategy,
             moment: Moment::Start,
             trigger: Trigger::Manual,
+            action: None,
             run: None,
             now: input.now,
         })

@@ -10,11 +10,9 @@ use super::remaining::{has_data, has_volume};
 use crate::api::{WorkloadName, names};
 use crate::config::Settings;
 use crate::drain::Operator;
-use crate::facts::{DaemonSet, Facts, ImageName, Pod, ServiceName, Webhook, network, services_of_receivers};
-use crate::gates::{announces_addresses, is_instance_manager, resembles_node_service};
-
-/// The ends of the names of the images with which the controller of a CSI driver attaches and provisions volumes.
-const CSI_SIDECARS: [&str; 4] = ["csi-attacher", "csi-provisioner", "external-attacher", "external-provisioner"];
+use crate::facts::components::{announces_addresses, is_storage_controller};
+use crate::facts::{DaemonSet, Facts, Pod, ServiceName, Webhook, network, services_of_receivers};
+use crate::gates::{is_instance_manager, resembles_node_service};
 
 crate::api::names! {
     /// Why a namespace or a workload is spared.
@@ -113,14 +111,12 @@ impl Spared {
 
     fn add_component(&mut self, pod: &Pod) {
         let (namespace, images) = (&pod.metadata.namespace, || pod.node_content.all_images());
-        let is_csi_sidecar =
-            |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::of(image).repository.ends_with(name));
 
         if is_instance_manager(pod) || Operator::of_pod(pod) == Some(Operator::Rook) {
             self.add_namespace(namespace, SparedFor::Storage);
         } else if Operator::KubeVirt.controllers().iter().any(|controller| controller.runs_in(pod)) {
             self.add_namespace(namespace, SparedFor::KubeVirt);
-        } else if images().any(is_csi_sidecar) {
+        } else if is_storage_controller(pod) {
             self.add_workload(pod, SparedFor::Storage);
         } else if images().any(|image| announces_addresses(image)) {
             self.add_workload(pod, SparedFor::Address);

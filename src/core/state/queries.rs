@@ -260,6 +260,7 @@ mod tests {
                 strategy: scope.strategy,
                 moment: Moment::Start,
                 trigger: Trigger::Manual,
+                action: None,
                 run: None,
                 now: time(age),
             });

@@ -48,7 +48,9 @@ pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<Host
     // Without logind there are no inhibitors, and the call would start it.
     let is_active = |unit: &str| report.active.iter().any(|active| active == unit);
     if is_active("systemd-logind.service") && is_active("dbus.socket") {
-        report.inhibitors = parse::inhibitors(&output("busctl", &LIST_INHIBITORS)?)?;
+        let listed = output("busctl", &LIST_INHIBITORS)?;
+        report.inhibitors = parse::inhibitors(&listed)?;
+        report.graceful_shutdown = parse::has_kubelet_inhibitor(&listed)?;
     }
     report.package_locks = package_locks(&PACKAGE_LOCKS)?;
     add_mounts(&mut report)?;
@@ -94,6 +96,7 @@ fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
         if entry.automounted_device.is_some_and(|device| !Path::new(&device).exists()) {
             report.without_device.push(point.clone());
         }
+        report.shares.extend(entry.automounted_share.map(|share| (point.clone(), share)));
         *configured.entry(point).or_default() |= entry.is_mounted_at_boot;
     }
     mounts::add(&read("/proc/1/mountinfo")?, &configured, report);

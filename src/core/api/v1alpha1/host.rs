@@ -1,5 +1,8 @@
 //! What a run has read from its node's operating system.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +48,11 @@ pub struct HostStatus {
 impl HostStatus {
     /// After so many failures in a row, the examination may depend on a pod that waits for its result.
     pub(crate) const MAX_FAILURES: i64 = 3;
+
+    /// The newest report.
+    pub fn latest_report(&self) -> Option<&HostReport> {
+        self.after.as_ref().or(self.before.as_ref())
+    }
 }
 
 /// The state of a host, as the pod that examines it reports it.
@@ -71,6 +79,12 @@ pub struct HostReport {
     /// Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub manual: Vec<String>,
+    /// Those of them that are network shares, each with a digest of its server and directory.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub shares: BTreeMap<String, String>,
+    /// Whether the kubelet delays a shutdown of the host in order to end its pods.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub graceful_shutdown: bool,
     /// The automounts of fstab whose block device does not exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub without_device: Vec<String>,
@@ -138,6 +152,9 @@ impl HostReport {
         for text in lists.into_iter().flatten().chain(texts) {
             *text = shorten(&sanitize(text), Self::MAX_TEXT_CHARS);
         }
+        let is_digest = |text: &str| text.len() <= 16 && text.chars().all(|digit| digit.is_ascii_hexdigit());
+        self.shares.retain(|point, digest| self.mounts.contains(point) && is_digest(digest));
+
         while self.to_json().len() > Self::MAX_BYTES && self.omit_one() {}
         self
     }
@@ -151,10 +168,23 @@ impl HostReport {
         }
         let Some(last) = self.mounts.pop() else { return false };
         self.omits_mounts = true;
+        self.shares.remove(&last);
         for paths in [&mut self.read_only, &mut self.manual, &mut self.without_device] {
             paths.retain(|path| *path != last);
         }
         true
+    }
+
+    /// The mount point and the digest of the network share that is known to hold everything below a path, and is writable.
+    pub fn share_of(&self, path: &str) -> Option<(&String, &String)> {
+        let above = self.mounts.iter().filter(|point| Path::new(path).starts_with(point));
+        let point = above.max_by_key(|point| point.len())?;
+
+        let has_disk_below = |other: &String| Path::new(other).starts_with(path) && !self.shares.contains_key(other);
+        if self.omits_mounts || self.read_only.contains(point) || self.mounts.iter().any(has_disk_below) {
+            return None;
+        }
+        self.shares.get_key_value(point)
     }
 
     /// The termination message.

@@ -48,7 +48,7 @@ pub(super) fn without_effect(s: &Settings) -> Violations {
             (false, true) => "`surge` has",
             (false, false) => return None,
         };
-        (rule.then != Then::Evict).then(|| format!("is {}, so {keys} no effect", rule.then))
+        rule.then.filter(|then| *then != Then::Evict).map(|then| format!("is {then}, so {keys} no effect"))
     })
 }
 
@@ -63,7 +63,7 @@ pub(super) fn skip_with_kured(s: &Settings) -> Violations {
     ];
     let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Violations::new() };
     check_rules(s, "then", |_, rule| {
-        (rule.then == Then::Skip).then(|| format!("is skip, but `{key}` is set and kured evicts skipped pods"))
+        (rule.then == Some(Then::Skip)).then(|| format!("is skip, but `{key}` is set and kured evicts skipped pods"))
     })
 }
 

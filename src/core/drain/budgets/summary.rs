@@ -76,7 +76,7 @@ fn responsible_gate(budget: &PodDisruptionBudget) -> Option<GateId> {
 /// Summarizes every budget that covers a pod on the node, worst first.
 pub(in crate::drain) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
     let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&PodEntry<'_>>)> = BTreeMap::new();
-    for entry in view.to_evict() {
+    for entry in view.disrupted() {
         for budget in &entry.budgets {
             let key = (budget.metadata.namespace.as_str(), budget.metadata.name.as_str());
             covered.entry(key).or_insert((budget, Vec::new())).1.push(entry);
@@ -207,13 +207,13 @@ fn abandoned_verdict(
     Some((BudgetVerdict::Permanent, why, advice))
 }
 
-/// A pinned pod uses up its disruption until the node is uncordoned, so the budget must allow all of them at once.
+/// A pinned or kept pod uses up its disruption until the node is back, so the budget must allow all of them at once.
 fn pinned_verdict(
     view: &DrainView<'_>,
     budget: &PodDisruptionBudget,
     entries: &[&PodEntry<'_>],
 ) -> Option<(BudgetVerdict, String, String)> {
-    let pinned: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.pinned).collect();
+    let pinned: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.waits_for_node()).collect();
     let (number, limit) = (pinned.len(), exceeded_limit(view, budget, &pinned)?);
     (limit > 0 && count_budgeted(&pinned) > 0).then(|| {
         let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
@@ -348,7 +348,7 @@ fn relaxation(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Po
         has_scale(entry.pod) && view.workloads.replicas(entry.pod).is_some() && entry.surge != Surge::Abandoned
     };
     // Each pod that waits for the node uses up a disruption. More than one can cost a quorum, so that is left to the user.
-    let pinned = entries.iter().filter(|entry| entry.pinned).count();
+    let pinned = entries.iter().filter(|entry| entry.waits_for_node()).count();
     if !is_plain || !entries.iter().all(is_counted) || pinned > 1 {
         return None;
     }

@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::super::testing::{Cluster, budget_document, now, pod_document, settings, status, with_view, workload};
+use super::super::testing::{
+    Cluster, budget_document, now, pod_document, settings, status, with_kured_view, with_view, workload,
+};
 use super::super::{DrainPlan, expected_downtime};
 use crate::facts::{Facts, Listed, Observation, Source};
 
@@ -43,7 +45,7 @@ fn remarks(facts: &Facts) -> Vec<String> {
 fn one_line_lists_the_workloads_of_each_effect() {
     let gpu = json!({"containers": [{"resources": {"limits": {"gpu.intel.com/i915": "1"}}}]});
     let facts = facts(&[
-        ("flux", json!({"volumes": [{"name": "temp", "emptyDir": {}}]})),
+        ("flux", json!({"volumes": [{"name": "temp", "emptyDir": {}}, {"name": "data", "emptyDir": {}}]})),
         ("sonarr", json!({})),
         ("plex", gpu),
         ("zigbee2mqtt", json!({"nodeSelector": {"usb": "zigbee"}})),
@@ -53,7 +55,7 @@ fn one_line_lists_the_workloads_of_each_effect() {
         "note: has one replica, and is briefly down: shop/flux, shop/sonarr",
         "note: runs only on n1, and waits for it: shop/plex, shop/zigbee2mqtt",
         "note: matches no node, not even n1, and stays Pending: shop/zwave",
-        "note: loses its emptyDir data: shop/flux (temp)",
+        "note: loses its emptyDir data: shop/flux (data)",
     ];
     assert_eq!(remarks(&facts), expected);
     let warnings = plan(&facts).warnings;
@@ -113,8 +115,10 @@ fn a_pod_whose_image_no_other_node_has_is_not_just_briefly_down() {
     for (image, until, notes) in [("own:1", "replaced", 1), ("other:1", "repaired", 0)] {
         let spec = json!({"containers": [{"image": "own:1", "imagePullPolicy": "Never"}]});
         let facts = Facts { nodes: known(&[node("n1", "own:1"), node("n2", image)]), ..facts(&[("meter", spec)]) };
-        let found = with_view(&facts, &settings(""), now(), |view| expected_downtime(view, true, true));
-        assert_eq!((found[0].until.as_str(), plan(&facts).notes.len()), (until, notes), "{image}");
+        let (found, plan) = with_kured_view(&facts, &settings(""), now(), |view| {
+            (expected_downtime(view, true, true), DrainPlan::of(view, 1800))
+        });
+        assert_eq!((found[0].until.as_str(), plan.notes.len()), (until, notes), "{image}");
     }
 }
 

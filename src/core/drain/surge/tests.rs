@@ -9,7 +9,7 @@ use super::surging_workloads;
 use crate::api::after;
 use crate::config::Settings;
 use crate::drain::testing::{
-    Cluster, NODE, budget_document, merge, now, pod_document, settings, status, with_view, workload,
+    Cluster, NODE, budget_document, merge, now, pod_document, settings, status, with_kured_view, with_view, workload,
 };
 use crate::drain::{
     DownUntil, DrainPlan, EvictionHistory, LabelMove, Leftover, expected_downtime, leftovers, next_step,

@@ -46,6 +46,8 @@ pub struct NodeContent {
     pub unwritten_claims: BTreeSet<String>,
     /// It gets devices by dynamic resource allocation.
     pub has_resource_claims: bool,
+    /// `spec.hostNetwork`
+    pub uses_host_network: bool,
 }
 
 impl NodeContent {
@@ -59,6 +61,7 @@ impl NodeContent {
         let mut content = Self {
             has_resource_claims: !spec.objects("resourceClaims")?.is_empty(),
             has_pull_secrets: !spec.objects("imagePullSecrets")?.is_empty(),
+            uses_host_network: spec.optional_bool("hostNetwork")? == Some(true),
             ..Self::default()
         };
         // The volume and the `subPath` of each writable mount.

@@ -33,6 +33,8 @@ pub struct Placement {
     tolerations: Shared<Vec<Toleration>>,
     /// Whether it has scheduling gates, or names a scheduler other than the default one.
     pub has_own_scheduling: bool,
+    /// For how many seconds it tolerates a node that is unreachable, if that is limited.
+    pub unreachable_seconds: Option<i64>,
 }
 
 /// An entry of `spec.tolerations`. A field that is not set is empty.
@@ -119,6 +121,7 @@ impl Placement {
             node_selector,
             tolerations,
             has_own_scheduling,
+            unreachable_seconds: unreachable_seconds(spec)?,
         })
     }
 
@@ -222,6 +225,18 @@ fn tolerations(spec: &Fields<'_>) -> Result<Vec<Toleration>, Malformed> {
         }
     }
     Ok(found)
+}
+
+/// Kubernetes applies the first toleration that matches a taint.
+fn unreachable_seconds(spec: &Fields<'_>) -> Result<Option<i64>, Malformed> {
+    for entry in spec.objects("tolerations")? {
+        if matches!(entry.optional_str("key")?, None | Some("" | "node.kubernetes.io/unreachable"))
+            && matches!(entry.optional_str("effect")?, None | Some("" | "NoExecute"))
+        {
+            return entry.optional_i64("tolerationSeconds");
+        }
+    }
+    Ok(None)
 }
 
 #[cfg(test)]

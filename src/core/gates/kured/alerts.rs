@@ -12,7 +12,8 @@ use crate::gates::alerts::{is_ignored, is_of_other_run};
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::support::reading::{may_be_a_dump, required};
 use crate::gates::{Draft, GateInput, Problem};
-use crate::kured::{Flag, Flags, host_of};
+use crate::kured::{Flag, Flags};
+use crate::text::host_of;
 
 /// The maximum number of alert names in a message.
 const MAX_NAMES: usize = 5;

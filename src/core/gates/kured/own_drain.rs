@@ -14,7 +14,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         return;
     }
     let Some(view) = drain::classify_pods(draft, input) else { return };
-    for entry in view.entries.iter().filter(|entry| entry.is_left_running()) {
+    for entry in view.entries.iter().filter(|entry| entry.is_left_running() && !entry.is_kept()) {
         let name = entry.pod.metadata.full_name();
         let object = format!("Pod {name}");
         let is_own = entry.disposition == Disposition::Stays(StayReason::Own);

@@ -1,16 +1,9 @@
 //! Warns if the node has the last Ready pod of a DaemonSet that announces addresses, such as that of the API.
 
 use crate::api::{Evidence, Reason};
+use crate::facts::components::announces_addresses;
 use crate::facts::{DaemonSet, Facts};
 use crate::gates::{Draft, GateInput};
-
-/// Parts of the image names of kube-vip and of MetalLB's speaker.
-const IMAGES: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
-
-/// Whether the image is that of kube-vip or of MetalLB's speaker.
-pub(crate) fn announces_addresses(image: &str) -> bool {
-    IMAGES.iter().any(|name| image.contains(name))
-}
 
 /// The announcing DaemonSets of which one pod is Ready, although there should be more.
 pub(super) fn down_to_one(facts: &Facts) -> impl Iterator<Item = &DaemonSet> {

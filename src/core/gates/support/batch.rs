@@ -111,9 +111,21 @@ impl<'a> BatchEvaluation<'a> {
         GATES.iter().filter(move |gate| gate.applies_at(moment, settings) && gate.policy(settings) != Policy::Off)
     }
 
-    const fn input(&self, facts: &'a Facts, target: &'a str) -> GateInput<'a> {
+    /// The input of the gates for one node.
+    pub(crate) const fn input(&self, facts: &'a Facts, target: &'a str) -> GateInput<'a> {
         let Self { settings, scope, moment, trigger, now } = *self;
-        GateInput { facts, settings, target, scope, strategy: scope.strategy, moment, trigger, run: None, now }
+        GateInput {
+            facts,
+            settings,
+            target,
+            scope,
+            strategy: scope.strategy,
+            moment,
+            trigger,
+            action: None,
+            run: None,
+            now,
+        }
     }
 
     /// Evaluates a gate for all targets at once, if it supports that.

@@ -2,9 +2,10 @@
 
 use super::listing::{read_built_in, report_missing_field};
 use crate::api::{Evidence, Moment, Reason, SourceId};
-use crate::drain::{DrainInput, DrainView, cordon_cutoff};
+use crate::drain::{DrainInput, DrainView, StayInput, cordon_cutoff};
 use crate::facts::PodPhase;
 use crate::gates::{Draft, GateInput};
+use crate::scheduling::requests::expected_action;
 
 /// Classifies the target's pods, except those that maint has created. Returns `None` and adds an unknown to the draft if
 /// they are unreadable.
@@ -16,16 +17,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
             report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }
-    // Without a run, as in `maint check --moment handover`, the drain is taken to have begun with the cordon.
-    let by_cordon = || cordon_cutoff(input.facts, input.target).filter(|_| input.moment == Moment::Handover);
-    let question = DrainInput {
-        node: input.target,
-        settings: input.settings,
-        action: input.run.and_then(|run| run.action),
-        cutoff: input.run.and_then(|run| run.drain_cutoff).or_else(by_cordon),
-        now: input.now,
-    };
-    match DrainView::of(input.facts, &question) {
+    match DrainView::of(input.facts, &drain_input(input)) {
         Ok(view) => Some(view),
         Err(why) => {
             if !draft.is_blocking() {
@@ -34,5 +26,30 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
             }
             None
         }
+    }
+}
+
+/// The drain that the gates judge.
+pub(crate) fn drain_input<'a>(input: &GateInput<'a>) -> DrainInput<'a, 'a> {
+    let GateInput { facts, settings, target, scope, trigger, run, now, .. } = *input;
+    let action = match run {
+        Some(run) => run.action,
+        None => input.action.or_else(|| expected_action(facts, settings, target, scope, trigger, now)),
+    };
+    let stay = StayInput {
+        scope: Some(scope),
+        host: run.and_then(|run| run.host.as_deref()),
+        decisions: run.and_then(|run| run.stays.as_ref()),
+    };
+
+    // Without a run, as in `maint check --moment handover`, the drain is taken to have begun with the cordon.
+    let by_cordon = || cordon_cutoff(facts, target).filter(|_| input.moment == Moment::Handover);
+    DrainInput {
+        node: target,
+        settings,
+        action,
+        cutoff: run.and_then(|run| run.drain_cutoff).or_else(by_cordon),
+        stay,
+        now,
     }
 }

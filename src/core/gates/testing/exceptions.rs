@@ -34,7 +34,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
     (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
-    (GateId::Workloads, &[VolumeServices, VolumeEndpoints, Jobs, Namespaces]),
+    (GateId::Workloads, &[VolumeServices, VolumeEndpoints, LoadBalancers, Jobs, Namespaces]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[CnpgPlugins, DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),

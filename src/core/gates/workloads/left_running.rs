@@ -57,6 +57,13 @@ fn read_replica_sets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
 }
 
 pub(super) fn check_handover(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for entry in view.kept() {
+        let Some(conflict) = budget_conflict(view, entry) else { continue };
+        let name = entry.pod.metadata.full_name();
+        let evidence = Evidence::new(format!("Pod {name}"), "disruption", "refused by its budget", "allowed");
+        draft.block(Reason::PodsRemaining, format!("pod {name} stays for the reboot, and {}", conflict.why), evidence);
+    }
+
     for entry in view.returned() {
         let name = entry.pod.metadata.full_name();
         let evidence = Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");

@@ -10,7 +10,7 @@ use crate::gates::{Draft, GateInput};
 
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
     let members: Vec<&PodEntry<'_>> =
-        view.to_evict().filter(|entry| entry.pod.is_controlled_by("StatefulSet") && entry.pod.is_ready()).collect();
+        view.disrupted().filter(|entry| entry.pod.is_controlled_by("StatefulSet") && entry.pod.is_ready()).collect();
     if members.is_empty() {
         return;
     }
@@ -25,7 +25,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &
         let (ready, replicas, left) = (set.ready_replicas, set.replicas, set.ready_replicas.saturating_sub(1).max(0));
         let object = format!("StatefulSet {}", set.metadata.full_name());
         let message = format!(
-            "{object} has only {ready} of {replicas} pods Ready, and evicting {} leaves {left}",
+            "{object} has only {ready} of {replicas} pods Ready, and {} {} leaves {left}",
+            if member.is_kept() { "stopping" } else { "evicting" },
             member.pod.metadata.name
         );
         let evidence = Evidence::new(object, "status.readyReplicas", ready.to_string(), replicas.to_string());

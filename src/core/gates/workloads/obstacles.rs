@@ -3,13 +3,15 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use crate::api::{Evidence, Moment, Reason, SourceId, Status, Strategy};
-use crate::drain::{Disposition, DrainView, PodEntry, ReplacementCheck};
+use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger};
+use crate::command;
+use crate::drain::{Disposition, DrainView, Obstacle, PodEntry, ReplacementCheck, protection};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
 use crate::gates::{Draft, GateInput, Problem};
+use crate::text::quoted;
 
 const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this version";
 
@@ -43,12 +45,35 @@ pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainV
             None if is_start => replacements.after_reboot(entry.pod),
             _ => continue,
         };
-        for obstacle in obstacles {
-            let status = if obstacle.is_certain() { Status::Block } else { Status::Warn };
-            let message = format!("pod {} {obstacle}; {}", entry.pod.metadata.full_name(), obstacle.remedy());
-            draft.push(Problem::new(status, obstacle.reason(), message, obstacle.evidence(entry.pod)));
-        }
+        draft.extend(obstacles.iter().map(|obstacle| problem(input, view, entry, obstacle)));
     }
+}
+
+/// A warning protects nobody who is asleep, so a move that breaks an application blocks an unattended run.
+fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Problem {
+    let needs_user = ReplacementCheck::needs_user(entry, obstacle) && input.trigger == Trigger::Unattended;
+    let status = if obstacle.is_certain() || needs_user { Status::Block } else { Status::Warn };
+
+    let cause = entry.cannot_stay.as_ref().map(|why| format!("; it cannot stay, because {why}")).unwrap_or_default();
+    let message = format!("pod {} {obstacle}{cause}", entry.pod.metadata.full_name());
+    let problem = Problem::new(status, obstacle.reason(), message, obstacle.evidence(entry.pod));
+    if !needs_user {
+        return problem.advising(&obstacle.remedy(), None);
+    }
+
+    let fix = protection(view, entry, obstacle);
+    let advice = match &fix {
+        Some(Fix { purpose, command, at_source }) => {
+            let at_source = at_source.as_ref().map(|change| format!("{change}; ")).unwrap_or_default();
+            format!("{at_source}{purpose}, run: {command}")
+        }
+        None => format!(
+            "{}; if the move is harmless, give the pod a drain rule with then = \"evict\"; to accept it once, run: {}",
+            obstacle.remedy(),
+            command!("maint reboot {}", quoted(input.target))
+        ),
+    };
+    problem.advising(&advice, fix)
 }
 
 /// Reports the lists that could hide an obstacle. Call it after the other checks, which report some of the same lists.
@@ -73,6 +98,10 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
     }
     if pods().any(|pod| pod.is_controlled_by("Job")) {
         require_readable(draft, SourceId::Jobs, &facts.jobs);
+    }
+    if entries.iter().any(|entry| is_evicted(input, entry) && entry.pod.would_move()) {
+        // A Service shows that a pod serves at its node's address.
+        require_readable(draft, SourceId::LoadBalancers, &facts.load_balancers);
     }
     if pods().any(Pod::is_recreated) {
         require_namespaces(draft, input);

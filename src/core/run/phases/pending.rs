@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Limits, MatrixStatus, NodeStatus, WindowStatus};
 use crate::api::{
-    Action, Finding, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
+    Action, Finding, GateId, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
 };
 use crate::config::Scope;
 use crate::facts::Node;
@@ -19,7 +19,7 @@ use crate::run::queue::{approval, stability, turn, waited};
 use crate::run::record::findings;
 use crate::run::state::placement::{self, LeaderPosition};
 use crate::run::state::{self, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use crate::run::steps::{host, pre_pull};
+use crate::run::steps::{drain, host, pre_pull};
 use crate::run::transition::{Flow, Next, Transition, end, stay, stays};
 use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Request, Wait};
@@ -127,6 +127,12 @@ pub fn step(run: &mut Run<'_>) -> Next {
     pre_pull::require_images(run)?;
     if let Some(finding) = host::request::require_report(run, node)? {
         findings.push(finding);
+        require_gates(run, &findings)?;
+    }
+    if run.status.host.as_ref().and_then(|host| host.latest_report()).is_some_and(|report| report.graceful_shutdown) {
+        // No pod can stay on this host, which the gates may not have known before its report.
+        findings.retain(|finding| finding.gate != GateId::Workloads);
+        findings.extend(run.findings(Moment::Start).into_iter().filter(|finding| finding.gate == GateId::Workloads));
         require_gates(run, &findings)?;
     }
     if reboot_file::is_gone(&run.input.maintenance.spec, &run.status) {
@@ -358,6 +364,7 @@ fn schedule_by_window(run: &mut Run<'_>, why: &str) {
 fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     let (facts, settings, name) = (run.input.facts, run.input.settings, run.node_name());
     let members = settings.is_parallel().then(|| Quorums::around(facts, settings, name).members(name).clone());
+    let stays = drain::view(run).map(|view| view.stay_decisions()).unwrap_or_default();
     run.status.node = Some(NodeStatus {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
@@ -370,6 +377,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
         was_unschedulable: node.unschedulable && !run.owns_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
+        stays,
         members: members.unwrap_or_default(),
         ..NodeStatus::default()
     });

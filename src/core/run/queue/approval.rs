@@ -10,7 +10,7 @@ use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
 use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
 use crate::command;
 use crate::config::{Mode, Severity};
-use crate::drain::{DrainInput, DrainPlan, DrainView};
+use crate::drain::{DrainInput, DrainPlan, DrainView, StayInput};
 use crate::facts::Node;
 use crate::gates;
 use crate::notification::Notification;
@@ -187,8 +187,10 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
         .into_iter()
         .map(|finding| format!("{} ({}): {}", label(finding), finding.reason, finding.message))
         .collect();
+    let scope = run.scope();
+    let stay = StayInput { scope: Some(&scope), ..StayInput::default() };
     let input =
-        DrainInput { node: run.node_name(), settings, action: run.action().ok(), cutoff: None, now: run.input.now };
+        DrainInput { action: run.action().ok(), stay, ..DrainInput::new(run.node_name(), settings, run.input.now) };
     let view = || DrainView::of(run.input.facts, &input);
     let mut lines = match (strategy == Strategy::Drain).then(view) {
         None => vec![format!("strategy {strategy}: no pod is evicted")],

@@ -44,6 +44,7 @@ impl Run<'_> {
             strategy: self.strategy(),
             moment,
             trigger: self.trigger(),
+            action: None,
             run: Some(&run),
             now: self.input.now,
         })
@@ -61,6 +62,7 @@ impl Run<'_> {
             devices_before: self.status.node.as_ref().map(|node| node.devices_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
             drain_cutoff: self.drain_cutoff(),
+            stays: self.status.node.as_ref().map(|node| node.stays.clone()),
             committed_at: self.status.committed_at.as_ref().and_then(Time::instant),
             returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),

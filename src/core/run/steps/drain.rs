@@ -13,7 +13,7 @@ use crate::api::v1alpha1::{DrainStatus, PodWait, RemainingPod};
 use crate::api::{Moment, Outcome, Phase, Policy, Time, after};
 use crate::drain::{
     DatabaseWait, DeadEnd, DrainInput, DrainPlan, DrainStep, DrainTriggers, DrainView, Eviction, PodEntry, Refusal,
-    SurgeWait, WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
+    StayInput, SurgeWait, WaitReason, WaitingPod, Warning, WarningKind, cutoff, next_step,
 };
 use crate::facts::MaintenanceSummary;
 use crate::gates::databases;
@@ -38,12 +38,15 @@ const BLOCKED_POLL_SECONDS: i64 = POLL_SECONDS / 2;
 const SWITCHOVER_POLL_SECONDS: i64 = 1;
 
 /// The node's pods, except those that maint has created.
-fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
+pub fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
+    let scope = run.scope();
+    let decisions = run.status.node.as_ref().map(|node| &node.stays);
     let question = DrainInput {
         node: run.node_name(),
         settings: run.input.settings,
         action: run.action().ok(),
         cutoff: run.drain_cutoff(),
+        stay: StayInput { scope: Some(&scope), host: run.status.host.as_deref(), decisions },
         now: run.input.now,
     };
     let mut view = DrainView::of(run.input.facts, &question)?;
@@ -209,6 +212,10 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
         run.status.limits.as_ref().map_or(run.settings().drain_timeout_seconds, |limits| limits.drain_seconds);
     let plan = DrainPlan::of(view, deadline);
     run.note(plan.verdict_line());
+    let kept = crate::text::list(view.kept().map(|entry| entry.pod.metadata.full_name()), MAX_NAMED_WORKLOADS);
+    if !kept.is_empty() {
+        run.note(format!("not evicted, because a move would harm them: {kept}"));
+    }
     // The action can start before such a replacement exists.
     warn_of_returns(run, view.to_evict().filter(|entry| entry.pinned && entry.returns.is_some()));
     let kinds = [WarningKind::SingleReplica, WarningKind::AllReplicasHere];
@@ -239,9 +246,11 @@ fn count(number: usize) -> i64 {
 
 fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     let left = count(found.waiting.len());
-    let mut drain = run.status.drain.take().unwrap_or_else(|| DrainStatus { planned: left, ..DrainStatus::default() });
+    let to_evict = left - count(found.kept);
+    let mut drain =
+        run.status.drain.take().unwrap_or_else(|| DrainStatus { planned: to_evict, ..DrainStatus::default() });
     drain.left = left;
-    drain.evicted = drain.evicted.max(drain.planned - left + count(found.terminating));
+    drain.evicted = drain.evicted.max(drain.planned - to_evict + count(found.terminating));
     list_pods(&mut drain, &found.waiting, run.input.now);
     run.status.drain = Some(drain);
 }

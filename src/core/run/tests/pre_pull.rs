@@ -85,8 +85,7 @@ fn pulls(sim: &Simulation) -> Vec<PullStatus> {
 
 fn pulling_nodes(sim: &mut Simulation) -> Vec<String> {
     let facts = sim.scene.facts();
-    let input =
-        DrainInput { node: TARGET, settings: &sim.scene.settings, action: None, cutoff: None, now: sim.scene.now };
+    let input = DrainInput::new(TARGET, &sim.scene.settings, sim.scene.now);
     let view = DrainView::of(&facts, &input).unwrap();
     needed_pulls(&view, true, true).iter().map(|pull| pull.node.to_owned()).collect()
 }

@@ -1,8 +1,11 @@
 //! The action of a reboot for which no user has chosen one.
 
-use crate::api::Action;
+use jiff::Timestamp;
+
+use super::triggers::triggers_of;
+use crate::api::{Action, POWER_OFF_SCOPE, Trigger};
 use crate::command::Command;
-use crate::config::Settings;
+use crate::config::{Scope, Settings};
 use crate::facts::{Distribution, Facts, Node};
 use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::text::quoted;
@@ -16,11 +19,9 @@ pub(crate) fn talos_reboot(node: &str) -> Command {
 /// The action for a node's trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
 /// Fails if no action is available, or if it is unknown whether kured is installed.
 pub fn trigger_action(facts: &Facts, settings: &Settings, node: &Node) -> Result<Action, String> {
-    let has_sentinel = settings.kured.sentinel.is_enabled()
-        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok());
     let supported = |action| unsupported(facts, settings, node, action).map_or(Ok(action), Err);
     match (settings.requests.action, unattended_action(facts, settings)?) {
-        (None | Some(Action::Kured), Action::Kured) if has_sentinel => supported(Action::Kured),
+        (None | Some(Action::Kured), Action::Kured) if has_sentinel(facts, settings) => supported(Action::Kured),
         (None | Some(Action::Pod), _) if settings.action.pod.enabled => supported(Action::Pod),
         (_, Action::Kured) => Err(format!(
             "maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and check it with {}, or \
@@ -50,6 +51,46 @@ pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Ac
             Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
         }
     }
+}
+
+/// The action that the node's next run is expected to have. A kured that is installed counts if nothing else could reboot
+/// the node, because the set-up connects it.
+pub(crate) fn expected_action(
+    facts: &Facts,
+    settings: &Settings,
+    node: &str,
+    scope: &Scope,
+    trigger: Trigger,
+    now: Timestamp,
+) -> Option<Action> {
+    if !scope.reboots || scope.name == POWER_OFF_SCOPE {
+        return Some(Action::External);
+    }
+    if facts.daemon_sets.valid().all(|set| kured_container(set).is_none()) {
+        return settings.action.pod.enabled.then_some(Action::Pod);
+    }
+    if let Some(request) = facts.maintenances.valid().find(|run| run.node_name == node && !run.is_finished()) {
+        return request.action.get().ok();
+    }
+
+    let node = facts.nodes.named(node)?;
+    let chosen = if trigger == Trigger::Manual {
+        // `maint reboot` prefers kured if it can create the sentinel.
+        unattended_action(facts, settings).map(|action| {
+            if settings.action.pod.enabled && !has_sentinel(facts, settings) { Action::Pod } else { action }
+        })
+    } else if triggers_of(facts, node, settings, now).is_empty() {
+        unattended_action(facts, settings)
+    } else {
+        trigger_action(facts, settings, node)
+    };
+    Some(chosen.unwrap_or(Action::Kured))
+}
+
+/// Whether maint can create the sentinel file of a kured.
+fn has_sentinel(facts: &Facts, settings: &Settings) -> bool {
+    settings.kured.sentinel.is_enabled()
+        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok())
 }
 
 /// Why the node's operating system cannot run the action's command, if so.

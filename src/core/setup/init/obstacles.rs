@@ -7,12 +7,13 @@ use serde::Serialize;
 
 use super::dns;
 use super::kured::{NODE, all_flags};
-use crate::api::{Finding, FindingPart, Moment, Reason, Remediation, SelfResolving, Status, Trigger};
+use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, Remediation, SelfResolving, Status, Trigger};
 use crate::command;
 use crate::command::Command;
 use crate::config::{Scope, Settings};
+use crate::drain::{DrainView, pin_advice};
 use crate::facts::{Facts, MaintenanceSummary};
-use crate::gates::BatchEvaluation;
+use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
 use crate::text::list;
 
@@ -148,6 +149,8 @@ pub struct Review {
     pub lasting_effects: Vec<String>,
     /// Those of them that say that nodes go down without the gates.
     pub bypasses: Vec<String>,
+    /// The pods that stay for their host data, each with the advice to pin it.
+    pub unpinned: Vec<String>,
     /// The nodes that were evaluated.
     pub nodes: Vec<String>,
 }
@@ -211,9 +214,7 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return Review::default() };
     let present = facts.nodes.valid().filter(|node| !node.is_ignored_and_down(settings));
     let nodes: Vec<String> = present.map(|node| node.metadata.name.clone()).collect();
-    // A manual run has the same gates, except for the window and the mode.
-    let evaluation = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger: Trigger::Manual, now };
-    let findings = evaluation.findings(facts, &nodes);
+    let (findings, unpinned) = findings_of(facts, settings, &scope, &nodes, now);
 
     let mut found = of_kured(facts, settings, now);
     // kured's own window is closed by day, and open in the proposed one.
@@ -252,7 +253,36 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let bypasses = effects.clone().filter(|part| part.reason == Reason::UpgradeNotGated);
     let bypasses = distinct(bypasses.map(|part| &part.message)).cloned().collect();
     let lasting_effects = distinct(effects.map(|part| &part.message)).cloned().collect();
-    Review { obstacles: found, lasting_effects, bypasses, nodes }
+    Review { obstacles: found, lasting_effects, bypasses, unpinned, nodes }
+}
+
+/// The findings of a manual run, which depend on no window or mode. The pods are judged as for an unattended one.
+/// Also returns [`Review::unpinned`].
+fn findings_of(
+    facts: &mut Facts,
+    settings: &Settings,
+    scope: &Scope,
+    nodes: &[String],
+    now: Timestamp,
+) -> (Vec<Vec<Finding>>, Vec<String>) {
+    let manual = BatchEvaluation { settings, scope, moment: Moment::Start, trigger: Trigger::Manual, now };
+    let mut findings = manual.findings(facts, nodes);
+
+    let mut only_workloads = settings.clone();
+    let others = GateId::ALL.iter().filter(|gate| **gate != GateId::Workloads);
+    only_workloads.gates.extend(others.map(|gate| (*gate, Policy::Off)));
+    let unattended = BatchEvaluation { settings: &only_workloads, trigger: Trigger::Unattended, ..manual };
+
+    let unpinned = unattended.map(facts, nodes, |facts, at, replacements| {
+        let old = findings[at].iter_mut().find(|finding| finding.gate == GateId::Workloads);
+        if let Some((old, new)) = old.zip(replacements.into_iter().find(|finding| finding.gate == GateId::Workloads)) {
+            *old = new;
+        }
+
+        let view = DrainView::of(facts, &drain_input(&unattended.input(facts, &nodes[at])));
+        view.map(|view| pin_advice(&view)).unwrap_or_default()
+    });
+    (findings, unpinned.concat())
 }
 
 /// Whether a warning with this reason says that the first run would block the later ones.

@@ -4,15 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Warning, name_of};
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, NodeDependencies, lost_volumes, node_selector};
+use crate::drain::{DeletionCheck, NodeDependencies, is_scratch, keeps_state, lost_volumes, node_selector};
 use crate::facts::{Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
 use crate::shutdown::start::needs_scheduler;
 use crate::text::list;
-
-/// Words in the name of a volume that show scratch space.
-const SCRATCH_WORDS: [&str; 10] = ["tmp", "temp", "cache", "scratch", "run", "socket", "log", "logs", "shm", "certs"];
 
 /// The warnings about data and about pods that may not come back. `stopped` are the pods of all waves.
 pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
@@ -56,12 +53,6 @@ fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl It
         let pods = stopped.iter().filter(|pod| webhook.may_intercept(pod, facts));
         Warning::listing(&before, pods.map(|pod| name_of(pod)), "")
     })
-}
-
-/// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
-fn keeps_state(pod: &Pod) -> bool {
-    let has_claim = pod.placement.lasting_claims().next().is_some();
-    pod.is_controlled_by("StatefulSet") && !has_claim && pod.node_content.data_paths.is_empty()
 }
 
 /// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
@@ -111,12 +102,14 @@ fn of_ordered_sets(stopped: &[&Pod], facts: &Facts) -> Option<Warning> {
 
 /// The other volumes that are deleted with their pods. Those whose names show scratch space come last.
 pub(super) fn of_scratch_volumes(stopped: &[&Pod]) -> Option<Warning> {
-    let is_scratch = |name: &&str| name.split(['-', '_']).any(|word| SCRATCH_WORDS.contains(&word));
     let mut found: Vec<(bool, String)> = Vec::new();
     for pod in stopped.iter().filter(|pod| !keeps_state(pod)) {
         let volumes = lost_volumes(pod);
         if !volumes.is_empty() {
-            found.push((volumes.iter().all(is_scratch), format!("{} ({})", name_of(pod), list(volumes, usize::MAX))));
+            found.push((
+                volumes.iter().all(|name| is_scratch(name)),
+                format!("{} ({})", name_of(pod), list(volumes, usize::MAX)),
+            ));
         }
     }
 

@@ -20,6 +20,8 @@ const VIRTUAL: [&str; 5] = ["/proc/", "/sys/", "/dev/", "/snap/", "/var/lib/snap
 const MANAGED: [&str; 8] = ["kubelet", "containerd", "containers", "docker", "lxd", "incus", "snap", ".zfs"];
 /// The parts of a pod's mounts, for a kubelet whose directory has another name.
 const OF_PODS: [&str; 3] = ["/kubernetes.io~", "/plugins/kubernetes.io/", "/volume-subpaths/"];
+/// The file systems whose source names the same files on every host.
+const NETWORK: [&str; 8] = ["nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "fuse.glusterfs", "fuse.sshfs"];
 
 /// The mount points of fstab and of the mount units, each with whether a boot mounts it.
 pub(super) type Configured = BTreeMap<String, bool>;
@@ -30,6 +32,8 @@ pub(super) struct Entry {
     pub is_mounted_at_boot: bool,
     /// The file of its block device, if it is an automount.
     pub automounted_device: Option<String>,
+    /// The digest of its network share, if it is an automount. The kernel does not show that while it is idle.
+    pub automounted_share: Option<String>,
 }
 
 /// Parses fstab.
@@ -40,12 +44,27 @@ pub(super) fn fstab(text: &str) -> impl Iterator<Item = Entry> {
         let options = || fields.get(3).into_iter().flat_map(|options| options.split(','));
         let is_automount = options().any(|option| option == "x-systemd.automount");
         let is_manual = options().rfind(|option| matches!(*option, "auto" | "noauto")) == Some("noauto");
+        let automounted_share = match fields[..] {
+            [source, _, kind, ..] if is_automount && options().all(|option| option != "ro") => share(kind, source, "/"),
+            _ => None,
+        };
         Some(Entry {
+            automounted_share,
             point: unescaped(point),
             is_mounted_at_boot: is_automount || !is_manual,
             automounted_device: device_file(&unescaped(fields.first()?)).filter(|_| is_automount),
         })
     })
+}
+
+/// Identifies a directory of a network share. It is a digest, because a source can be long and can name a user.
+fn share(kind: &str, source: &str, root: &str) -> Option<String> {
+    // Each host has its own loopback address, but a server of GlusterFS only tells where the volume is.
+    let is_local = ["localhost", "127.", "[::1]"].iter().any(|host| source.trim_start_matches('/').starts_with(host));
+    if !NETWORK.contains(&kind) || (is_local && !kind.ends_with("glusterfs")) {
+        return None;
+    }
+    Some(format!("{:x}", maint_core::text::hash(&format!("{} {root}", source.trim_end_matches('/')))))
 }
 
 fn device_file(source: &str) -> Option<String> {
@@ -71,19 +90,27 @@ struct Mount<'a> {
     /// Whether it shows only a directory of its file system.
     is_partial: bool,
     is_read_only: bool,
+    /// Its digest, if it is a network share.
+    share: Option<String>,
 }
 
 impl<'a> Mount<'a> {
     fn parse(line: &'a str) -> Option<Self> {
         let (mount, file_system) = line.split_once(" - ")?;
         let [mount, file_system] = [mount, file_system].map(|part| part.split(' ').collect::<Vec<_>>());
-        let ([_, _, _, root, point, options, ..], [kind, _, shared_options, ..]) = (&mount[..], &file_system[..])
+        let ([_, _, _, root, point, options, ..], [kind, source, shared_options, ..]) = (&mount[..], &file_system[..])
         else {
             return None;
         };
         let mut all = options.split(',').chain(shared_options.split(','));
         let is_read_only = all.any(|option| matches!(option, "ro" | "emergency_ro"));
-        Some(Self { point: unescaped(point), kind, is_partial: *root != "/", is_read_only })
+        Some(Self {
+            point: unescaped(point),
+            kind,
+            is_partial: *root != "/",
+            is_read_only,
+            share: share(kind, source, root),
+        })
     }
 
     /// Whether a program mounts and unmounts it as it needs to. The kubelet also binds its directory to itself.
@@ -117,6 +144,13 @@ pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostRep
         let is_restored = mount.point == "/" || at_boot.unwrap_or(mount.kind == "zfs");
         let is_read_only = mount.is_read_only && !automounts.contains(&mount.point);
         // A later mount hides an earlier one.
+        if let Some(share) = mount.share
+            && !mount.is_read_only
+        {
+            report.shares.insert(mount.point.clone(), share);
+        } else if mount.kind != "autofs" {
+            report.shares.remove(&mount.point);
+        }
         found.insert(mount.point, (is_read_only, is_restored));
     }
 
@@ -168,6 +202,31 @@ mod tests {
         assert_eq!(report.mounts.join(" "), all);
         assert_eq!(report.manual, ["/backup", "/disabled", "/old", "/var/lib/longhorn"]);
         assert_eq!(report.read_only, ["/data"]);
+    }
+
+    #[test]
+    fn a_share_is_the_same_only_for_the_same_directory_of_a_server() {
+        let share_of = |mount: &str| {
+            let mut report = HostReport::default();
+            add(&format!("2 1 0:4 {mount}"), &Configured::new(), &mut report);
+            report.bounded().share_of("/nas/photos").map(|(_, digest)| digest.clone())
+        };
+        let mounted = share_of("/ /nas rw - nfs4 nas:/x rw");
+        assert!(mounted.is_some());
+        assert_eq!(fstab("nas:/x/ /nas nfs x-systemd.automount").next().unwrap().automounted_share, mounted);
+
+        for other in ["/ /nas rw - nfs4 nas:/y rw", "/n1 /nas rw - nfs4 nas:/x rw"] {
+            assert_ne!(share_of(other), mounted, "{other}");
+        }
+        for none in [
+            "/ /nas rw - ext4 /dev/sdb rw",
+            "/ /nas ro - nfs4 nas:/x rw",
+            "/ /nas rw - nfs4 localhost:/x rw",
+            "/ /nas rw - nfs4 nas:/x rw\n3 2 8:1 / /nas rw - ext4 /dev/sdb rw",
+            "/ /nas rw - nfs4 nas:/x rw\n3 2 8:1 / /nas/photos/new rw - ext4 /dev/sdb rw",
+        ] {
+            assert_eq!(share_of(none), None, "{none}");
+        }
     }
 
     #[test]

@@ -23,11 +23,7 @@ pub(super) fn units(output: &str, report: &mut HostReport) {
 
 /// The blocking shutdown inhibitors in the response to `ListInhibitors`. The kubelet's own has the mode `delay`.
 pub(super) fn inhibitors(output: &str) -> anyhow::Result<Vec<String>> {
-    let words = shlex::split(output).context("cannot parse the list of inhibitors")?;
-    let fields = match words.as_slice() {
-        [signature, _count, fields @ ..] if signature == "a(ssssuu)" && fields.len() % 6 == 0 => fields,
-        _ => anyhow::bail!("the list of inhibitors has an unknown form"),
-    };
+    let fields = inhibitor_fields(output)?;
     let blocking = |inhibitor: &[String]| match inhibitor {
         [what, who, why, mode, _user, pid] if mode == "block" && what.split(':').any(|what| what == "shutdown") => {
             Some(format!("{} (PID {pid}): {}", unescaped(who), unescaped(why)))
@@ -35,6 +31,21 @@ pub(super) fn inhibitors(output: &str) -> anyhow::Result<Vec<String>> {
         _ => None,
     };
     Ok(fields.chunks(6).filter_map(blocking).collect())
+}
+
+/// Whether the kubelet delays a shutdown, which it does only if its graceful node shutdown is on.
+pub(super) fn has_kubelet_inhibitor(output: &str) -> anyhow::Result<bool> {
+    let is_kubelet = |fields: &[String]| matches!(fields, [_, who, _, mode, ..] if who == "kubelet" && mode == "delay");
+    Ok(inhibitor_fields(output)?.chunks(6).any(is_kubelet))
+}
+
+/// The six fields of each inhibitor.
+fn inhibitor_fields(output: &str) -> anyhow::Result<Vec<String>> {
+    let words = shlex::split(output).context("cannot parse the list of inhibitors")?;
+    match words.as_slice() {
+        [signature, _count, fields @ ..] if signature == "a(ssssuu)" && fields.len() % 6 == 0 => Ok(fields.to_vec()),
+        _ => anyhow::bail!("the list of inhibitors has an unknown form"),
+    }
 }
 
 /// Decodes octal escapes such as `\040`.
@@ -81,6 +92,8 @@ mod tests {
         );
         assert_eq!(inhibitors(output).unwrap(), [r#"backup (PID 9): a "full" café"#]);
         assert_eq!(inhibitors("a(ssssuu) 0\n").unwrap(), [""; 0]);
+        assert!(has_kubelet_inhibitor(output).unwrap());
+        assert!(!has_kubelet_inhibitor(&output.replace("kubelet", "NetworkManager")).unwrap());
         for invalid in ["", "a(ssssuu) 1 \"shutdown\"", "a(ssssuu) 1 \"shut"] {
             assert!(inhibitors(invalid).is_err(), "{invalid}");
         }

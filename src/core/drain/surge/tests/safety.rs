@@ -214,7 +214,7 @@ fn no_opt_in_is_advised_if_it_cannot_help() {
 fn surge_without_an_image_on_another_node_blocks() {
     let mut world = World::new(|w| w.other_node["status"]["images"] = json!([{"names": ["other:1"]}]));
     world.pod(json!({"spec": {"containers": [{"image": "web:1", "imagePullPolicy": "Never"}]}}));
-    let found = with_view(&world.facts(), &world.settings, now(), |view| {
+    let found = with_kured_view(&world.facts(), &world.settings, now(), |view| {
         crate::drain::ReplacementCheck::new(view, Vec::new()).after_drain(&view.entries[0])
     });
     assert!(found[0].is_certain(), "{found:?}");

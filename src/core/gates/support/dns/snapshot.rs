@@ -33,7 +33,8 @@ impl DnsSnapshot {
         // The count does not depend on the target or the scope.
         let (strategy, moment, trigger) = (Strategy::CordonOnly, Moment::Settle, Trigger::Manual);
         let scope = &Scope { name: String::new(), strategy, reboots: false };
-        let input = &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, run: None, now };
+        let input =
+            &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, action: None, run: None, now };
         let ready = ready_dns_endpoints(input)?;
         let draft = &mut Draft::new(GateId::CorednsReplicas, input);
         let services = services(draft, input)?;

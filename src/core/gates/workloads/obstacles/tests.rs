@@ -47,14 +47,32 @@ fn shared(world: &mut World) {
     world.of(TargetPods).push(second);
 }
 
-/// The namespace got its level an hour ago.
+/// The namespace got its level an hour ago. With a second replica, the pod's address does not count.
 fn tightened(world: &mut World) {
-    world.of(TargetPods)[0]["spec"]["hostNetwork"] = json!(true);
+    on_host_network(world);
+    world.of(ReplicaSets)[0]["spec"]["replicas"] = json!(2);
     let fields = json!({"f:metadata": {"f:labels": {"f:pod-security.kubernetes.io/enforce": {}}}});
     world
         .of(Namespaces)
         .push(json!({"metadata": {"name": "shop", "managedFields": [{"time": ago(3600), "fieldsV1": fields}],
         "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}}));
+}
+
+/// No pod stays for this run, and a move that harms one only warns.
+fn manual_power_off(case: &mut Case) {
+    case.trigger = Trigger::Manual;
+    case.scope.name = crate::api::POWER_OFF_SCOPE.to_owned();
+}
+
+/// The pod is the only one of a StatefulSet, and has only an `emptyDir`.
+fn without_persistence(world: &mut World) {
+    *world.of(StatefulSets) = std::mem::take(world.of(ReplicaSets));
+    world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
+    world.of(TargetPods)[0]["spec"]["volumes"] = json!([{"name": "db", "emptyDir": {}}]);
+}
+
+fn on_host_network(world: &mut World) {
+    world.of(TargetPods)[0]["spec"]["hostNetwork"] = json!(true);
 }
 
 /// The status and reason for a snapshot of the world.
@@ -65,7 +83,9 @@ fn verdict(mut world: World) -> (Status, Reason) {
             *document = crate::dump::snapshot::reduced(spec, document);
         }
     }
-    let finding = world.case().evaluate(&GATE);
+    let mut case = world.case();
+    manual_power_off(&mut case);
+    let finding = case.evaluate(&GATE);
     (finding.status, finding.reason)
 }
 
@@ -117,8 +137,24 @@ pub(in crate::gates) fn table() -> Table {
         ("a controller deleted during it", |w| delete(w, ReplicaSets), before_reboot, NotApplicable, Passed, ""),
         ("an earlier dump of it", same, dump_before_reboot, Warn, NotAsked, "the input contains none"),
         ("a node without the driver", without_driver, start, Warn, VolumeDriverMissing, driver),
-        ("an image on one node", node_content::own_image, start, Warn, ImageMissingElsewhere, "missing on worker3"),
-        ("a host path", node_content::host_data, start, Warn, HostPathDataLeftBehind, "kubernetes.io/hostname=worker2"),
+        (
+            "an image on one node",
+            node_content::own_image,
+            manual_power_off,
+            Warn,
+            ImageMissingElsewhere,
+            "missing on worker3",
+        ),
+        (
+            "a host path",
+            node_content::host_data,
+            manual_power_off,
+            Warn,
+            HostPathDataLeftBehind,
+            "kubernetes.io/hostname=worker2",
+        ),
+        ("only an emptyDir", without_persistence, manual_power_off, Warn, EmptyDirDataLost, "storage (db)"),
+        ("the host network", on_host_network, start, Warn, PodAddressChanges, "a volume that may have to detach"),
         ("a shared claim", shared, start, Warn, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
         ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
     ];

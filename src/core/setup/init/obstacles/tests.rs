@@ -260,9 +260,9 @@ fn data_that_stays_behind_is_named_while_its_gate_blocks() {
     spec["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/photos"}}]);
     spec["containers"] = json!([{"name": "main", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]);
 
-    let effects = review_of(&mut world).lasting_effects;
+    let effects = review_of(&mut world).unpinned;
     assert!(
-        matches!(&effects[..], [effect] if effect.contains("shop/app1 can write to host path /srv/photos")),
+        matches!(&effects[..], [effect] if effect.contains("shop/app1 stays") && effect.contains("host path /srv/photos")),
         "{effects:?}"
     );
 }

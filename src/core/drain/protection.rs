@@ -1,0 +1,144 @@
+//! The change after which a drain no longer harms a pod that cannot stay.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::guard::is_same_workload;
+use super::node_content::{claimed_data_paths, data_paths, node_selector};
+use super::obstacle::Obstacle;
+use super::pin::pin_to_node;
+use super::view::{DrainView, PodEntry};
+use super::workload::workload_of;
+use crate::api::Fix;
+use crate::command;
+use crate::facts::{HOST_NAME, Pod};
+use crate::text::{list, quoted};
+
+/// The labels that name an application, and stay the same when it is upgraded.
+const NAME_LABELS: [&str; 8] = [
+    "app.kubernetes.io/name",
+    "app.kubernetes.io/instance",
+    "app.kubernetes.io/component",
+    "app.kubernetes.io/controller",
+    "app",
+    "component",
+    "k8s-app",
+    "name",
+];
+
+/// The fix for an obstacle that [breaks an application](Obstacle::breaks_application), if one command is enough.
+pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
+    match obstacle {
+        Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
+        _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),
+    }
+}
+
+/// Advises a node selector for each pod that stays for its host data. Only that protects it from a rollout, or from a long
+/// absence of its node.
+pub fn pin_advice(view: &DrainView<'_>) -> Vec<String> {
+    let advise = |entry: &PodEntry<'_>| {
+        let paths = list(data_paths(entry.pod, view.facts), 3);
+        if paths.is_empty() {
+            return None;
+        }
+
+        let fix = pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod));
+        let advice = fix.map(|fix| format!("; {}, run: {}", fix.purpose, fix.command)).unwrap_or_default();
+        Some(format!(
+            "pod {} stays on {} for a reboot, but Kubernetes moves it away from host path {paths} if the node is away for \
+             long{advice}",
+            entry.pod.metadata.full_name(),
+            view.node
+        ))
+    };
+    view.kept().filter_map(advise).collect()
+}
+
+/// A node selector would take the replicas on other nodes away from their data, and a drain does not stop several pinned
+/// members of a StatefulSet.
+fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
+    let (kind, name) = workload_of(pod)?;
+    let here = view.entries.iter().filter(|other| other.pod.is_live() && is_same_workload(pod, other.pod)).count();
+    let most = if kind == "StatefulSet" { 1 } else { i64::try_from(here).ok()? };
+    if view.workloads.replicas(pod)? > most {
+        return None;
+    }
+    pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts)
+}
+
+/// Pins one member of a StatefulSet through a volume of its own. The API lets a volume get a node affinity if it has none.
+fn pin_volume(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
+    let (claim, _) = claimed_data_paths(pod, view.facts).find(|(claim, _)| claim.ends_with(&pod.metadata.name))?;
+    let mut volumes = view.facts.volumes_of(pod);
+    let name = &volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim))?.name;
+
+    let selector = node_selector(view.node, view.facts);
+    let (key, value) = selector.split_once('=')?;
+    let term = json!({"matchExpressions": [{"key": key, "operator": "In", "values": [value]}]});
+    let patch = json!({"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}).to_string();
+
+    Some(Fix {
+        purpose: "to record which node has the data of such a volume",
+        command: command!("kubectl patch persistentvolume {} -p {}", quoted(name), quoted(&patch)),
+        at_source: Some(format!(
+            "if Flux, Argo CD or Helm applies PersistentVolume {name}, add a spec.nodeAffinity for {selector} there"
+        )),
+    })
+}
+
+/// All users of the claim follow the same one. If two followed each other, neither could be scheduled.
+fn keep_together(view: &DrainView<'_>, entry: &PodEntry<'_>, claim: &str, other: &str) -> Option<Fix> {
+    let uses_claim = |pod: &Pod| {
+        let is_it = |name: &String| claim.split_once('/') == Some((&pod.metadata.namespace, name));
+        pod.is_live() && workload_of(pod).is_some() && pod.placement.lasting_claims().any(is_it)
+    };
+    let users: Vec<&PodEntry<'_>> = view.entries.iter().filter(|user| uses_claim(user.pod)).collect();
+    let first = users.iter().map(|user| user.pod).min_by_key(|pod| workload_of(pod))?;
+
+    let labels: BTreeMap<&str, &String> =
+        NAME_LABELS.into_iter().filter_map(|key| Some((key, first.metadata.labels.get(key)?))).collect();
+    let is_mistaken_for_first = |pod: &Pod| {
+        pod.metadata.namespace == first.metadata.namespace
+            && !is_same_workload(pod, first)
+            && labels.iter().all(|(key, value)| pod.metadata.labels.get(key) == Some(value))
+    };
+    // A follower with constraints of its own might fit nowhere, and the patch would replace its affinity.
+    let is_free = |user: &&PodEntry<'_>| {
+        let placement = &user.pod.placement;
+        user.wave().is_some()
+            && !user.pinned
+            && user.cannot_stay.is_none()
+            && placement.companions.is_empty()
+            && (&placement.node_selector, &placement.node_terms)
+                == (&first.placement.node_selector, &first.placement.node_terms)
+    };
+    let mut known_pods = view.facts.target_pods.valid().chain(view.facts.other_pods.valid());
+    if !users.iter().all(is_free) || known_pods.any(is_mistaken_for_first) {
+        return pin_workload(view, entry.pod);
+    }
+
+    let partner = users.iter().map(|user| user.pod).find(|pod| pod.metadata.full_name() == other)?;
+    let follower = if is_same_workload(entry.pod, first) { partner } else { entry.pod };
+    follow(follower, &labels)
+}
+
+/// The patch that requires the node of a pod with these labels.
+fn follow(pod: &Pod, labels: &BTreeMap<&str, &String>) -> Option<Fix> {
+    let (kind, name) = workload_of(pod).filter(|(kind, _)| matches!(*kind, "Deployment" | "StatefulSet"))?;
+    let (namespace, resource) = (&pod.metadata.namespace, kind.to_lowercase());
+
+    let term = json!({"topologyKey": HOST_NAME, "labelSelector": {"matchLabels": labels}});
+    let affinity = json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+    let patch = json!({"spec": {"template": {"spec": {"affinity": affinity}}}}).to_string();
+
+    Some(Fix {
+        purpose: "to keep the users of such a claim on one node, which restarts the patched workload",
+        command: command!("kubectl -n {} patch {resource} {} -p {}", quoted(namespace), quoted(name), quoted(&patch)),
+        at_source: Some(format!(
+            "if Flux, Argo CD or Helm applies {kind} {namespace}/{name}, set its spec.template.spec.affinity.podAffinity \
+             there"
+        )),
+    })
+}

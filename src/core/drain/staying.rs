@@ -1,0 +1,231 @@
+//! Decides which pods stay on their node for its reboot, because a move would harm them.
+//!
+//! Such a pod restarts in place, as in a reboot without a drain. It is down like an evicted one, so its budget and the
+//! other guards of a drain still apply. [`super::loss`] says what a move costs.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use super::budgets::exceeded_limit;
+use super::classify::{Disposition, StayReason};
+use super::eviction::EvictionQueue;
+use super::guard::is_same_workload;
+use super::guarded::serves_dns;
+use super::loss::{self, Loss, NodeDependencies};
+use super::servers::volume_clients;
+use super::view::{DrainInput, DrainView, PodEntry};
+use crate::api::v1alpha1::HostStatus;
+use crate::api::{Action, POWER_OFF_SCOPE, Time};
+use crate::config::Scope;
+use crate::facts::{Distribution, Facts, Pod, Storage, cnpg, components};
+
+/// A pod that tolerates an unreachable node for less than this is replaced during an ordinary reboot. The default of
+/// Kubernetes is 300.
+const MIN_TOLERATION_SECONDS: i64 = 120;
+
+/// What the decision needs to know about the maintenance. The default is a reboot that has not started.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct StayInput<'a> {
+    /// The kind of maintenance.
+    pub scope: Option<&'a Scope>,
+    /// The run's own examinations of the host.
+    pub host: Option<&'a HostStatus>,
+    /// The [decisions](DrainView::stay_decisions) of a run that has started. Its later steps read fewer sources, and
+    /// must not decide differently.
+    pub decisions: Option<&'a BTreeMap<String, bool>>,
+}
+
+/// Why a pod must leave its node although a move harms it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CannotStay {
+    /// kured drains the node again.
+    Kured,
+    /// The maintenance, whose scope this is, can take any time.
+    Scope(String),
+    /// The kubelet ends its pods when the host shuts down, so their controllers replace them.
+    GracefulShutdown,
+    /// It has a volume that is not known to survive a reboot while it is mounted.
+    Volume,
+    /// It mounts a volume from another pod of the node.
+    VolumeClient,
+    /// The kubelet rejects it after the boot, because its device plugin has not registered yet.
+    Device,
+    /// Kubernetes replaces it after its node was unreachable for this many seconds.
+    Toleration(i64),
+    /// The drain hands it over in an order that an operator depends on.
+    Operator,
+    /// Other pods of its workload on the node must not go down with it.
+    Replicas,
+    /// Its budget never lets it be down.
+    Budget,
+    /// The run needs it while the node is down.
+    NeededByRun,
+}
+
+/// A clause that follows "because".
+impl std::fmt::Display for CannotStay {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Kured => f.write_str("kured evicts it"),
+            Self::Scope(name) => write!(f, "scope {name} is not an ordinary reboot"),
+            Self::GracefulShutdown => f.write_str("the kubelet's graceful shutdown ends it"),
+            Self::Volume => f.write_str("it has a volume that may have to detach"),
+            Self::VolumeClient => f.write_str("another pod of the node serves its volume"),
+            Self::Device => f.write_str("the kubelet rejects a pod with a plugin's device at the boot"),
+            Self::Toleration(seconds) => write!(f, "it tolerates an unreachable node for only {seconds}s"),
+            Self::Operator => f.write_str("its operator expects an eviction"),
+            Self::Replicas => f.write_str("several pods of its workload would be down together"),
+            Self::Budget => f.write_str("its budget does not let it be down"),
+            Self::NeededByRun => f.write_str("the run needs it while the node is down"),
+        }
+    }
+}
+
+/// Keeps each pod that a move would harm, or notes why it cannot stay.
+pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
+    let decisions: Vec<_> = view.entries.iter().map(|entry| decision(view, entry, input)).collect();
+
+    for (entry, decision) in view.entries.iter_mut().zip(decisions) {
+        match decision {
+            Decision::Moves => {}
+            Decision::Stays(losses) => {
+                entry.disposition = Disposition::Stays(StayReason::Kept(losses));
+                entry.returns = None;
+                entry.scalable = false;
+            }
+            Decision::MustLeave(why) => entry.cannot_stay = Some(why),
+        }
+    }
+}
+
+enum Decision {
+    Moves,
+    Stays(Vec<Loss>),
+    MustLeave(CannotStay),
+}
+
+fn decision<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, input: &DrainInput<'_, '_>) -> Decision {
+    if !loss::is_protected(entry) {
+        return Decision::Moves;
+    }
+
+    let mut losses = loss::of(view, entry);
+    if let Some(decisions) = input.stay.decisions {
+        match decisions.get(&key(entry.pod)) {
+            Some(true) => return Decision::Stays(losses),
+            Some(false) => return Decision::Moves,
+            // The pod may have arrived after the start. Every step reads enough to see these losses.
+            None => losses.retain(Loss::breaks_application),
+        }
+    }
+    if losses.is_empty() {
+        return Decision::Moves;
+    }
+
+    let mut obstacle = obstacle_of_maintenance(view, input).or_else(|| obstacle_of_pod(view, entry));
+    if obstacle.is_none() && !entry.pinned && !losses.iter().any(Loss::breaks_application) {
+        obstacle = reason_to_stay_up(view, entry);
+    }
+    obstacle.map_or(Decision::Stays(losses), Decision::MustLeave)
+}
+
+/// A name that the pod's replacement has too. The members of a StatefulSet can differ in their volumes.
+fn key(pod: &Pod) -> String {
+    match &pod.controller {
+        Some(owner) if owner.kind == "ReplicaSet" => format!("{}/{}", pod.metadata.namespace, owner.name),
+        _ => pod.metadata.full_name(),
+    }
+}
+
+impl DrainView<'_> {
+    /// Whether each pod that depends on a node stays, for a run to store when it starts.
+    pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
+        let depends = |entry: &PodEntry<'_>| !NodeDependencies::of(entry.pod, self.facts).is_empty();
+        let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
+        moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
+    }
+}
+
+fn obstacle_of_maintenance(view: &DrainView<'_>, input: &DrainInput<'_, '_>) -> Option<CannotStay> {
+    if let Some(scope) = input.stay.scope.filter(|scope| !scope.reboots || scope.name == POWER_OFF_SCOPE) {
+        Some(CannotStay::Scope(scope.name.clone()))
+    } else if input.action == Some(Action::Kured) {
+        Some(CannotStay::Kured)
+    } else {
+        has_graceful_shutdown(view, input.stay.host).then_some(CannotStay::GracefulShutdown)
+    }
+}
+
+/// The latest examination decides. Without one, the default applies, which is off except on Talos.
+fn has_graceful_shutdown(view: &DrainView<'_>, of_run: Option<&HostStatus>) -> bool {
+    let Some(node) = view.facts.nodes.named(view.node) else { return false };
+    let records = view.facts.host_records(view.settings);
+
+    let examinations = records.of(node).map(|record| &record.status).into_iter().chain(of_run);
+    let reports = examinations
+        .filter_map(|status| Some((status.examined_at.as_ref().and_then(Time::instant), status.latest_report()?)));
+    match reports.max_by_key(|(at, _)| *at) {
+        Some((_, report)) => report.graceful_shutdown,
+        None => node.distribution == Distribution::Talos,
+    }
+}
+
+fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotStay> {
+    let pod = entry.pod;
+    if !has_only_unattached_volumes(pod, view.facts) {
+        Some(CannotStay::Volume)
+    } else if is_client_of_neighbor(view, pod) {
+        Some(CannotStay::VolumeClient)
+    } else if pod.devices.iter().any(|name| !name.starts_with("hugepages-")) || pod.node_content.has_resource_claims {
+        Some(CannotStay::Device)
+    } else if let Some(seconds) = pod.placement.unreachable_seconds.filter(|limit| *limit < MIN_TOLERATION_SECONDS) {
+        Some(CannotStay::Toleration(seconds))
+    } else if entry.operator.is_some() || cnpg::is_part_of_operator(pod, view.facts) {
+        Some(CannotStay::Operator)
+    } else if serves_dns(pod, view.settings) {
+        Some(CannotStay::NeededByRun)
+    } else {
+        stops_too_many_replicas(view, entry).then_some(CannotStay::Replicas)
+    }
+}
+
+/// Whether each volume is known to be a directory of the node or a network share.
+fn has_only_unattached_volumes(pod: &Pod, facts: &Facts) -> bool {
+    let is_unattached = |claim: &String| {
+        let ephemeral = format!("{}-{claim}", pod.metadata.name);
+        let mut safe = facts.volumes_in_use(pod).filter(|volume| volume.is_file_share || volume.data_path.is_some());
+        safe.any(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim || *name == ephemeral))
+    };
+    pod.placement.claims.iter().all(is_unattached)
+        && pod.lasting_volumes.iter().all(|volume| volume.inline != Some(Storage::Block))
+}
+
+/// The host could not unmount such a volume after its server has stopped, and might not shut down.
+fn is_client_of_neighbor(view: &DrainView<'_>, pod: &Pod) -> bool {
+    let pods: Vec<&Pod> = view.entries.iter().map(|entry| entry.pod).collect();
+    volume_clients(&pods, view.facts, view.node).iter().any(|(client, _)| std::ptr::eq(pods[*client], pod))
+}
+
+/// Without a budget, a drain stops one member of a StatefulSet at a time, and never all replicas of a Deployment.
+fn stops_too_many_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    let siblings = view.to_evict().filter(|other| other.pod.is_live() && is_same_workload(entry.pod, other.pod));
+    let here = i64::try_from(siblings.count()).unwrap_or(i64::MAX);
+
+    if matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
+        return here > 1 && !entry.treatment.force;
+    }
+    entry.guarded && view.workloads.replicas(entry.pod).is_some_and(|desired| desired > 1 && here >= desired)
+}
+
+/// Why the pod's availability matters more than its `emptyDir` or its address.
+fn reason_to_stay_up(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotStay> {
+    if components::is_needed_by_run(entry.pod, view.facts, view.settings) {
+        return Some(CannotStay::NeededByRun);
+    }
+
+    // A surge can satisfy such a budget.
+    let forbids = entry.budgets.iter().any(|budget| exceeded_limit(view, budget, &[entry]).is_some());
+    (forbids && entry.treatment.surge.is_some() && entry.scalable).then_some(CannotStay::Budget)
+}

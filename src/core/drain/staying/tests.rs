@@ -1,0 +1,388 @@
+//! Which pods stay, what the gates say about those that cannot, and what staying must not bypass.
+
+use crate::api::{Action, GateId};
+use crate::config::{Scope, Settings};
+use crate::drain::testing::{budget_document, merge, pod_document, status, workload};
+use crate::drain::{DrainView, EvictionHistory, next_step};
+use crate::gates::testing::prelude::*;
+use crate::gates::{drain_input, spec_of};
+
+type Change = fn(&mut World);
+
+/// Deployment `web` with one pod on the target.
+fn cluster(changes: &[Change]) -> World {
+    let mut pod = pod_document("web-0", json!({"spec": {"nodeName": "worker2", "containers": [{"image": "web:1"}]}}));
+    pod["metadata"]["labels"]["pod-template-hash"] = json!("1");
+    pod["metadata"]["ownerReferences"][0]["name"] = json!("web-1");
+
+    let mut world = World::healthy();
+    world.set(TargetPods, &[pod]);
+    world.set(ReplicaSets, &[workload("web", 1, 1)]);
+    world.set(StatefulSets, &[workload("web", 1, 1)]);
+    for change in changes {
+        change(&mut world);
+    }
+    world
+}
+
+fn spec(world: &mut World) -> &mut Value {
+    &mut world.of(TargetPods)[0]["spec"]
+}
+
+fn append(list: &mut Value, item: Value) {
+    *list = list.as_array().into_iter().flatten().cloned().chain([item]).collect();
+}
+
+fn mount(world: &mut World, name: &str, mut volume: Value) {
+    volume["name"] = json!(name);
+    append(&mut spec(world)["volumes"], volume);
+    append(&mut spec(world)["containers"][0]["volumeMounts"], json!({"name": name, "mountPath": "/data"}));
+}
+
+fn claim(world: &mut World, mut source: Value) {
+    mount(world, "claim", json!({"persistentVolumeClaim": {"claimName": "data-web-0"}}));
+    merge(
+        &mut source,
+        json!({"accessModes": ["ReadWriteOnce"], "claimRef": {"namespace": "shop", "name": "data-web-0"}}),
+    );
+    world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": source})]);
+}
+
+fn host_path(world: &mut World) {
+    mount(world, "files", json!({"hostPath": {"path": "/srv/web"}}));
+}
+
+fn host_volume(world: &mut World) {
+    claim(world, json!({"hostPath": {"path": "/srv/web"}}));
+}
+
+fn attached(world: &mut World) {
+    claim(world, json!({"csi": {"driver": "disk.example.com"}}));
+}
+
+fn stick(world: &mut World) {
+    mount(world, "stick", json!({"hostPath": {"path": "/dev/ttyUSB0"}}));
+}
+
+fn list_images(world: &mut World, node: &str, image: &str, entries: usize) {
+    world.named(Nodes, node)["status"]["images"] = json!(vec![json!({"names": [image]}); entries]);
+}
+
+fn imported(world: &mut World) {
+    spec(world)["containers"][0]["imagePullPolicy"] = json!("Never");
+    list_images(world, "worker2", "docker.io/library/web:1", 1);
+    list_images(world, "worker3", "other:1", 1);
+}
+
+fn empty_dir(world: &mut World) {
+    mount(world, "db", json!({"emptyDir": {}}));
+}
+
+fn member(world: &mut World) {
+    merge(
+        &mut world.of(TargetPods)[0]["metadata"]["ownerReferences"][0],
+        json!({"kind": "StatefulSet", "name": "web"}),
+    );
+}
+
+fn pinned(world: &mut World) {
+    world.named(Nodes, "worker2")["metadata"]["labels"]["disk"] = json!("ssd");
+    spec(world)["nodeSelector"] = json!({"disk": "ssd"});
+}
+
+fn host_network(world: &mut World) {
+    spec(world)["hostNetwork"] = json!(true);
+}
+
+fn host_port(world: &mut World) {
+    spec(world)["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": 80}]);
+}
+
+fn critical(world: &mut World) {
+    spec(world)["priorityClassName"] = json!("system-cluster-critical");
+}
+
+fn service(world: &mut World, policy: &str, address: &str) {
+    world.named(Nodes, "worker2")["status"]["addresses"] = json!([{"type": "InternalIP", "address": "192.0.2.2"}]);
+    world.of(LoadBalancers).push(json!({"metadata": {"name": "web", "namespace": "shop"},
+        "spec": {"type": "LoadBalancer", "selector": {"app": "web"}, "externalTrafficPolicy": policy},
+        "status": {"loadBalancer": {"ingress": [{"ip": address}]}}}));
+}
+
+fn webhook(world: &mut World, group: &str, resource: &str) {
+    service(world, "Cluster", "192.0.2.9");
+    let rule = json!({"apiGroups": [group], "apiVersions": ["*"], "operations": ["CREATE"], "resources": [resource]});
+    world.of(ValidatingWebhooks).push(json!({"metadata": {"name": "web"}, "webhooks": [{"name": "web.example.com",
+        "failurePolicy": "Fail", "clientConfig": {"service": {"namespace": "shop", "name": "web"}}, "rules": [rule]}]}));
+}
+
+fn publish(world: &mut World, key: &str, value: Value) {
+    let state = json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": {key: value.to_string()}});
+    world.set(ConfigMaps, &[state]);
+}
+
+fn receiver(world: &mut World) {
+    service(world, "Cluster", "192.0.2.9");
+    publish(world, "receivers", json!([{"name": "ops", "service": {"namespace": "shop", "name": "web"}}]));
+}
+
+/// Stores these reports for the first nodes.
+fn examined(world: &mut World, reports: &[Value]) {
+    let mut records = json!({});
+    for (node, report) in world.of(Nodes).iter().zip(reports) {
+        let name = node["metadata"]["name"].as_str().unwrap();
+        records[name] = json!({"uid": node["metadata"]["uid"].as_str().unwrap_or(""), "status": {"before": report}});
+    }
+    publish(world, "hosts", records);
+}
+
+fn shares(world: &mut World, digests: &[&str]) {
+    let report = |digest| json!({"mounts": ["/", "/srv"], "shares": {"/srv": digest}});
+    examined(world, &digests.iter().map(report).collect::<Vec<_>>());
+}
+
+fn scale(world: &mut World, replicas: i64, ready: i64) {
+    world.set(ReplicaSets, &[workload("web", replicas, ready)]);
+    world.set(StatefulSets, &[workload("web", replicas, ready)]);
+}
+
+fn second_replica(world: &mut World) {
+    let mut second = world.of(TargetPods)[0].clone();
+    merge(&mut second["metadata"], json!({"name": "web-1", "uid": "uid-web-1"}));
+    world.of(TargetPods).push(second);
+    scale(world, 2, 2);
+}
+
+/// Another Deployment with the same volumes.
+fn neighbor(world: &mut World, name: &str) {
+    let mut pod = world.of(TargetPods)[0].clone();
+    merge(&mut pod["metadata"], json!({"name": format!("{name}-0"), "uid": name, "labels": {"app": name}}));
+    merge(
+        &mut pod["metadata"]["ownerReferences"][0],
+        json!({"name": format!("{name}-1"), "uid": format!("uid-{name}")}),
+    );
+    world.of(TargetPods).push(pod);
+    world.of(ReplicaSets).push(workload(name, 1, 1));
+}
+
+fn kured(world: &mut World) {
+    world.of(DaemonSets).push(kured_daemon_set());
+}
+
+fn view(case: &Case) -> DrainView<'_> {
+    DrainView::of(&case.facts, &drain_input(&case.input())).unwrap()
+}
+
+fn finding(case: &Case, gate: GateId) -> Finding {
+    case.evaluate(spec_of(gate).unwrap())
+}
+
+/// What happens to the pod, and what gate `workloads` says about harm that outlasts the run.
+fn outcome(case: &Case) -> String {
+    let verb = if view(case).kept().next().is_some() { "stays" } else { "leaves" };
+    let parts = finding(case, GateId::Workloads).parts;
+    parts.first().map_or_else(|| verb.to_owned(), |part| format!("{verb}, {} {}", part.status, part.reason))
+}
+
+#[track_caller]
+fn assert_outcomes(expected: &str, rows: &[&[Change]]) {
+    let found: Vec<String> = rows.iter().map(|changes| outcome(&cluster(changes).case())).collect();
+    assert_eq!(found, vec![expected; rows.len()]);
+}
+
+#[test]
+fn a_pod_that_a_move_would_harm_stays() {
+    assert_outcomes(
+        "stays",
+        &[
+            &[host_path],
+            &[host_volume],
+            &[host_path, |w| claim(w, json!({"nfs": {"server": "nas", "path": "/x"}}))],
+            &[host_path, |w| shares(w, &["a", "a", "b"])],
+            &[host_path, |w| shares(w, &["a", "a"])],
+            &[host_path, receiver],
+            &[stick],
+            &[imported],
+            &[imported, |w| list_images(w, "worker3", "other:1", 50)],
+            &[member, empty_dir],
+            &[member, empty_dir, pinned],
+            &[host_network],
+            &[host_network, host_port, critical],
+            &[host_port, |w| webhook(w, "networking.k8s.io", "ingresses")],
+            &[critical, |w| service(w, "Local", "192.0.2.2")],
+        ],
+    );
+}
+
+#[test]
+fn what_moves_harmlessly_leaves() {
+    assert_outcomes(
+        "leaves",
+        &[
+            &[],
+            &[host_path, pinned],
+            &[host_path, |w| shares(w, &["a", "a", "a"])],
+            &[host_volume, kured, |w| shares(w, &["a", "a", "a"])],
+            &[imported, |w| list_images(w, "worker3", "docker.io/library/web:1", 1)],
+            &[empty_dir],
+            &[member, empty_dir, attached],
+            &[member, empty_dir, |w| scale(w, 3, 3)],
+            &[member, |w| mount(w, "db", json!({"emptyDir": {"medium": "Memory"}}))],
+            &[host_port, pinned],
+            &[host_port, |w| scale(w, 2, 2)],
+            &[host_network, critical],
+            &[host_network, |w| spec(w)["containers"][0]["image"] = json!("example.com/cilium/operator-generic:1")],
+            &[host_network, |w| webhook(w, "cert-manager.io", "certificates")],
+            &[|w| service(w, "Cluster", "192.0.2.2")],
+            &[|w| service(w, "Local", "192.0.2.9")],
+        ],
+    );
+}
+
+#[test]
+fn a_pod_that_cannot_stay_blocks_or_is_named() {
+    assert_outcomes(
+        "leaves, block HostPathDataLeftBehind",
+        &[
+            &[host_path, kured],
+            &[host_path, attached],
+            &[host_path, second_replica],
+            &[host_path, member, second_replica],
+            &[host_path, |w| examined(w, &[json!({}), json!({"gracefulShutdown": true})])],
+            &[host_path, |w| {
+                spec(w)["tolerations"] = json!([{"key": "node.kubernetes.io/unreachable", "tolerationSeconds": 10}])
+            }],
+            &[host_path, |w| spec(w)["resourceClaims"] = json!([{"name": "gpu"}])],
+        ],
+    );
+    assert_outcomes("leaves, block HostDeviceLeftBehind", &[&[stick, kured]]);
+    assert_outcomes("leaves, block ImageMissingElsewhere", &[&[imported, kured]]);
+    assert_outcomes("leaves, block ClaimShared", &[&[attached, |w| neighbor(w, "worker")]]);
+
+    assert_outcomes("leaves, warn EmptyDirDataLost", &[&[member, empty_dir, kured], &[member, empty_dir, receiver]]);
+    assert_outcomes(
+        "leaves, warn PodAddressChanges",
+        &[&[host_network, attached], &[host_port, |w| webhook(w, "", "pods")]],
+    );
+}
+
+#[test]
+fn a_manual_run_only_warns_and_no_pod_stays_for_a_power_off() {
+    let mut case = Case { trigger: Trigger::Manual, ..cluster(&[host_path]).case() };
+    assert_eq!(outcome(&case), "stays");
+
+    case.scope = Scope::find(&case.settings, "power-off").unwrap();
+    assert_eq!(outcome(&case), "leaves, warn HostPathDataLeftBehind");
+}
+
+#[test]
+fn only_an_explicit_rule_accepts_the_move() {
+    for (keys, expected) in [("then = \"evict\"", "leaves"), ("order = 3", "stays"), ("force = true", "stays")] {
+        let text = format!("[[drain.rules]]\nname = \"web\"\npods = \"app=web\"\n{keys}");
+        let printed = Settings::parse(&text, "file").unwrap().to_toml().unwrap();
+
+        let mut case = cluster(&[host_path, stick, host_port]).case();
+        case.settings.drain = Settings::parse(&printed, "printed").unwrap().drain;
+        assert_eq!(outcome(&case), expected, "{keys}");
+    }
+}
+
+#[test]
+fn the_commands_of_init_end_the_block() {
+    let rows: [(&[Change], &[&str]); 5] = [
+        (&[host_path, kured], &["deployment web"]),
+        (&[imported, member, kured], &["statefulset web"]),
+        (&[host_volume, member, kured, |w| scale(w, 3, 3)], &["persistentvolume pv"]),
+        (&[attached, |w| neighbor(w, "worker"), |w| neighbor(w, "zip")], &["deployment worker", "deployment zip"]),
+        (&[attached, |w| neighbor(w, "worker"), pinned], &["deployment worker"]),
+    ];
+    for (changes, expected) in rows {
+        let mut world = cluster(changes);
+        for node in world.of(Nodes) {
+            node["metadata"]["labels"]["kubernetes.io/hostname"] = node["metadata"]["name"].clone();
+        }
+        let mut case = world.case();
+        let review = crate::setup::init::review(&mut case.facts, &case.settings, now());
+
+        let mut patched = std::collections::BTreeSet::new();
+        let of_pods =
+            review.obstacles.iter().filter(|one| spec_of(GateId::Workloads).unwrap().reasons.contains(&one.reason));
+        for object in of_pods.flat_map(|obstacle| &obstacle.objects) {
+            let command = crate::command::plain(&object.command.as_ref().expect("a command").to_string()).to_string();
+            let (target, patch) = command.split_once(" patch ").unwrap().1.split_once(" -p ").unwrap();
+            let patch: Value = serde_json::from_str(patch.trim_matches('\'')).unwrap();
+
+            match target.split_once(' ').unwrap() {
+                ("persistentvolume", name) => merge(world.named(PersistentVolumes, name), patch),
+                (_, name) => merge(world.named(TargetPods, &format!("{name}-0")), patch["spec"]["template"].clone()),
+            }
+            patched.insert(target.to_owned());
+        }
+        assert_eq!(Vec::from_iter(patched), expected);
+        assert_eq!(outcome(&world.case()), "leaves", "{expected:?}");
+    }
+}
+
+#[test]
+fn a_pod_that_stays_needs_the_permission_of_its_budget() {
+    let rows: [(&[Change], Value, Status, bool); 4] = [
+        (&[host_path], status(1, 1, 0, 1), Pass, false),
+        (&[host_path], status(0, 1, 1, 1), Block, true),
+        (&[host_path, |w| scale(w, 3, 2)], status(0, 2, 2, 3), Warn, true),
+        (&[host_path, |w| neighbor(w, "worker")], status(1, 2, 1, 2), Block, true),
+    ];
+    for (changes, counts, at_start, waits) in rows {
+        let (mut world, mut budget) = (cluster(changes), budget_document("all", counts.clone()));
+        budget["spec"]["selector"] = json!({});
+        world.set(PodDisruptionBudgets, &[budget]);
+
+        let mut case = world.case();
+        assert_eq!(finding(&case, GateId::DisruptionBudgets).status, at_start, "{counts}");
+
+        let step = next_step(&view(&case), &EvictionHistory::default(), now());
+        assert_eq!((step.send.len(), !step.waiting.is_empty()), (0, waits), "{counts}");
+
+        case.moment = Handover;
+        assert_eq!(finding(&case, GateId::Workloads).blocks(), waits, "{counts}");
+    }
+}
+
+#[test]
+fn a_pod_that_stays_waits_for_the_other_replicas() {
+    let rows: [(Change, &str); 2] = [(same, "is the last Ready replica of web"), (member, "StatefulSet web")];
+    for (change, expected) in rows {
+        let case = cluster(&[host_path, change, |w| scale(w, 3, 1)]).case();
+        let step = next_step(&view(&case), &EvictionHistory::default(), now());
+        assert!(step.kept == 1 && step.waiting[0].why.to_string().contains(expected), "{step:?}");
+    }
+
+    let degraded = cluster(&[host_path, member, |w| scale(w, 3, 2)]).case();
+    assert_eq!(finding(&degraded, GateId::Workloads).reason, StatefulSetDegraded);
+}
+
+#[test]
+fn a_run_keeps_its_decisions_when_it_reads_less() {
+    let rows: [(&[Change], usize); 4] = [
+        (&[|w| service(w, "Local", "192.0.2.2")], 1),
+        (&[host_volume], 1),
+        (&[member, empty_dir, receiver], 0),
+        (&[host_path, second_replica], 0),
+    ];
+    for (row, (changes, kept)) in rows.into_iter().enumerate() {
+        let mut case = cluster(changes).case();
+        let stays = Some(view(&case).stay_decisions());
+        case.run = Some(RunContext { action: Some(Action::Pod), stays, ..RunContext::default() });
+
+        case.facts.load_balancers = Observation::NotQueried;
+        case.facts.replica_sets = Observation::NotQueried;
+        case.facts.persistent_volumes = failed(FailureKind::Timeout);
+        assert_eq!(view(&case).kept().count(), kept, "row {row}");
+    }
+}
+
+#[test]
+fn a_pod_with_data_that_arrives_after_the_start_stays() {
+    let stays = Some(view(&cluster(&[]).case()).stay_decisions());
+    let case = Case { run: Some(RunContext { stays, ..RunContext::default() }), ..cluster(&[host_path]).case() };
+    assert_eq!(view(&case).kept().count(), 1);
+}

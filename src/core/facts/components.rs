@@ -1,0 +1,76 @@
+//! Recognizes the pods that the cluster and maint depend on, as opposed to the user's applications.
+
+use super::{Facts, ImageName, Pod, Service, ServiceName, Webhook, network, services_of_receivers};
+use crate::config::Settings;
+
+/// The ends of the names of the images with which the controller of a CSI driver attaches and provisions volumes.
+const CSI_SIDECARS: [&str; 4] = ["csi-attacher", "csi-provisioner", "external-attacher", "external-provisioner"];
+/// Parts of the image names of kube-vip and of MetalLB's speaker.
+const ANNOUNCERS: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
+/// Parts of the image names of the network plugins' controllers that use the host network.
+const NETWORK_OPERATORS: [&str; 3] = ["cilium/operator", "tigera/operator", "calico/typha"];
+
+/// Whether the image is that of kube-vip or of MetalLB's speaker.
+pub fn announces_addresses(image: &str) -> bool {
+    ANNOUNCERS.iter().any(|name| image.contains(name))
+}
+
+/// Whether the pod attaches or provisions the volumes of a CSI driver.
+pub fn is_storage_controller(pod: &Pod) -> bool {
+    let is_sidecar = |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::of(image).repository.ends_with(name));
+    pod.node_content.all_images().any(is_sidecar)
+}
+
+fn is_network_controller(pod: &Pod) -> bool {
+    let mut images = pod.node_content.all_images();
+    images.any(|image| announces_addresses(image) || NETWORK_OPERATORS.iter().any(|name| image.contains(name)))
+}
+
+/// Whether the pod is a part of the cluster itself. Its clients find it through the API, on whichever node it runs.
+pub fn is_infrastructure(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    let namespace = pod.metadata.namespace.as_str();
+    let mut neighbors = facts.daemon_sets.valid().filter(|set| set.metadata.namespace == namespace);
+
+    ["kube-system", &settings.coredns.namespace, &settings.longhorn.namespace].contains(&namespace)
+        || pod.has_system_priority_class()
+        || is_storage_controller(pod)
+        || is_network_controller(pod)
+        || neighbors.any(|set| network::plugin_of(set).is_some())
+        || facts.fail_closed_webhooks().chain(facts.injectors()).any(|webhook| serves(pod, webhook, facts))
+}
+
+/// Whether evicted pods could not start, or maint could not write or notify, while this pod is down.
+pub fn is_needed_by_run(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    let webhooks = facts.fail_closed_webhooks().filter(|webhook| webhook.affects_drain() || webhook.affects_shutdown());
+
+    is_storage_controller(pod)
+        || is_network_controller(pod)
+        || webhooks.chain(facts.injectors()).any(|webhook| serves(pod, webhook, facts))
+        || is_receiver(pod, facts, settings)
+}
+
+/// The known Services that select the pod. They can repeat.
+pub fn services_of<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Iterator<Item = &'a Service> {
+    let all = facts.load_balancers.valid().chain(facts.webhook_services.valid()).chain(facts.services.valid());
+    all.filter(|service| service.metadata.namespace == pod.metadata.namespace && service.selects(&pod.metadata.labels))
+}
+
+fn is_behind(pod: &Pod, namespace: &str, service: &str, facts: &Facts) -> bool {
+    pod.metadata.namespace == namespace && services_of(pod, facts).any(|found| found.metadata.name == service)
+}
+
+fn serves(pod: &Pod, webhook: &Webhook, facts: &Facts) -> bool {
+    let endpoints = webhook.ready_endpoints(facts.webhook_endpoints.valid());
+    endpoints.iter().any(|endpoint| endpoint.target_uid.as_ref() == Some(&pod.metadata.uid))
+        || is_behind(pod, &webhook.namespace, &webhook.service, facts)
+}
+
+/// The settings count too, because no leader has published its receivers before the installation.
+fn is_receiver(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    let hosts =
+        settings.notify.receivers().filter_map(|(_, receiver)| receiver.url.as_deref().map(crate::text::host_of));
+    let configured = hosts.filter_map(|host| ServiceName::of_host(host, &settings.namespace));
+    let published = services_of_receivers(facts, settings).into_iter().map(|(_, service)| service);
+
+    configured.chain(published).any(|service| is_behind(pod, &service.namespace, &service.name, facts))
+}
