@@ -134,7 +134,7 @@ pub fn fnv1a(hash: u64, bytes: &[u8]) -> u64 {
 }
 
 /// The [`fnv1a`] hash of a text.
-pub(crate) fn hash(text: &str) -> u64 {
+pub fn hash(text: &str) -> u64 {
     fnv1a(FNV_OFFSET, text.as_bytes())
 }
 

@@ -96,7 +96,7 @@ impl World {
     }
 
     fn plan(&self) -> String {
-        with_view(&self.facts(), &self.settings, now(), |view| DrainPlan::of(view, 1800).to_string())
+        with_kured_view(&self.facts(), &self.settings, now(), |view| DrainPlan::of(view, 1800).to_string())
     }
 
     /// What each pod waits for, or why the drain fails.
