@@ -185,3 +185,29 @@ fn the_doctor_checks_an_empty_cluster_before_the_installation() {
         assert!(run.code == code && run.stdout.contains(part), "{run}");
     }
 }
+
+#[test]
+fn a_pod_away_from_its_data_fails_the_status_and_is_accepted_by_the_name_of_its_node() {
+    let maintenance = |name: &str, status: Value| {
+        json!({
+            "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": {"name": name}, "status": status,
+            "spec": {"nodeName": "worker1", "scope": "reboot", "action": "kured", "trigger": "manual"},
+        })
+    };
+    let command = "kubectl -n shop patch deployment web -p '{}'";
+    let away = json!([{"reason": "PodAwayFromData", "object": "Deployment shop/web", "message": "it has moved",
+        "remedy": {"advice": "Pin it", "command": command}}]);
+
+    // In a run that has not ended, the same command would accept an unverified node.
+    for (phase, code) in [("Cancelled", 0), ("Verifying", 6)] {
+        let api = healthy()
+            .with_run(&maintenance("worker1-a", json!({"phase": phase, "unrecovered": away})))
+            .with_run(&maintenance("worker1-b", json!({"phase": "Pending"})));
+        let status = api.maint(&["status"]);
+        assert!(status.code == 5 && status.stdout.contains(command), "{status}");
+        assert_eq!(status.stdout.contains("maint resume worker1-a --accept"), code == 0, "{status}");
+
+        let resume = api.maint(&["resume", "worker1", "--accept"]);
+        assert_eq!((resume.code, resume.stdout.starts_with("worker1-a: accepted")), (code, code == 0), "{resume}");
+    }
+}
