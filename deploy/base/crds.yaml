@@ -2442,6 +2442,9 @@ spec:
                 items:
                   description: A controller and its Ready pods before the drain.
                   properties:
+                    dataIsShared:
+                      description: Whether its host paths were all on a network share at the cordon.
+                      type: boolean
                     hostPaths:
                       additionalProperties:
                         type: string

@@ -7,7 +7,7 @@ use crate::api::{MessageKind, NextStep, Reason, WorkloadName};
 use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::cordon::{Cordon, CordonRemedy};
-use crate::drain::{DeletionCheck, node_selector, pin_to_node};
+use crate::drain::{DeletionCheck, Treatment, node_selector, pin_to_node};
 use crate::facts::{Constraints, Facts, HOST_NAME, Pod};
 use crate::kured::NodeLocks;
 use crate::notification::Notification;
@@ -36,7 +36,7 @@ pub(crate) struct Comparison<'a> {
     vacant: Vec<Place<'a>>,
     /// The scheduled pods that are in none of the places.
     others: Vec<&'a Pod>,
-    had_one_node: bool,
+    can_be_pinned: bool,
 }
 
 impl<'a> Comparison<'a> {
@@ -56,7 +56,9 @@ impl<'a> Comparison<'a> {
         }
 
         let had_one_node = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one.node == next.node);
-        Self { workload, vacant, others, had_one_node }
+        // A later drain could not stop several pinned members of a StatefulSet.
+        let can_be_pinned = had_one_node && (places.len() == 1 || workload.kind != "StatefulSet");
+        Self { workload, vacant, others, can_be_pinned }
     }
 
     /// Whether the node lacks a pod that it had.
@@ -86,7 +88,7 @@ impl<'a> Comparison<'a> {
                 pod: pod.clone(),
                 data_node: place.node.to_owned(),
                 paths: paths(place, pod),
-                can_be_pinned: self.had_one_node,
+                can_be_pinned: self.can_be_pinned,
             });
         }
         found
@@ -98,14 +100,16 @@ fn succeeds(pod: &Pod, place: &Place<'_>, workload: &WorkloadName) -> bool {
     !workload.keeps_name(place.pod) || pod.metadata.name == place.pod
 }
 
-/// A user who has pinned the pod elsewhere, or has a rule that evicts it, has made a choice. A taint of its former node,
+/// A user who has pinned the pod elsewhere, or evicts it by a rule, has made a choice. A taint of its former node,
 /// or the loss of that node, is none.
 fn was_moved_by_user(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
     let is_pinned_elsewhere = match facts.nodes.named(former) {
         Some(node) => !Constraints::of(pod, facts).select(node),
         None => !pod.placement.pinned_to.is_empty() || pod.placement.node_selector.get(HOST_NAME).is_some(),
     };
-    is_pinned_elsewhere || DeletionCheck::new(facts, settings).names_its_node(pod)
+    is_pinned_elsewhere
+        || Treatment::of(pod, &settings.drain).accepts_move
+        || DeletionCheck::new(facts, settings).names_its_node(pod)
 }
 
 /// A pod on another node than the one that has its data.

@@ -19,7 +19,12 @@ pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &
         _ => return None,
     };
 
-    let node = facts.left_data(&format!("{kind} {namespace}/{name}")).map_or(node, |(run, _)| &run.node_name);
+    let node = match facts.left_data(&format!("{kind} {namespace}/{name}")) {
+        Some((run, away)) if away.pod_nodes.values().any(|other| *other != run.node_name) => return None,
+        Some((run, _)) => &run.node_name,
+        None => node,
+    };
+
     let selector = node_selector(node, facts);
     let (key, value) = selector.split_once('=')?;
     let patch = json!({"spec": {"template": {"spec": {"nodeSelector": {key: value}}}}}).to_string();

@@ -31,6 +31,9 @@ pub struct WorkloadStatus {
     /// If it has data in a host path: the node with the data of each of its pods, by the pod's name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pod_nodes: BTreeMap<String, String>,
+    /// Whether its host paths were all on a network share at the cordon.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub data_is_shared: bool,
 }
 
 impl WorkloadStatus {

@@ -39,10 +39,19 @@ pub fn expected(run: &Run<'_>) -> Vec<String> {
 /// At the cordon: stores where the pods are of each workload that has data on the node.
 pub fn record_nodes(run: &mut Run<'_>) {
     let facts = run.input.facts;
-    for pod in facts.target_pods.valid().filter(|pod| !data_paths(pod, facts).is_empty()) {
-        if let Some(workload) = run.status.workloads.iter_mut().find(|one| recovery::belongs_to(pod, one, facts)) {
+    for pod in facts.target_pods.valid().filter(|pod| pod.is_live()) {
+        let has_data = !data_paths(pod, facts).is_empty();
+        if !has_data && pod.node_content.data_paths.is_empty() {
+            continue;
+        }
+        let workload = run.status.workloads.iter_mut().find(|one| recovery::belongs_to(pod, one, facts));
+        let Some(workload) = workload else { continue };
+
+        if has_data {
             workload.pod_nodes = pod_nodes(workload, facts);
         }
+        // This is decided once. A node that joins or boots during the run is not known to mount the share.
+        workload.data_is_shared = !has_data && workload.pod_nodes.is_empty();
     }
 }
 
@@ -152,7 +161,7 @@ fn places<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus, pods: &[&'a Pod]) -> 
         return recorded.pod_nodes.iter().map(|(pod, node)| Place { pod, node }).collect();
     }
 
-    // Without that record, as in a run of an earlier release, the pods that are older than the run show the other nodes.
+    // Without that record, as in a run of an earlier release, the pods older than the run show the other nodes.
     let (node, started) = (run.node_name(), started_at(&run.status));
     let older = pods.iter().filter(|pod| pod.metadata.created < started).filter_map(|pod| pod.node_name.as_deref());
     // A workload whose pod arrived after the cordon has no count.
@@ -162,7 +171,8 @@ fn places<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus, pods: &[&'a Pod]) -> 
 
 fn paths(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) -> Vec<String> {
     let stored = pod.placement.lasting_claims().filter_map(|claim| recorded.host_paths.get(claim).cloned());
-    let all: BTreeSet<String> = data_paths(pod, facts).into_iter().chain(stored).collect();
+    let current = if recorded.data_is_shared { Vec::new() } else { data_paths(pod, facts) };
+    let all: BTreeSet<String> = current.into_iter().chain(stored).collect();
     all.into_iter().collect()
 }
 

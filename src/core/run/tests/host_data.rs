@@ -7,7 +7,7 @@ use super::simulation::{Simulation, operator_command};
 use super::table::{foreign_cordon, manual};
 use crate::api::Phase::{Cancelled, Draining, Held, Pending, Returning, Settling, Succeeded};
 use crate::api::SourceId::{
-    PersistentVolumeClaims, PersistentVolumes, ReplicaSets, StatefulSets, TargetPods, WorkloadPods,
+    ConfigMaps, Nodes, PersistentVolumeClaims, PersistentVolumes, ReplicaSets, StatefulSets, TargetPods, WorkloadPods,
 };
 use crate::api::{GateId, MessageKind, Policy};
 use crate::facts::{Facts, Observation};
@@ -29,13 +29,19 @@ fn pod(name: &str, node: &str) -> Value {
 fn member(name: &str, node: &str) -> Value {
     let mut pod = pod(name, node);
     pod["metadata"]["ownerReferences"] =
-        json!([{"kind": "StatefulSet", "name": "web", "uid": "web", "controller": true}]);
+        json!([{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": "web", "controller": true}]);
     pod["metadata"]["uid"] = json!(format!("{name}-{node}"));
     pod
 }
 
 fn staying(mut pod: Value) -> Value {
     pod["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
+    pod
+}
+
+/// Kubernetes would replace this pod during any reboot, so it cannot stay.
+fn evicted(mut pod: Value) -> Value {
+    pod["spec"]["tolerations"] = super::recovery::short_toleration();
     pod
 }
 
@@ -184,8 +190,9 @@ fn a_return_during_the_run_resolves_the_alert() {
 #[test]
 fn a_cancelled_run_reports_a_replacement_even_if_it_is_scheduled_after_the_end() {
     for first in [pod("web-1", "worker3"), unscheduled()] {
-        let mut sim = request(&[pod("web-0", "worker2")]);
+        let mut sim = request(&[evicted(pod("web-0", "worker2"))]);
         sim.run_until(Draining, 1);
+        assert!(sim.effect_line().contains("evict"), "{}", sim.describe());
         set_pods(&mut sim, &[first]);
         sim.edit_spec(|spec| spec.cancel = operator_command(false));
         sim.run_until(Cancelled, 5);
@@ -297,13 +304,13 @@ fn the_next_run_is_blocked_and_a_second_move_gets_no_second_advice() {
 #[test]
 fn a_run_waits_for_a_staying_pod_and_reports_its_downtime() {
     let set_ready = |sim: &mut Simulation, status: &str| {
-        let mut pod = staying(pod("web-0", "worker2"));
+        let mut pod = pod("web-0", "worker2");
         pod["status"]["conditions"] = json!([{"type": "Ready", "status": status, "lastTransitionTime": sim.scene.now}]);
         *sim.scene.world.named(TargetPods, "web-0") = pod.clone();
         set_pods(sim, &[pod]);
         sim.scene.now
     };
-    let mut sim = request(&[staying(pod("web-0", "worker2"))]);
+    let mut sim = request(&[pod("web-0", "worker2")]);
     sim.run_until(Returning, 0);
     let stopped = set_ready(&mut sim, "False");
     sim.run_until(Settling, 0);
@@ -315,4 +322,32 @@ fn a_run_waits_for_a_staying_pod_and_reports_its_downtime() {
     let status = sim.status();
     assert!(status.message.contains("0 pods evicted") && status.data_left_at.is_none(), "{}", status.message);
     assert!(status.message.contains(&crate::text::duration(seconds)), "{seconds}: {}", status.message);
+}
+
+#[test]
+fn only_a_rule_that_says_evict_accepts_the_move() {
+    for (rule, fails) in [("then = 'evict'", false), ("order = 1", true)] {
+        let mut sim = request(&[pod("web-0", "worker2")]);
+        let text = format!("[[drain.rules]]\nname = 'web'\npods = 'app=web'\n{rule}");
+        sim.scene.settings.drain = crate::testing::settings(&text).drain;
+        assert_eq!(problem(&finish(sim, &[pod("web-1", "worker3")])).is_some(), fails, "{rule}");
+    }
+}
+
+#[test]
+fn a_pod_on_a_network_share_moves_freely_even_if_the_records_of_the_hosts_change() {
+    let (mut sim, mut records) = (request(&[pod("web-0", "worker2")]), json!({}));
+    for node in sim.scene.world.of(Nodes) {
+        let report = json!({"mounts": ["/", "/srv"], "shares": {"/srv": "a"}});
+        records[node["metadata"]["name"].as_str().unwrap()] =
+            json!({"uid": node["metadata"]["uid"].as_str().unwrap_or(""), "status": {"before": report}});
+    }
+    let metadata = json!({"name": "maint-state", "namespace": "maint"});
+    sim.scene.world.of(ConfigMaps).push(json!({"metadata": metadata, "data": {"hosts": records.to_string()}}));
+    sim.run_until(Returning, 0);
+    sim.scene.world.named(ConfigMaps, "maint-state")["data"]["hosts"] = json!("{}");
+
+    let mut new = pod("web-1", "worker3");
+    new["metadata"]["creationTimestamp"] = json!(sim.scene.now);
+    assert_eq!(finish(sim, &[new]).status().data_left_at, None);
 }

@@ -439,6 +439,12 @@ fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
     assert_eq!(sim.status().newly_failing(), ["shop/client"]);
 }
 
+/// The tolerations of a pod that cannot stay for a reboot.
+pub(super) fn short_toleration() -> Value {
+    let key = "node.kubernetes.io/unreachable";
+    json!([{"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10}])
+}
+
 #[test]
 fn the_start_of_a_run_says_if_it_names_only_some_pods_with_host_paths() {
     for (number, has_more) in [(3, false), (4, true)] {
@@ -452,6 +458,7 @@ fn the_start_of_a_run_says_if_it_names_only_some_pods_with_host_paths() {
             }
             pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": format!("/srv/{index}")}}]);
             pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
+            pod["spec"]["tolerations"] = short_toleration();
             pods.push(pod);
         }
         sim.run_until(Draining, 0);
@@ -466,6 +473,7 @@ fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
     for pod in sim.scene.world.of(SourceId::TargetPods) {
         pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/web"}}]);
         pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);
+        pod["spec"]["tolerations"] = short_toleration();
     }
     sim.run_until(Draining, 0);
 
