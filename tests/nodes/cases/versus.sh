@@ -5,6 +5,8 @@ nights=${MAINT_TEST_NIGHTS:-3}
 set_down_seconds 15
 use_side kured
 for ((night = 1; night <= nights; night++)); do healthy_night kured "$night"; done
+# Their host paths would block every node until use_surge.
+remove_workloads
 use_side maint
 use_surge
 for ((night = 1; night <= nights; night++)); do healthy_night maint "$night"; done

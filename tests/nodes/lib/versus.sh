@@ -7,11 +7,11 @@ readonly BROKEN_NIGHT_SECONDS=240
 readonly VERIFY_SECONDS=60 SETTLE_SECONDS=60
 
 # use_surge: the default waits with surge and steering, until install_maint. The file gets the settings that the chart
-# would add, because the command line reads it.
+# would add, because the command line reads it. A rule lets the pods move whose host paths stand for network volumes.
 use_surge() {
-  # shellcheck disable=SC2016 # $ is sed's last line.
-  use_default_waits '$a [drain]\nsteer = true\n[[drain.rules]]\nname = "surge-all"\nsurge = true' \
-    --set surge.enabled=true,steering.enabled=true
+  local volumes='[[drain.rules]]\nname = "volumes"\npods = "volume=movable"\nthen = "evict"'
+  local surge='[[drain.rules]]\nname = "surge-all"\nsurge = true'
+  use_default_waits "\$a [drain]\nsteer = true\n$volumes\n$surge" --set surge.enabled=true,steering.enabled=true
 }
 
 # use_side SIDE: plain kured has its defaults and the period that it has with maint, which is not running.

@@ -21,7 +21,7 @@ spec:
   replicas: 1
   selector: {matchLabels: {app: "@NAME@"}}
   template:
-    metadata: {labels: {app: "@NAME@"}}
+    metadata: {labels: {app: "@NAME@", volume: movable}}
     spec:
       containers:
         - name: web
