@@ -27,12 +27,18 @@ make_nodes_old() {
   for node in "${NODES[@]}"; do kubectl patch node "$node" --subresource status --patch "$patch"; done
 }
 
-# One CoreDNS replica as on k3s, and workloads to drain.
-prepare_for_readme() {
-  make_nodes_old
+create_checkout() {
   rm -rf "$CHECKOUT" "$STATE/home/.cargo"
   mkdir -p "$CHECKOUT" "$STATE/user/overlay"
   cp -r "$ROOT/deploy" "$CHECKOUT"
+  # For the diagnostics.
+  : >"$STATE/user/overlay/maint.toml"
+}
+
+# One CoreDNS replica as on k3s, and workloads to drain.
+prepare_for_readme() {
+  make_nodes_old
+  create_checkout
   # The added bytes make a new image. `maint init` prints no command to load one that an earlier case left on the nodes.
   cat "$STATE/bin/maint" /proc/sys/kernel/random/uuid >"$BUILT"
   # The nodes have no SSH server. They share one home directory.
@@ -45,8 +51,6 @@ END
 source $STATE/lib/common.sh
 on "\$2" sh -c "cd $CHECKOUT/home && \${*:4}"
 END
-  # For the diagnostics.
-  : >"$STATE/user/overlay/maint.toml"
   kubectl -n kube-system scale deployment coredns --replicas=1
   kubectl apply -f "$HERE/manifests/shop.yaml"
   kubectl -n kube-system rollout status deployment/coredns --timeout=120s

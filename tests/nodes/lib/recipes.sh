@@ -22,12 +22,12 @@ stand_in() {
 }
 
 # pretend_systemd NODE: lets maint examine the host until its next boot. It has no units, and can still reboot.
-pretend_systemd() {
-  cat - "$HERE/node/systemctl" <<'END' | stand_in "$1" systemctl
-#!/bin/sh
-[ "$1" != list-units ] || exit 0
-END
-  on "$1" mkdir -p /run/systemd/system
+pretend_systemd() { on "$1" mkdir -p /run/systemd/system; }
+
+# keep_pretending_systemd NODE: the same for all later boots too.
+keep_pretending_systemd() {
+  touch "$STATE/$1/pretend-systemd"
+  pretend_systemd "$1"
 }
 
 # The nodes have no SSH server. A user's home is /run there.
