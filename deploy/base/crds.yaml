@@ -1369,6 +1369,9 @@ spec:
                         items:
                           type: string
                         type: array
+                      gracefulShutdown:
+                        description: Whether the kubelet delays a shutdown of the host in order to end its pods.
+                        type: boolean
                       inhibitors:
                         description: The processes that hold a blocking shutdown inhibitor, each with its reason.
                         items:
@@ -1420,6 +1423,13 @@ spec:
                             nullable: true
                             type: integer
                         type: object
+                      shares:
+                        additionalProperties:
+                          type: string
+                        description: >-
+                          Those of them that are network shares, each with a digest of its server and
+                          directory.
+                        type: object
                       starting:
                         description: The units that are starting, or wait for their start.
                         items:
@@ -1459,6 +1469,9 @@ spec:
                         items:
                           type: string
                         type: array
+                      gracefulShutdown:
+                        description: Whether the kubelet delays a shutdown of the host in order to end its pods.
+                        type: boolean
                       inhibitors:
                         description: The processes that hold a blocking shutdown inhibitor, each with its reason.
                         items:
@@ -1509,6 +1522,13 @@ spec:
                             format: int64
                             nullable: true
                             type: integer
+                        type: object
+                      shares:
+                        additionalProperties:
+                          type: string
+                        description: >-
+                          Those of them that are network shares, each with a digest of its server and
+                          directory.
                         type: object
                       starting:
                         description: The units that are starting, or wait for their start.
@@ -1822,6 +1842,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  stays:
+                    additionalProperties:
+                      type: boolean
+                    description: >-
+                      Whether the pods that depend on a node stay for the reboot, by `namespace/name`
+                      of the pod or its ReplicaSet.
+                    type: object
                   uid:
                     default: ""
                     description: UID of the Node.
