@@ -172,9 +172,6 @@ impl AwayFromData {
         if controller.kind == "StatefulSet" {
             // Its controller updates no pod that is unready, and none at all with the strategy OnDelete.
             commands.push(self.delete("pod", &self.pod.metadata.name));
-        } else if self.pod.placement.lasting_claims().next().is_some() {
-            // A rolling update keeps this pod until the new one is Ready, which may need its attached volume.
-            commands.push(self.delete("replicaset", &controller.name));
         }
         Some(Command::chain(&commands))
     }

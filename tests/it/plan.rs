@@ -51,9 +51,12 @@ fn names_data_that_would_stay_behind() {
     let volume = "      volumeMounts: [{name: zones, mountPath: /zones}]\n    \
                   volumes: [{name: zones, hostPath: {path: /srv/zones}}]\n    nodeName: worker2";
     let (_folder, path) = edited_dump("pods.yaml", "    nodeName: worker2", volume);
-    let run = maint(&["plan", "worker2", "--from", &path]);
-    assert!(run.stdout.contains("coredns-697968c856-7kxqp can write to host path /srv/zones"), "{}", run.stdout);
-    assert_eq!(run.code, 0);
+    // DNS cannot stay for the reboot.
+    for (options, code) in [(vec![], 3), (vec!["--manual"], 0)] {
+        let run = maint(&[vec!["plan", "worker2", "--from", &path], options].concat());
+        assert!(run.stdout.contains("coredns-697968c856-7kxqp can write to host path /srv/zones"), "{}", run.stdout);
+        assert_eq!(run.code, code);
+    }
 }
 
 #[test]

@@ -27,14 +27,22 @@ pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &
 
     let selector = node_selector(node, facts);
     let (key, value) = selector.split_once('=')?;
-    let patch = json!({"spec": {"template": {"spec": {"nodeSelector": {key: value}}}}}).to_string();
+    let mut patch = json!({"spec": {"template": {"spec": {"nodeSelector": {key: value}}}}});
+    let mut change = format!("add {key}: {value} to its spec.template.spec.nodeSelector");
 
+    // In a rolling update, two pods would write to one directory, or the new one would wait for the port, the device or
+    // the volume of the old one.
+    if kind == "Deployment" {
+        patch["spec"]["strategy"] = json!({"type": "Recreate", "rollingUpdate": null});
+        change.push_str(" and set its spec.strategy.type to Recreate");
+    }
+
+    let patch = patch.to_string();
     Some(Fix {
         purpose: "to pin such a workload to its node, which restarts its pod",
         command: command!("kubectl -n {} patch {resource} {} -p {}", quoted(namespace), quoted(name), quoted(&patch)),
         at_source: Some(format!(
-            "if Flux, Argo CD, Helm or an operator applies {kind} {namespace}/{name}, add {key}: {value} to its \
-             spec.template.spec.nodeSelector there"
+            "if Flux, Argo CD, Helm or an operator applies {kind} {namespace}/{name}, {change} there"
         )),
     })
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::guard::is_same_workload;
+use super::guarded::serves_dns;
 use super::node_content::{claimed_data_paths, data_paths, node_selector};
 use super::obstacle::Obstacle;
 use super::pin::pin_to_node;
@@ -31,6 +32,8 @@ const NAME_LABELS: [&str; 8] = [
 pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
     match obstacle {
         Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
+        // The replicas of DNS must run on different nodes.
+        _ if serves_dns(entry.pod, view.settings) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),
     }
 }
@@ -70,6 +73,12 @@ fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
 
 /// Pins one member of a StatefulSet through a volume of its own. The API lets a volume get a node affinity if it has none.
 fn pin_volume(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
+    let (kind, workload) = workload_of(pod)?;
+    if view.facts.left_data(&format!("{kind} {}/{workload}", pod.metadata.namespace)).is_some() {
+        // This may be the node without the data.
+        return None;
+    }
+
     let (claim, _) = claimed_data_paths(pod, view.facts).find(|(claim, _)| claim.ends_with(&pod.metadata.name))?;
     let mut volumes = view.facts.volumes_of(pod);
     let name = &volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim))?.name;

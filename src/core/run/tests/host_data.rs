@@ -16,6 +16,10 @@ use crate::notification;
 use crate::run::required_facts;
 
 const ALERT: &str = "Deployment shop/web is away from its data on worker2";
+const RECREATING_PATCH: &str = concat!(
+    r#"web -p '{"spec":{"strategy":{"rollingUpdate":null,"type":"Recreate"},"#,
+    r#""template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"worker2"}}}}}'"#
+);
 const PATCH: &str = r#"web -p '{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"worker2"}}}}}'"#;
 
 /// A Ready pod of Deployment `shop/web` that writes to a host path.
@@ -124,7 +128,7 @@ fn the_user_is_told_in_the_step_that_sees_the_move() {
         sim.advance();
         let alert = sim.status().outbox.into_iter().find(|entry| entry.text.starts_with(ALERT)).expect("an alert");
         assert_eq!(alert.severity, "critical");
-        assert_eq!(command(&sim), format!("kubectl -n shop patch deployment {PATCH}"));
+        assert_eq!(command(&sim), format!("kubectl -n shop patch deployment {RECREATING_PATCH}"));
         assert!(alert.text.ends_with(&command(&sim)), "{}", alert.text);
         assert_eq!(alert.text.contains("once that node is Ready and uncordoned"), phase != Settling, "{}", alert.text);
 
@@ -234,7 +238,10 @@ fn the_command_removes_a_cordon_that_the_run_has_left() {
     let mut sim = request(&[pod("web-0", "worker2")]);
     foreign_cordon(&mut sim.scene);
     let sim = finish(sim, &[pod("web-1", "worker3")]);
-    assert_eq!(command(&sim), format!("kubectl uncordon worker2 && kubectl -n shop patch deployment {PATCH}"));
+    assert_eq!(
+        command(&sim),
+        format!("kubectl uncordon worker2 && kubectl -n shop patch deployment {RECREATING_PATCH}")
+    );
 }
 
 #[test]
@@ -252,7 +259,7 @@ fn a_host_path_behind_the_claim_of_a_staying_pod_counts_although_later_phases_re
     sim.scene.world.of(PersistentVolumes).pop();
 
     let sim = finish(sim, &[new]);
-    assert!(command(&sim).ends_with("&& kubectl -n shop delete replicaset web-1 --ignore-not-found"));
+    assert!(command(&sim).ends_with(RECREATING_PATCH));
     assert!(problem(&sim).unwrap().details[0].ends_with("its data is in /srv/web on worker2"));
 }
 
