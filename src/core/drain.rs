@@ -54,6 +54,7 @@ mod model;
 #[cfg(test)]
 mod testing;
 
+pub(crate) use budgets::csi::volumes_that_decide_sidecar_budgets;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
 pub use capacity::{FreeCapacity, is_small_cluster};
 pub use classify::{Disposition, StayReason, UnevictableReason, allow_eviction};

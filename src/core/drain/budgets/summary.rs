@@ -131,6 +131,16 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
     {
         why = format!("{why}; pod {} {obstacle}", pod.metadata.name);
     }
+
+    let mut fix = None;
+    if verdict == BudgetVerdict::Permanent {
+        if let Some(second) = csi::second_replica(view, budget, entries) {
+            (advice, fix) = (csi::TWO_REPLICAS.to_owned(), Some(second));
+        } else {
+            fix = relaxation(view, budget, entries);
+        }
+    }
+
     let rounds = match verdict {
         BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
         BudgetVerdict::Free => Some(0),
@@ -139,7 +149,7 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
     #[cfg(test)]
     assert!(!budget.metadata.name.is_empty(), "a budget has a name");
     BudgetSummary {
-        fix: (verdict == BudgetVerdict::Permanent).then(|| relaxation(view, budget, entries)).flatten(),
+        fix,
         namespace: budget.metadata.namespace.clone(),
         name: budget.metadata.name.clone(),
         verdict,

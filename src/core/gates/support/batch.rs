@@ -1,9 +1,9 @@
 //! Evaluates the gates for many nodes without checking the entire cluster again for each node. A run never uses this,
 //! because it evaluates only its own node.
 //!
-//! At `start`, the Longhorn gates check everything once, and cluster-wide gates share one finding among ordinary nodes
-//! (see `uniform`). All other gates, and all gates at other moments, are evaluated per node on that node's part of the
-//! large lists (see `focus`).
+//! A small cluster is evaluated node by node. In a large one, at `start`, the Longhorn gates check
+//! everything once, and cluster-wide gates share one finding among ordinary nodes (see `uniform`). All other gates, and
+//! all gates at other moments, are evaluated per node on that node's part of the large lists (see `focus`).
 
 mod focus;
 mod index;
@@ -73,20 +73,25 @@ impl<'a> BatchEvaluation<'a> {
         if let [only] = targets {
             return vec![convert(facts, 0, evaluate(&self.input(facts, only)))];
         }
+
+        let is_small = is_small_cluster(facts, self.settings);
         let mut results = vec![Vec::new(); targets.len()];
         let mut done = Vec::new();
-        for gate in self.enabled_gates().filter(|_| self.moment == Moment::Start) {
-            let Some(findings) = self.evaluate_together(gate, facts, targets) else { continue };
-            results.iter_mut().zip(findings).for_each(|(result, finding)| result.push(finding));
-            done.push(gate.id);
+        if !is_small && self.moment == Moment::Start {
+            for gate in self.enabled_gates() {
+                let Some(findings) = self.evaluate_together(gate, facts, targets) else { continue };
+                results.iter_mut().zip(findings).for_each(|(result, finding)| result.push(finding));
+                done.push(gate.id);
+            }
         }
+
         let is_for_drain = |source: SourceId| {
             let mut readers =
                 self.enabled_gates().filter(|gate| !done.contains(&gate.id) && gate.reads.contains(&source));
             self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
         };
-        let is_small = is_small_cluster(facts, self.settings);
-        let focus = Focus::take(facts, is_small, is_for_drain);
+        let focus = if is_small { Focus::take_pods(facts) } else { Focus::take(facts, is_for_drain) };
+
         let mut converted = Vec::with_capacity(targets.len());
         for (position, (mut findings, target)) in results.into_iter().zip(targets).enumerate() {
             focus.show(facts, target);

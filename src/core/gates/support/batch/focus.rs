@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use crate::api::SourceId;
+use crate::drain::volumes_that_decide_sidecar_budgets;
 use crate::facts::longhorn::Volume;
 use crate::facts::{
     Adoption, Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget, ReplicaSet,
@@ -18,12 +19,17 @@ const LONGHORN_NODE: &str = "longhorn.io/node";
 pub(super) struct Focus(Vec<Box<dyn Narrow>>);
 
 impl Focus {
-    /// Takes the lists out of the facts. `is_for_drain` says whether only the drain of the node's pods reads a source.
-    /// `is_small` says whether the gates also look at the pods of other nodes.
-    pub(super) fn take(facts: &mut Facts, is_small: bool, is_for_drain: impl Fn(SourceId) -> bool) -> Self {
+    /// Takes only the pods out of the facts. Each node then has the facts that a check of that node alone reads.
+    pub(super) fn take_pods(facts: &mut Facts) -> Self {
         let mut focus = Self(Vec::new());
-        // The pods come first, because they select from the other lists.
         focus.add(facts, |facts| &mut facts.target_pods, |pod| pod.node_name.iter().cloned().collect(), |_| Vec::new());
+        focus
+    }
+
+    /// Takes the lists out of the facts. `is_for_drain` says whether only the drain of the node's pods reads a source.
+    pub(super) fn take(facts: &mut Facts, is_for_drain: impl Fn(SourceId) -> bool) -> Self {
+        // The pods come first, because they select from the other lists.
+        let mut focus = Self::take_pods(facts);
         // One pod of each template stays visible, so that a rollout is still detected.
         let mut templates = BTreeSet::new();
         focus.add(
@@ -68,10 +74,6 @@ impl Focus {
         }
         if is_for_drain(SourceId::PersistentVolumes) {
             let claim = |volume: &PersistentVolume| {
-                // Any node can have the volume's server.
-                if is_small && !volume.servers.is_empty() {
-                    return Vec::new();
-                }
                 let claim = volume.claim.as_ref().map(|(namespace, name)| format!("{namespace}/{name}"));
                 vec![claim.unwrap_or_default()]
             };
@@ -81,7 +83,13 @@ impl Focus {
             focus.add(facts, |facts| &mut facts.persistent_volume_claims, |claim| vec![claim.full_name()], claims);
         }
         if is_for_drain(SourceId::LonghornVolumes) {
-            let claim = |volume: &Volume| vec![volume.claim.clone().unwrap_or_default()];
+            let deciding = volumes_that_decide_sidecar_budgets(facts);
+            let claim = |volume: &Volume| {
+                if deciding.contains(&volume.metadata.full_name()) {
+                    return Vec::new();
+                }
+                vec![volume.claim.clone().unwrap_or_default()]
+            };
             focus.add(facts, |facts| &mut facts.longhorn_volumes, claim, claims);
         }
         focus

@@ -1,5 +1,7 @@
 //! Tests that batch evaluation gives exactly the same findings as evaluating each node separately.
 
+mod generated;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -63,8 +65,10 @@ fn targets() -> Vec<String> {
     NODES.into_iter().chain(WORKERS).map(str::to_owned).collect()
 }
 
+/// The cluster counts as large, because only then are there shortcuts.
 fn assert_same_findings(row: &str, mut case: Case) -> Vec<Vec<Finding>> {
     let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case;
+    settings.workloads.capacity_max_nodes = 0;
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
     let results = batch.findings(facts, &targets());
     for (target, together) in targets().iter().zip(&results) {
@@ -240,6 +244,7 @@ fn a_node_sees_only_the_jobs_and_services_of_its_pods() {
         world.of(VolumeServices).push(json!({"metadata": metadata, "spec": {"selector": {"app": app}}}));
     }
     let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case(&mut world, PathVerdict::Reachable);
+    settings.workloads.capacity_max_nodes = 0;
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
     let count = |facts: &Facts| (facts.jobs.valid().count(), facts.volume_services.valid().count());
     assert_eq!(batch.map(facts, &targets(), |facts, _, _| count(facts))[NODES.len()], (1, 1));
