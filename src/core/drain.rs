@@ -78,7 +78,7 @@ pub use obstacle::Obstacle;
 pub(crate) use operator::Controller;
 pub use operator::Operator;
 pub use pin::pin_to_node;
-pub use pinning::{ReturnCause, is_only_node, is_pinned};
+pub use pinning::{ReturnCause, has_no_other_node, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
 pub use protection::{pin_advice, protection};
 pub use pulls::{MAX_PULLING_NODES, NeededPull, images_without_space, needed_pulls};

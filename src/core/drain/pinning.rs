@@ -8,9 +8,11 @@ use crate::facts::{Constraints, Facts, Item, Pod, Taints};
 ///
 /// Only lasting constraints count: node selectors, node affinity, taints and volumes. Unreadable data pins nothing.
 pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
-    if uses_strict_local_volume(pod, facts) {
-        return true;
-    }
+    uses_strict_local_volume(pod, facts) || has_no_other_node(pod, node, facts)
+}
+
+/// The same by the scheduler's own constraints, which do not include the location of a `strict-local` volume.
+pub fn has_no_other_node(pod: &Pod, node: &str, facts: &Facts) -> bool {
     let Some(nodes) = facts.nodes.known() else { return false };
     let constraints = Constraints::of(pod, facts);
     !nodes.iter().any(|item| match item {

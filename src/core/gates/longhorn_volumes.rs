@@ -6,7 +6,7 @@
 //! restore, expansion, migration, switchover). A replica is healthy if it has `healthyAt`, has no `failedAt`, is not
 //! being deleted, is on a Ready node, and is in mode RW while the volume is attached.
 //! - start: all checks apply. A last replica that cannot leave the node counts as that of a detached volume if a
-//!   database replicates its data or the cluster has one node.
+//!   database replicates its data, its pods all wait for the node, or the cluster has one node.
 //! - handover: replicas on other nodes must be healthy and idle. Replicas on the target may have failed, because a
 //!   drain stops them. A drain also applies these checks before it evicts an instance manager.
 //! - settle: all checks apply except the location of the last replica. A problem that already existed at the start only
@@ -24,7 +24,7 @@
 //!
 //! Source of truth: `longhorn.io/v1beta2` volumes, replicas, engines, volumeattachments and settings in
 //! `[longhorn] namespace`, and core Nodes. Kubernetes' VolumeAttachments show that a volume is requested, and since
-//! when. The target's pods, CloudNativePG clusters and StatefulSets only identify replicated databases.
+//! when. Pods, CloudNativePG clusters and StatefulSets only identify the volumes that may go offline.
 //!
 //! Scopes: all, including service-restart, because a cordon alone prevents rebuilds on the node.
 //!
@@ -70,6 +70,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::CnpgClusters,
         SourceId::StatefulSets,
         SourceId::PersistentVolumes,
+        SourceId::OtherPods,
     ],
     reasons: REASONS,
     default_policy: Policy::Require,
@@ -78,7 +79,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     options: Options {
         unused_at: |moment| match moment {
             Moment::Settle => local::READS,
-            Moment::Handover => &[SourceId::PersistentVolumes],
+            Moment::Handover => &[SourceId::PersistentVolumes, SourceId::OtherPods],
             _ => &[],
         },
         batch: Batch::Custom(check_each),

@@ -43,6 +43,14 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
         problems.extend(detached::only_on_target(view, Reason::LonghornLastReplicaOnTarget, &what));
         return;
     }
+    if only_here && let Some(what) = local::waits_for_node(view) {
+        let problem = detached::only_on_target(view, Reason::LonghornLastReplicaOnTarget, &what);
+        // If Longhorn's policy or the configuration forbids that, the remedy is a second replica, as for any volume.
+        if problem.as_ref().is_none_or(|problem| problem.status == Status::Warn) {
+            problems.extend(problem);
+            return;
+        }
+    }
     problems.extend(last_on_target(view, nodes, &replicas));
     // Skip the count if robustness, a rebuild or a deleted node already explains the problem.
     if !reported && !view.volume.standby {

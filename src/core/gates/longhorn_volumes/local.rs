@@ -1,19 +1,24 @@
 //! Volumes that may go offline with the target, although they are attached and have no replica elsewhere.
 //!
 //! Such a volume cannot follow its pod to another node, so the drain detaches it cleanly. It must be a `strict-local`
-//! volume of a database that replicates itself (longhorn#8753), or a volume of a single-node cluster.
+//! volume of a database that replicates itself (longhorn#8753), a volume of a single-node cluster, or one whose pods
+//! all wait for the node.
 
 use std::collections::BTreeMap;
 
 use super::view::VolumeState;
 use crate::api::{GateId, Moment, SourceId, Strategy};
+use crate::config::Then;
+use crate::drain::{Treatment, has_no_other_node, is_small_cluster};
 use crate::facts::longhorn::Volume;
-use crate::facts::{Listed, Pod};
+use crate::facts::{Constraints, Listed, Pod};
+use crate::gates::support::longhorn_settings::DrainPolicy;
 use crate::gates::support::storage::claims_of;
 use crate::gates::{Draft, GateInput, Read};
 
-/// The sources of [`replicated_claims`].
-pub(super) const READS: &[SourceId] = &[SourceId::TargetPods, SourceId::CnpgClusters, SourceId::StatefulSets];
+/// The sources of [`replicated_claims`] and [`pods_of_single_replicas`].
+pub(super) const READS: &[SourceId] =
+    &[SourceId::TargetPods, SourceId::CnpgClusters, SourceId::StatefulSets, SourceId::OtherPods];
 
 /// Explains why the volume may go offline with the target. `None` if it may not.
 pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
@@ -33,6 +38,65 @@ pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
     let claim = volume.claim.as_ref().filter(|_| volume.is_strict_local())?;
     let database = view.cluster.replicated_claims.get(claim)?;
     Some(format!("it is strict-local, and {database} has members on other nodes"))
+}
+
+/// Describes what happens to a volume that the drain detaches, and that no pod attaches until the node returns. `None`
+/// if a pod could keep using it.
+pub(super) fn waits_for_node(view: &VolumeState<'_, '_>) -> Option<String> {
+    let (input, volume, target) = (view.cluster.input, view.volume, view.target());
+    // A shared volume follows its share manager, which can run on any node.
+    if volume.current_node != target || volume.access_mode == "rwx" {
+        return None;
+    }
+
+    let node = input.facts.nodes.named(target)?;
+    let waits = |pod: &&Pod| {
+        let leaves = pod.would_move()
+            && !pod.placement.tolerates_cordon()
+            && Treatment::of(pod, &input.settings.drain).then != Then::Skip;
+        leaves
+            && pod.node_name.as_deref().is_none_or(|own| own == target)
+            && Constraints::of(pod, input.facts).select(node)
+            && has_no_other_node(pod, target, input.facts)
+    };
+    let pods = view.cluster.pods_of_single_replicas.get(volume.claim.as_deref()?)?;
+    if !pods.iter().all(waits) {
+        return None;
+    }
+
+    let outcome = match view.cluster.settings.drain_policy().ok()?.0 {
+        DrainPolicy::Evicts => "until Longhorn evicts it",
+        _ => "and goes offline with it",
+    };
+    Some(format!("has its only replica on {target} {outcome}; its pods wait for the node"))
+}
+
+/// Maps the claim of each volume with one replica to its pods, before a drain. Empty if the pods are not all readable.
+pub(super) fn pods_of_single_replicas<'a>(input: &'a GateInput<'a>) -> BTreeMap<&'a str, Vec<&'a Pod>> {
+    let facts = input.facts;
+    let single = facts.longhorn_volumes.valid().filter(|volume| volume.number_of_replicas == 1);
+    let volumes: BTreeMap<&str, &Volume> =
+        single.filter_map(|volume| Some((volume.claim.as_deref()?, volume))).collect();
+
+    // A pod on another node can be waiting to attach the volume. A large cluster does not list those, and learns of one
+    // at the hand-over.
+    let is_small = is_small_cluster(facts, input.settings);
+    let (source, listed) =
+        if is_small { (SourceId::OtherPods, &facts.other_pods) } else { (SourceId::TargetPods, &facts.target_pods) };
+    let mut found: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
+    let will_drain = input.moment == Moment::Start && input.strategy == Strategy::Drain;
+    if volumes.is_empty() || !will_drain || !listed.is_complete() {
+        return found;
+    }
+
+    for pod in current(input, source, listed).into_iter().filter(|pod| pod.is_live()) {
+        for (claim, volume) in claims_of(pod).filter_map(|claim| volumes.get_key_value(claim.as_str())) {
+            if is_small || pod.node_name.as_deref() == Some(volume.current_node.as_str()) {
+                found.entry(*claim).or_default().push(pod);
+            }
+        }
+    }
+    found
 }
 
 /// Maps the claims of database members to their database, if it has Ready members on other nodes. Unreadable data

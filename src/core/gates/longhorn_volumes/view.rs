@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{List, NodeIndex};
 use crate::api::{Evidence, Moment, Reason, Status};
-use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{AttachState, Attachment, Engine, Replica, Volume};
+use crate::facts::{Pod, VolumeAttachment};
 use crate::gates::support::longhorn_settings::LonghornSettings;
 use crate::gates::{GateInput, Problem};
 
@@ -19,6 +19,8 @@ pub(super) struct LonghornIndex<'a> {
     pub settings: LonghornSettings<'a>,
     /// The database of each claim whose data also exists on other nodes.
     pub replicated_claims: BTreeMap<String, String>,
+    /// The pods of each claim whose volume has one replica.
+    pub pods_of_single_replicas: BTreeMap<&'a str, Vec<&'a Pod>>,
     /// The workers that have an active run, if runs may overlap.
     pub busy_nodes: BTreeSet<&'a str>,
     replicas: Option<Index<'a, Replica>>,
@@ -64,6 +66,7 @@ impl<'a> LonghornIndex<'a> {
             nodes,
             settings,
             replicated_claims: super::local::replicated_claims(input),
+            pods_of_single_replicas: super::local::pods_of_single_replicas(input),
             busy_nodes: crate::gates::parallel::busy_nodes(input),
             replicas: replicas.map(|list| Index::new(list, |replica| &replica.volume)),
             engines: engines.map(|list| Index::new(list, |engine| &engine.volume)),

@@ -29,6 +29,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Target, &[Maintenances, DaemonSets]),
     (GateId::Kured, &[Nodes, KuredAlerts, PodDisruptionBudgets]),
     (GateId::LonghornVolumes, &[VolumeAttachments, TargetPods, CnpgClusters, StatefulSets, PersistentVolumes]),
+    (GateId::LonghornVolumes, &[OtherPods]),
     (GateId::LonghornSystem, &[DaemonSets]),
     (GateId::Attachments, &[LonghornVolumes, TargetPods, PersistentVolumes]),
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),

@@ -53,6 +53,73 @@ pub(super) fn table() -> Table {
     Table::new(|| member_of("Cluster", 3, 3), rows)
 }
 
+/// The pod of a Deployment selects the target, which has the only replica of its volume.
+fn pinned_app() -> World {
+    let mut world = member_of("ReplicaSet", 1, 1);
+    world.spec("db")["dataLocality"] = json!("disabled");
+    app(&mut world)["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"});
+    world
+}
+
+fn app(world: &mut World) -> &mut Value {
+    world.named(TargetPods, "db-1")
+}
+
+#[test]
+fn a_single_replica_whose_pods_all_wait_for_the_node_only_warns() {
+    fn policy(world: &mut World, name: &str) {
+        world.setting("node-drain-policy", name);
+    }
+    fn unpin(world: &mut World) {
+        app(world)["spec"]["nodeSelector"] = json!({});
+    }
+    fn second_pod(world: &mut World, node: &str) {
+        let mut second = app(world).clone();
+        second["metadata"]["name"] = json!("second");
+        second["spec"]["nodeName"] = json!(node);
+        second["spec"]["nodeSelector"] = json!({});
+        world.of(TargetPods).push(second);
+    }
+    type Variant = (&'static str, fn(&mut World), fn(&mut Case), Status);
+    #[rustfmt::skip]
+    let rows: &[Variant] = &[
+        ("stopped replicas are allowed", same, start, Warn),
+        ("a large cluster", same, |c| c.settings.workloads.capacity_max_nodes = 0, Warn),
+        ("always allowed", |w| policy(w, "always-allow"), start, Warn),
+        ("Longhorn evicts all", |w| policy(w, "block-for-eviction"), start, Warn),
+        ("Longhorn evicts it", |w| policy(w, "block-for-eviction-if-contains-last-replica"), start, Warn),
+        ("the default policy", |w| policy(w, "block-if-contains-last-replica"), start, Block),
+        ("an unknown policy", |w| policy(w, "new"), start, Block),
+        ("not pinned", unpin, start, Block),
+        ("only strict-local", |w| { unpin(w); w.spec("db")["dataLocality"] = json!("strict-local"); }, start, Block),
+        ("no node admits it", |w| app(w)["spec"]["nodeSelector"] = json!({"a": "b"}), start, Block),
+        ("a second pod can move", |w| second_pod(w, "worker2"), start, Block),
+        ("a second pod is elsewhere", |w| second_pod(w, "worker1"), start, Block),
+        ("attached elsewhere", |w| w.status("db")["currentNodeID"] = json!("worker1"), start, Block),
+        ("shared", |w| w.spec("db")["accessMode"] = json!("rwx"), start, Block),
+        ("no pod", |w| w.of(TargetPods).clear(), start, Block),
+        ("a malformed pod", |w| w.of(TargetPods).push(json!(7)), start, Block),
+        ("skipped", |w| app(w)["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip"), start, Block),
+        ("it returns", |w| app(w)["spec"]["tolerations"] = json!([{"operator": "Exists"}]), start, Block),
+        ("unread pods", same, |c| c.facts.other_pods = Observation::NotQueried, Block),
+        ("no drain", same, cordon_only, Block),
+        ("a power-off", same, |c| scope(c, "power-off"), Block),
+        ("blocked by config", same, |c| c.settings.longhorn.single_replica = SingleReplica::Block, Block),
+        ("allowed by config", same, |c| c.settings.longhorn.single_replica = SingleReplica::Allow, Pass),
+        ("still attached after the drain", same, |c| c.moment = Handover, Block),
+    ];
+    for (row, change, configure, expected) in rows {
+        let mut world = pinned_app();
+        change(&mut world);
+        let mut case = world.case();
+        case.facts.other_pods = case.facts.target_pods.clone();
+        configure(&mut case);
+
+        let finding = case.evaluate(&GATE);
+        assert_eq!(finding.status, *expected, "{row}: {}", finding.message);
+    }
+}
+
 /// Each node has no replica (0), a healthy one (1) or one that failed long ago (2).
 fn shape(states: [usize; 3], desired: usize, attached: bool) -> World {
     let mut world = world();
