@@ -56,7 +56,7 @@ mod testing;
 
 pub(crate) use budgets::csi::volumes_that_decide_sidecar_budgets;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
-pub use capacity::{FreeCapacity, is_small_cluster};
+pub use capacity::{FreeCapacity, MEMORY_READS, is_small_cluster, memory_in_use};
 pub use classify::{Disposition, StayReason, UnevictableReason, allow_eviction};
 pub use database::{DATABASE_READS, DatabaseWait, commits_wait_until, has_successor};
 pub use dead_end::{DeadEnd, PERMANENTLY_STUCK_SECONDS};
@@ -86,7 +86,7 @@ pub use release::{LEFTOVER_READS, LabelAction, LabelMove, Leftover, leftovers};
 pub use replacement::ReplacementCheck;
 pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};
-pub use servers::remote_clients;
+pub use servers::{clients_of_node, remote_clients};
 pub(crate) use servers::{precedes, volume_clients};
 pub use staying::{CannotStay, StayInput};
 pub use surge::{SURGE_READS, surge_candidates, surge_timeout, surging_workloads};

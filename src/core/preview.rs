@@ -96,6 +96,11 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     sources
 }
 
+/// The same for a preview whose warnings a user reads.
+pub fn sources_with_metrics(settings: &Settings) -> BTreeSet<SourceId> {
+    sources(settings).into_iter().chain(drain::MEMORY_READS).collect()
+}
+
 /// The preview for one node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Preview {

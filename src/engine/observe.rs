@@ -210,10 +210,13 @@ impl Observer {
     /// Reads the lists whose selectors depend on other facts.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
         let (reader, clock) = (&*self.reader, &self.clock);
-        for is_last in [false, true] {
-            let due = sources.iter().filter(|id| follow_up::is_read_last(**id) == is_last);
+        let mut unread = sources.clone();
+        for round in 0..follow_up::ROUNDS {
+            let due = unread.iter().filter(|id| follow_up::is_due(**id, round));
             let selections = due.map(|id| (*id, follow_up::selections(*id, facts, &self.settings)));
             let mut selections: BTreeMap<_, _> = selections.filter(|(_, selected)| !selected.is_empty()).collect();
+            unread.retain(|id| !selections.contains_key(id));
+
             let mut reads: Vec<BoxFuture<'_, ()>> = Vec::new();
             let slots = slots::of(facts, LiveRead::FollowUp, &|id| selections.contains_key(&id));
             for Slot { spec, new, list } in slots {

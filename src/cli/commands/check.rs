@@ -37,7 +37,10 @@ impl Check {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = self.input.settings(common).await?;
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
-        let sources = sources_of(self.moment, &settings);
+        let mut sources = sources_of(self.moment, &settings);
+        if self.moment == Moment::Start {
+            sources.extend(maint_core::drain::MEMORY_READS);
+        }
         let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
         let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
         let nodes = targets(&gathered.facts, self.node.as_deref())?;

@@ -54,7 +54,10 @@ impl Plan {
         if let Some(scope) = &self.scope {
             Scope::find(&settings, scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         }
-        let gathered = self.input.gather(common, &settings, preview::sources(&settings), self.node.as_deref()).await?;
+        let gathered = self
+            .input
+            .gather(common, &settings, preview::sources_with_metrics(&settings), self.node.as_deref())
+            .await?;
         let leader = if self.input.is_live() { Box::pin(leader(common, &gathered.facts)).await } else { None };
         let options = Options {
             settings: &settings,

@@ -1,7 +1,7 @@
 //! `maint snapshot`: saves what the gates read, without secrets. Read-only.
 
 use maint_core::dump::snapshot::{self, Snapshot};
-use maint_core::facts::Observation;
+use maint_core::facts::{Observation, SOURCES};
 use maint_core::text::{count, sanitize};
 use maint_engine::ports::Wanted;
 
@@ -15,8 +15,8 @@ Examples:
   maint check --from dump.json  check it later, on any machine
 
 The output is one JSON List. It has the names, labels and addresses of objects, but no environment variables, \
-arguments, URL credentials or unrelated ConfigMaps. Exits with 4 if a list could not be read; its gates are then \
-unknown.";
+arguments, URL credentials or unrelated ConfigMaps. Exits with 4 if a list other than metrics could not be read; \
+its gates are then unknown.";
 
 /// Runs the subcommand.
 /// Fails if the cluster is unreachable.
@@ -43,7 +43,9 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     for (name, list) in &snapshot.lists {
         if let Observation::Failed { kind, detail, .. } = list {
             terminal::stderr(&format!("warning: cannot save {name} ({kind}): {}\n", sanitize(detail)))?;
-            exit = Exit::Unknown;
+            if !SOURCES.iter().any(|spec| spec.is_best_effort() && snapshot::list_name(spec) == *name) {
+                exit = Exit::Unknown;
+            }
         }
     }
     let objects = count(items.len().saturating_sub(1), "object");

@@ -321,7 +321,7 @@ impl Objects {
                 is_first.push(!is_repeated);
                 if is_repeated && first.content() != object.content() {
                     let error = conflict(kind, first, object);
-                    if SOURCES.iter().any(|spec| spec.group == group && spec.kind == kind) {
+                    if SOURCES.iter().any(|spec| spec.group == group && spec.kind == kind && !spec.is_best_effort()) {
                         return Err(error);
                     }
                     let failed = Coverage::Failed { kind: FailureKind::Partial, detail: error.problem };

@@ -356,7 +356,7 @@ macro_rules! reason_table {
         OwnPodCannotRestart: Target, No, Exemptible, [], "a single replica of maint that tolerates the cordon";
         /// A pod's grace period is longer than the drain timeout.
         GraceTooLong: Target, No, Exemptible, [], "a shorter grace period, or a longer drain_timeout_seconds";
-        /// A pod serves a volume to other pods on the node.
+        /// The node or one of its pods serves a volume to other pods.
         VolumeServerOnTarget: Target, No, Exemptible, [],
             "the volume's server and its clients to run on different nodes";
         /// A pod does not fit on any other node.

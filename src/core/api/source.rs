@@ -159,6 +159,10 @@ macro_rules! source_table {
         KubeVirts = "kubevirts", kubevirts: kubevirt::KubeVirt, SPEC, Direct, Required;
         /// VolumeAttachments of `storage.k8s.io`.
         VolumeAttachments = "volume-attachments", volume_attachments: VolumeAttachment, SPEC, Direct, Required;
+        /// `nodes.metrics.k8s.io`. Read only in a small cluster, and never by a run.
+        NodeMetrics = "node-metrics", node_metrics: NodeMetrics, SPEC, FollowUp, Optional;
+        /// `pods.metrics.k8s.io`, under the same conditions.
+        PodMetrics = "pod-metrics", pod_metrics: PodMetrics, SPEC, FollowUp, Optional;
         /// ClusterRoleBindings. Read only if a component is outside the trusted namespaces.
         ClusterRoleBindings = "cluster-role-bindings", cluster_role_bindings: rbac::ClusterRoleBinding, SPEC, Dependent, Optional;
         /// ClusterRoles. Read only if a binding names such a component's namespace.

@@ -1,10 +1,16 @@
-//! Estimates whether pods fit on the other nodes, by their number, requests and scheduling constraints.
+//! Estimates whether pods fit on the other nodes, by their number, requests, measured memory and constraints.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use super::view::DrainView;
+use crate::api::SourceId;
 use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod, Resources, Taints};
+
+/// The sources of measured memory. They decide nothing, so only the commands that show warnings to a user read them,
+/// and a failing metrics server cannot delay a run.
+pub const MEMORY_READS: [SourceId; 2] = [SourceId::NodeMetrics, SourceId::PodMetrics];
 
 /// Whether the cluster is small enough to list all of its pods.
 pub fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
@@ -19,6 +25,22 @@ pub(super) fn is_destination(node: &Node, target: &str) -> bool {
 /// The pod with its requests, if it has any.
 pub(super) fn with_requests(pod: &Pod) -> Option<(&Pod, Resources)> {
     pod.requests.filter(|requests| *requests != Resources::default()).map(|requests| (pod, requests))
+}
+
+/// Those of the node's `pods` whose memory is measured, each with that amount. If only the node as a whole is measured,
+/// its pods are taken to use equal parts.
+pub fn memory_in_use<'p>(view: &DrainView<'_>, pods: &[&'p Pod]) -> Vec<(&'p Pod, Resources)> {
+    let measured: BTreeMap<_, _> =
+        view.facts.pod_metrics.valid().map(|pod| ((pod.namespace.as_str(), pod.name.as_str()), pod.bytes)).collect();
+    let running: u64 = view.entries.iter().map(|entry| u64::from(!entry.pod.is_finished())).sum();
+    let node = view.facts.node_metrics.valid().find(|node| node.name == view.node);
+
+    let with_memory = |pod: &'p Pod| {
+        let key = (pod.metadata.namespace.as_str(), pod.metadata.name.as_str());
+        let bytes = if measured.is_empty() { node?.bytes.checked_div(running)? } else { *measured.get(&key)? };
+        Some((pod, Resources { millicores: 0, bytes }))
+    };
+    pods.iter().copied().filter_map(with_memory).collect()
 }
 
 /// What is left of a node.
@@ -45,7 +67,7 @@ impl Room {
 
 /// The other Ready, schedulable nodes with their unrequested resources.
 #[derive(Debug, Clone)]
-pub struct FreeCapacity<'a>(std::collections::BTreeMap<&'a str, (&'a Node, Room)>);
+pub struct FreeCapacity<'a>(BTreeMap<&'a str, (&'a Node, Room)>);
 
 impl<'a> FreeCapacity<'a> {
     /// The capacity of empty nodes. `None` if that of one is unknown.
@@ -60,6 +82,24 @@ impl<'a> FreeCapacity<'a> {
         let facts = view.facts;
         facts.other_pods.known().filter(|_| view.checks_capacity)?;
         Self::of(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
+    }
+
+    /// The memory that the other nodes do not use, by requests for one without metrics. `None` if none has any.
+    pub fn measured(view: &DrainView<'a>) -> Option<Self> {
+        let used: BTreeMap<&str, u64> =
+            view.facts.node_metrics.valid().map(|node| (node.name.as_str(), node.bytes)).collect();
+        if used.is_empty() {
+            return None;
+        }
+
+        let mut free = Self::observed(view)?;
+        for (name, (node, left)) in &mut free.0 {
+            left.pods = u64::MAX;
+            if let Some(bytes) = used.get(name) {
+                left.resources.bytes = node.allocatable?.bytes.saturating_sub(*bytes);
+            }
+        }
+        Some(free)
     }
 
     /// Subtracts the pods that are on the nodes. `None` if the requests of one are unknown.

@@ -1,6 +1,7 @@
 //! Orders a pod that serves a volume, such as an NFS server, after its clients on the node.
 //!
 //! A client cannot unmount the volume without the server, so it would not terminate, and the node might not shut down.
+//! Also finds the clients on other nodes, including those of a share that the node itself exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,6 +115,31 @@ pub fn remote_clients<'v, 'a>(
     served.map(|(server, clients)| (&view.entries[server], clients)).collect()
 }
 
+/// Returns the pods, on any node, that mount a volume from the node itself: its server has the node's address, and no
+/// pod listens there. Only a small cluster checks that.
+pub fn clients_of_node<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
+    if !view.checks_capacity {
+        return Vec::new();
+    }
+
+    let here = || view.entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_finished());
+    let is_exported = |servers: &[VolumeServer], namespace: &str| {
+        let mut backends = servers.iter().map(|address| Backends::of(address, namespace, view.facts, view.node));
+        backends.any(|backends| backends.is_at_node() && !here().any(|pod| backends.include(pod)))
+    };
+    let is_share = |volume: &&PersistentVolume| {
+        volume.claim.as_ref().is_some_and(|(namespace, _)| is_exported(&volume.servers, namespace))
+    };
+    let shares: Vec<&PersistentVolume> = view.facts.persistent_volumes.valid().filter(is_share).collect();
+
+    let is_client = |pod: &&Pod| {
+        is_exported(&pod.volume_servers, &pod.metadata.namespace) || shares.iter().any(|share| share.is_used_by(pod))
+    };
+    let is_elsewhere = |pod: &&Pod| pod.node_name.as_deref().is_some_and(|node| node != view.node);
+    let elsewhere = view.facts.other_pods.valid().filter(is_elsewhere);
+    here().chain(elsewhere).filter(|pod| pod.is_live()).filter(is_client).collect()
+}
+
 /// The pods behind the address of a volume's server.
 struct Backends<'a> {
     address: &'a VolumeServer,
@@ -151,7 +177,13 @@ impl<'a> Backends<'a> {
             (service.metadata.name == name && service.metadata.namespace == namespace).then_some((service, pod))
         };
         let services: Vec<_> = facts.volume_services.valid().filter_map(matching).collect();
-        let mut hosts = vec![(host.clone(), is_node(host))];
+
+        // `nas.lan` is node `nas`, unless it names a Service or another node.
+        let is_alias = services.is_empty()
+            && !labels.contains(&"svc")
+            && facts.nodes.named(node).is_some_and(|node| node.host_names().any(|name| host.is_form_of(name)))
+            && !facts.nodes.valid().any(|other| *host == Host::of(&other.metadata.name));
+        let mut hosts = vec![(host.clone(), is_node(host) || is_alias)];
         for (service, _) in services.iter().filter(|(service, _)| service.selector.is_empty()) {
             let Metadata { namespace, name, .. } = &service.metadata;
             let slices = facts.volume_endpoints.valid().filter(|slice| slice.belongs_to(namespace, name));
@@ -162,6 +194,10 @@ impl<'a> Backends<'a> {
             }
         }
         Self { address, hosts, services }
+    }
+
+    fn is_at_node(&self) -> bool {
+        self.hosts.iter().any(|(_, is_node)| *is_node)
     }
 
     fn include(&self, pod: &Pod) -> bool {

@@ -48,6 +48,8 @@ pub struct Node {
     pub internal_ips: Vec<String>,
     /// `status.addresses` of type ExternalIP.
     pub external_ips: Vec<String>,
+    /// `status.addresses` that are names. Empty if they are invalid.
+    pub dns_names: Vec<String>,
     /// `spec.podCIDRs`, one per address family. Empty if the cluster does not allocate node CIDRs.
     pub pod_cidrs: Vec<String>,
     /// `status.allocatable`. `None` if it is missing or invalid.
@@ -150,6 +152,11 @@ impl Node {
     /// Its internal and external IP addresses.
     pub fn addresses(&self) -> Vec<String> {
         [self.internal_ips.as_slice(), self.external_ips.as_slice()].concat()
+    }
+
+    /// Its own name, its host name and its DNS names.
+    pub fn host_names(&self) -> impl Iterator<Item = &String> {
+        [&self.metadata.name].into_iter().chain(self.metadata.labels.get(super::HOST_NAME)).chain(&self.dns_names)
     }
 
     /// Whether the node is cordoned, by `spec.unschedulable` or by the accompanying taint.
@@ -287,6 +294,9 @@ impl Source for Node {
             data_directory: DataDirectory::of(&annotations).map(Box::new),
             internal_ips: addresses(&status, "InternalIP")?,
             external_ips: addresses(&status, "ExternalIP")?,
+            dns_names: ["Hostname", "InternalDNS", "ExternalDNS"]
+                .map(|kind| addresses(&status, kind).unwrap_or_default())
+                .concat(),
             pod_cidrs: spec.strings("podCIDRs")?,
             allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
             max_pods: status.object("allocatable").ok().and_then(|all| super::resources::pod_limit(&all)),

@@ -61,6 +61,11 @@ impl SourceSpec {
         if self.group.is_empty() { self.version.to_owned() } else { format!("{}/{}", self.group, self.version) }
     }
 
+    /// Whether the source only improves a warning, so that nothing waits long for it or fails without it.
+    pub const fn is_best_effort(&self) -> bool {
+        matches!(self.id, SourceId::NodeMetrics | SourceId::PodMetrics)
+    }
+
     /// The only name that a live list selects. RBAC can then restrict the `list` permission to that name.
     pub const fn only_name(&self) -> Option<&'static [&'static str; 1]> {
         match self.id {

@@ -24,6 +24,13 @@ impl Host {
         text.parse().map_or_else(|_| Self::Name(text.trim_end_matches('.').to_ascii_lowercase()), Self::Ip)
     }
 
+    /// Whether this is the same name, with or without a domain, such as `nas.lan` for `nas`.
+    pub fn is_form_of(&self, name: &str) -> bool {
+        let (Self::Name(own), Self::Name(other)) = (self, &Self::of(name)) else { return false };
+        let extends = |long: &str, short: &str| long.strip_prefix(short).is_some_and(|rest| rest.starts_with('.'));
+        own == other || extends(own, other) || extends(other, own)
+    }
+
     /// Whether this is one of the addresses.
     pub fn is_among(&self, addresses: &[String]) -> bool {
         addresses.iter().any(|address| Self::of(address) == *self)
@@ -46,7 +53,7 @@ impl VolumeServer {
     }
 
     /// Whether one of these ports is the default of a volume protocol.
-    pub fn has_default_port(ports: &[i64]) -> bool {
+    fn has_default_port(ports: &[i64]) -> bool {
         ports.iter().any(|port| DEFAULT_PORTS.contains(port))
     }
 

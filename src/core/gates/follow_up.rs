@@ -8,18 +8,30 @@ use super::support::other_pods::{is_small_cluster, may_have_failing_replica, nee
 use super::support::storage::{has_data_engine_v2, other_engine_images};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::drain::{is_only_node, is_pinned, surge_candidates};
+use crate::drain::{is_only_node, surge_candidates};
 use crate::facts::cnpg::{self, Database};
 use crate::facts::network::is_cilium;
 use crate::facts::{
-    DaemonSet, EndpointSlice, Facts, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector, ReplicaSet, VolumeServer,
-    Webhook, services_of_receivers,
+    DaemonSet, EndpointSlice, Facts, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector, ReplicaSet, Webhook,
+    services_of_receivers,
 };
 use crate::gates::replacements::controllers::ATTACHER;
 use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
 
-/// Whether the selection of a source depends on another follow-up, which must be read first.
-pub const fn is_read_last(source: SourceId) -> bool {
+/// The number of rounds in which the follow-ups are read.
+pub const ROUNDS: usize = 3;
+
+/// Whether a source that has not been read yet is selected in this round. A selection can depend on an earlier round.
+pub const fn is_due(source: SourceId, round: usize) -> bool {
+    match round {
+        0 => !is_read_last(source),
+        // The pods of other nodes can have claims although the target's have none.
+        1 => matches!(source, SourceId::PersistentVolumes),
+        _ => is_read_last(source),
+    }
+}
+
+const fn is_read_last(source: SourceId) -> bool {
     matches!(
         source,
         SourceId::VolumeServices
@@ -62,7 +74,12 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         // A local volume can be on a disk that no boot mounts, even while no pod uses it.
         SourceId::PersistentVolumes if facts.maintenances.valid().any(examines_before_start) => everything(),
-        SourceId::PersistentVolumes if may_strand_clients(facts, settings) => everything(),
+        SourceId::PersistentVolumes
+            if checks_remote_clients(facts, settings)
+                && facts.other_pods.valid().any(|pod| !pod.placement.claims.is_empty()) =>
+        {
+            everything()
+        }
         SourceId::PersistentVolumes if Database::all(facts).any(|one| !one.surplus_standbys().is_empty()) => {
             everything()
         }
@@ -76,7 +93,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let has_claim = |pod: &Pod| pod.would_move() && pod.placement.lasting_claims().next().is_some();
             let is_needed = !related.is_empty()
                 || pods().any(|pod| needs_capacity(pod) || has_claim(pod))
-                || may_strand_clients(facts, settings);
+                || checks_remote_clients(facts, settings);
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
         SourceId::WebhookServices => {
@@ -144,6 +161,11 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         {
             everything()
         }
+        SourceId::NodeMetrics | SourceId::PodMetrics
+            if is_small_cluster(facts, settings) && pods().any(Pod::would_move) =>
+        {
+            everything()
+        }
         SourceId::StaticPods => control_plane(),
         SourceId::ControlPlanePods if !facts.nodes.valid().any(Node::has_voter_condition) => control_plane(),
         SourceId::WorkloadPods => {
@@ -171,13 +193,10 @@ fn has_network_volumes(facts: &Facts) -> bool {
         || facts.persistent_volumes.valid().any(|volume| !volume.servers.is_empty())
 }
 
-/// Whether a pod that cannot leave the target could serve a volume to other nodes. Only a small cluster checks that.
-fn may_strand_clients(facts: &Facts, settings: &Settings) -> bool {
-    let cannot_move = |pod: &Pod| {
-        VolumeServer::has_default_port(&pod.host_ports)
-            || (pod.would_move() && pod.node_name.as_deref().is_some_and(|node| is_pinned(pod, node, facts)))
-    };
-    is_small_cluster(facts, settings) && !is_only_node(facts) && facts.target_pods.valid().any(cannot_move)
+/// Whether the clients of a volume that the target serves are looked for. Any node can export a share, and only the
+/// pods of the other nodes show that. A large cluster does not list them.
+fn checks_remote_clients(facts: &Facts, settings: &Settings) -> bool {
+    is_small_cluster(facts, settings) && !is_only_node(facts)
 }
 
 /// The pods on other nodes that the pods of the target depend on.

@@ -19,6 +19,8 @@ const MAX_PAGES: usize = 1_000;
 const SOURCE_SECONDS: u64 = 60;
 /// The same for all Maintenances or reports, which only a snapshot lists in this way.
 const HISTORY_SECONDS: u64 = 600;
+/// The same for a source that only improves a warning.
+const BEST_EFFORT_SECONDS: u64 = 2;
 /// How often a list is restarted after its continue token expires.
 const MAX_RESTARTS: usize = 1;
 
@@ -124,6 +126,14 @@ pub(super) async fn read_parts(
 ) -> AnyList {
     let at = clock.now();
     let is_history = spec.group == names::GROUP && parts.iter().all(|(_, selectors)| selectors.fields.is_none());
+    let seconds = if spec.is_best_effort() {
+        BEST_EFFORT_SECONDS
+    } else if is_history {
+        HISTORY_SECONDS
+    } else {
+        SOURCE_SECONDS
+    };
+
     let all = async {
         let mut items = new();
         for (index, (namespace, selectors)) in parts.into_iter().enumerate() {
@@ -139,7 +149,7 @@ pub(super) async fn read_parts(
         items.keep_first(count);
         Ok::<_, Failure>(items)
     };
-    match clock.timeout(Duration::from_secs(if is_history { HISTORY_SECONDS } else { SOURCE_SECONDS }), all).await {
+    match clock.timeout(Duration::from_secs(seconds), all).await {
         Ok(Ok(value)) => Observation::Known { value, at },
         Ok(Err(failure)) => failure.observation(at),
         Err(elapsed) => {

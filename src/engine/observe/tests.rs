@@ -1,5 +1,6 @@
 //! Tests paginated lists, namespaces and full observations against in-memory readers and API servers.
 
+mod follow_ups;
 mod shared;
 mod sweeps;
 mod trust;

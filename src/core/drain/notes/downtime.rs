@@ -12,6 +12,7 @@ use crate::drain::down_until::DownUntil;
 use crate::drain::eviction::EvictionQueue;
 use crate::drain::guard::is_replaceable;
 use crate::drain::node_content::fails_elsewhere;
+use crate::drain::servers::clients_of_node;
 use crate::drain::view::{DrainView, PodEntry};
 use crate::drain::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
@@ -41,9 +42,6 @@ pub fn ready_daemon_pods(pod: &Pod, facts: &Facts) -> Option<i64> {
 /// Returns the workloads that have a Ready pod now and will have none, by namespace and name. In a database, the
 /// primary and the standbys that commits wait for count. `evicts` is false for strategy cordon-only.
 pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> Vec<ExpectedDowntime> {
-    fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
-        workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
-    }
     let mut workloads: BTreeMap<_, Vec<&PodEntry<'_>>> = BTreeMap::new();
     // Each node has its own instance manager, which serves nothing once the volumes have left.
     for entry in view.entries.iter().filter(|entry| !entry.pod.is_controlled_by("InstanceManager")) {
@@ -96,6 +94,14 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
         }
     }
     found.append(&mut databases);
+
+    if reboots {
+        for key in without_their_share(view) {
+            let until = found.entry(key).or_insert(DownUntil::NodeReturns);
+            *until = (*until).max(DownUntil::NodeReturns);
+        }
+    }
+
     let downtime = |((namespace, name, kind), until): ((&str, &str, &str), DownUntil)| ExpectedDowntime {
         kind: kind.into(),
         namespace: namespace.into(),
@@ -103,6 +109,28 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
         until,
     };
     found.into_iter().map(downtime).collect()
+}
+
+/// The namespace, name and kind of the pod's workload.
+fn key_of(pod: &Pod) -> Option<(&str, &str, &str)> {
+    workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), name, kind))
+}
+
+/// The workloads whose Ready pods all mount a volume that the node exports. They hang wherever they run.
+fn without_their_share<'a>(view: &DrainView<'a>) -> BTreeSet<(&'a str, &'a str, &'a str)> {
+    let clients = clients_of_node(view);
+    let mut found: BTreeSet<_> = clients.iter().copied().filter(|pod| pod.is_ready()).filter_map(key_of).collect();
+    if found.is_empty() {
+        return found;
+    }
+
+    let names: BTreeSet<String> = clients.iter().map(|pod| pod.metadata.full_name()).collect();
+    let unaffected =
+        view.facts.other_pods.valid().filter(|pod| pod.is_ready() && !names.contains(&pod.metadata.full_name()));
+    for key in unaffected.filter_map(key_of) {
+        found.remove(&key);
+    }
+    found
 }
 
 /// The UIDs of the evicted pods whose requests are known not to fit on the other nodes. Those that surge come first.

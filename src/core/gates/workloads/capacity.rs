@@ -1,8 +1,11 @@
 //! Warns about the node's pods that fit on no other node.
 
+#[cfg(test)]
+mod tests;
+
 use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
-use crate::drain::{DrainView, FreeCapacity};
+use crate::drain::{DrainView, FreeCapacity, memory_in_use};
 use crate::facts::Pod;
 use crate::gates::support::other_pods::{is_small_cluster, needs_capacity};
 use crate::gates::{Draft, GateInput};
@@ -21,12 +24,12 @@ pub(super) fn check<'a>(
     let mut free = if moving.iter().any(|pod| needs_capacity(pod)) {
         free_capacity(draft, input)?
     } else {
-        // The pods of the other nodes are not listed only to count them.
+        // Without requests, it is not worth a warning that the pods of the other nodes are unknown.
         let Some(free) = FreeCapacity::observed(view) else { return Some(()) };
         free
     };
 
-    let to_place = moving.into_iter().filter_map(|pod| free.demand(pod, input.facts)).collect();
+    let to_place = moving.iter().copied().filter_map(|pod| free.demand(pod, input.facts)).collect();
     for (pod, requests) in free.place(to_place, input.facts) {
         let name = pod.metadata.full_name();
         let message = if free.has_resources_for(pod, requests, input.facts) {
@@ -38,8 +41,31 @@ pub(super) fn check<'a>(
         };
         let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough capacity", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
+        moving.retain(|other| !std::ptr::eq(*other, pod));
     }
+
+    check_memory(draft, input, view, moving);
     Some(())
+}
+
+/// The scheduler counts only requests, so it also places a pod on a node that lacks the memory that the pod uses.
+fn check_memory(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>, mut moving: Vec<&Pod>) {
+    let Some(mut free) = FreeCapacity::measured(view) else { return };
+    moving.retain(|pod| free.admits(pod, input.facts));
+
+    let is_average = input.facts.pod_metrics.valid().next().is_none();
+    for (pod, used) in free.place(memory_in_use(view, &moving), input.facts) {
+        let (name, mebibytes) = (pod.metadata.full_name(), used.bytes.div_ceil(1 << 20));
+        let amount = if is_average {
+            format!("{} uses {mebibytes}Mi per pod", input.target)
+        } else {
+            format!("it uses {mebibytes}Mi")
+        };
+        let message =
+            format!("the other nodes may run out of memory with pod {name}: {amount}, more than any would have left");
+        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough free memory", "0", ">= 1");
+        draft.warn(Reason::NoRoomElsewhere, message, evidence);
+    }
 }
 
 fn free_capacity<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<FreeCapacity<'a>> {

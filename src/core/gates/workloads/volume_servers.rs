@@ -1,4 +1,4 @@
-//! Warns about pods that serve a volume to other pods.
+//! Warns about a node or its pods that serve a volume to other pods.
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -6,9 +6,9 @@ pub(super) mod tests;
 use super::impact::read_or_warn;
 use super::obstacles::{is_evicted, pods_elsewhere};
 use crate::api::{Evidence, Reason, SourceId, Strategy};
-use crate::drain::{DrainView, Operator, remote_clients};
-use crate::facts::{FailureKind, Listed, Observation};
-use crate::gates::{Draft, GateInput};
+use crate::drain::{DrainView, Operator, clients_of_node, remote_clients};
+use crate::facts::{FailureKind, Listed, Observation, Pod};
+use crate::gates::{Draft, GateInput, Problem};
 use crate::text::list;
 
 /// Maximum number of clients that a warning names.
@@ -17,6 +17,10 @@ const MAX_CLIENTS: usize = 20;
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
     warn_if_failed(draft, input, SourceId::VolumeServices, &input.facts.volume_services);
     warn_if_failed(draft, input, SourceId::VolumeEndpoints, &input.facts.volume_endpoints);
+    if input.scope.reboots {
+        report_exports(draft, input, view);
+    }
+
     let drains = input.strategy == Strategy::Drain;
     // Gate `longhorn-system` reports share managers.
     for server in view.entries.iter().filter(|entry| entry.operator != Some(Operator::Longhorn)) {
@@ -48,6 +52,26 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
             draft.warn(Reason::VolumeServerOnTarget, message, evidence);
         }
     }
+}
+
+/// Warns about the clients of the node's own shares that run elsewhere during the reboot.
+fn report_exports(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    let runs_elsewhere = |pod: &&Pod| {
+        let here = view.entries.iter().find(|entry| std::ptr::eq(entry.pod, *pod));
+        here.is_none_or(|entry| is_evicted(input, entry) && pod.would_move() && !entry.pinned)
+    };
+    let clients = clients_of_node(view).into_iter().filter(runs_elsewhere);
+    let clients = list(clients.map(|pod| pod.metadata.full_name()), MAX_CLIENTS);
+    if clients.is_empty() {
+        return;
+    }
+
+    let target = input.target;
+    let message = format!("{target} itself serves a volume to {clients}; its clients hang until the node is back");
+    let evidence = Evidence::new(format!("Node {target}"), "volume clients", clients, "none");
+    draft.push(
+        Problem::warn(Reason::VolumeServerOnTarget, message, evidence).needs("a server outside the cluster's nodes"),
+    );
 }
 
 /// A dump may have only a part of the list, or none of it.

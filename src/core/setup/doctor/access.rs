@@ -52,6 +52,10 @@ pub fn service_access(facts: &Facts, settings: &Settings) -> BTreeSet<Access> {
     let mut needed = BTreeSet::new();
     for permission in rbac::permissions().into_iter().filter(|permission| permission.account.is_service_account()) {
         let RuleTarget::Resource { group, resource, names } = permission.target else { continue };
+        if crate::facts::SOURCES.iter().any(|spec| spec.is_best_effort() && spec.group == group) {
+            continue;
+        }
+
         let namespace = match permission.scope {
             RbacScope::Cluster => "",
             RbacScope::Namespace(rbac::OWN) => settings.namespace.as_str(),

@@ -296,7 +296,7 @@ fn shared_claim_counts_only_if_the_pods_can_part() {
 
 #[test]
 fn small_cluster_lists_the_other_users_of_a_claim() {
-    for (has_claim, max_nodes, expected) in [(true, 10, true), (true, 1, false), (false, 10, false)] {
+    for (has_claim, max_nodes, expected) in [(true, 10, true), (true, 1, false), (false, 10, true)] {
         let mut world = world();
         world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
         if !has_claim {
