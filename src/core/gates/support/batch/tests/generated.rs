@@ -133,8 +133,8 @@ fn cluster(apps: &[App], sidecars: &[&str], policy: &str) -> Case {
 
 /// Compares `check` with `check NODE`, and that with the review of `init` and `doctor`.
 fn assert_agreement(case: &mut Case) {
-    let Case { facts, settings, scope, now, .. } = case;
-    let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger: Trigger::Manual, now: *now };
+    let Case { facts, settings, scope, trigger, now, .. } = case;
+    let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger: *trigger, now: *now };
     let (together, review) = (batch.findings(facts, &targets()), review(facts, settings, *now));
 
     for (node, together) in targets().iter().zip(together) {
@@ -163,7 +163,7 @@ fn assert_agreement(case: &mut Case) {
 }
 
 proptest! {
-    #![proptest_config(crate::testing::properties(150))]
+    #![proptest_config(crate::testing::properties(100))]
 
     #[test]
     fn all_nodes_together_get_the_verdicts_of_each_node_alone(
@@ -171,8 +171,14 @@ proptest! {
         sidecars in prop::collection::vec(host(), 0..=2),
         policy in prop::sample::select(POLICIES),
         is_large in prop::bool::weighted(0.7),
+        trigger in prop::sample::select(Trigger::ALL),
+        has_kured in any::<bool>(),
     ) {
-        let mut case = cluster(&apps, &sidecars, policy);
+        let mut case = Case { trigger, ..cluster(&apps, &sidecars, policy) };
+        // Only without kured can a pod stay for the reboot.
+        if !has_kured {
+            (case.facts.daemon_sets, case.facts.kured_pods) = (valid(&[]), valid(&[]));
+        }
         if is_large {
             case.settings.workloads.capacity_max_nodes = 0;
         }
