@@ -59,8 +59,8 @@ fn extra_sources_are_read_only_when_needed() {
     // The pod of a ReplicaSet would need its other replicas.
     let case = with(&world(), TargetPods, "/metadata/ownerReferences/0/kind", json!("StatefulSet")).case();
     for source in AT_START_ONLY {
-        // The replacement of any pod needs its Namespace, and any other pod can mount a share of the node.
-        let expected = usize::from(matches!(source, SourceId::Namespaces | OtherPods));
+        // Any pod needs its Namespace and can be behind a Service, and any other pod can mount a share of the node.
+        let expected = usize::from(matches!(source, SourceId::Namespaces | OtherPods | SourceId::LoadBalancers));
         assert_eq!(selections(*source, &case.facts, &case.settings).len(), expected, "{source}");
         for moment in Moment::ALL {
             assert_eq!(GATE.reads_at(*moment).any(|read| read == *source), *moment == Moment::Start);
