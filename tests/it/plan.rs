@@ -54,7 +54,7 @@ fn names_data_that_would_stay_behind() {
     // DNS cannot stay for the reboot.
     for (options, code) in [(vec![], 3), (vec!["--manual"], 0)] {
         let run = maint(&[vec!["plan", "worker2", "--from", &path], options].concat());
-        assert!(run.stdout.contains("coredns-697968c856-7kxqp can write to host path /srv/zones"), "{}", run.stdout);
+        assert!(run.stdout.contains("coredns-697968c856-7kxqp uses host path /srv/zones"), "{}", run.stdout);
         assert_eq!(run.code, code);
     }
 }

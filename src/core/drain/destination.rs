@@ -2,7 +2,7 @@
 
 use super::pinning::ReturnCause;
 use super::view::{DrainView, PodEntry};
-use crate::facts::{Constraints, Node, Taints};
+use crate::facts::{Constraints, Node, Pod, Taints};
 
 /// Where the replacement of an evicted pod can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,11 +15,25 @@ pub enum Destination {
     NoNode,
 }
 
-impl DrainView<'_> {
+impl<'a> DrainView<'a> {
+    /// The pods on the node that this one requires beside it, and that could leave.
+    pub(super) fn followed_by<'v>(&'v self, pod: &'v Pod) -> impl Iterator<Item = &'v PodEntry<'a>> {
+        pod.placement.companions.iter().flat_map(move |selector| {
+            self.entries.iter().filter(move |other| {
+                other.pod.metadata.namespace == pod.metadata.namespace
+                    && other.pod.would_move()
+                    && selector.matches(&other.pod.metadata.labels)
+            })
+        })
+    }
+
     /// Where the pod's replacement can run. Unlike [`super::is_pinned`], this also counts the devices that the pod requests.
     pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
         let (pod, nodes) = (entry.pod, &self.facts.nodes);
-        if entry.is_kept() || pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
+        if entry.is_kept() || self.followed_by(pod).any(PodEntry::is_kept) {
+            return Destination::SameNode;
+        }
+        if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
             return Destination::SameNode;
         }
         if !entry.pinned && pod.devices.is_empty() {

@@ -39,7 +39,7 @@ impl std::fmt::Display for Loss {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Dependencies(dependencies) => write!(f, "{dependencies}"),
-            Self::State(volumes) => write!(f, "data in {}", list(volumes, 3)),
+            Self::State(volumes) => write!(f, "emptyDir {}", list(volumes, 3)),
             Self::Address(address) => write!(f, "address through {address}"),
         }
     }
@@ -90,7 +90,11 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
     }
 
     let volumes = lost_volumes(pod);
-    if is_single && keeps_state(pod) && !volumes.is_empty() {
+    // The hand-over reads no StatefulSets.
+    if view.workloads.replicas(pod).is_none_or(|replicas| replicas == 1)
+        && keeps_state(pod)
+        && volumes.iter().any(|name| !SCRATCH_WORDS.contains(name))
+    {
         losses.push(Loss::State(volumes.into_iter().map(str::to_owned).collect()));
     }
 
@@ -142,7 +146,7 @@ pub fn lost_volumes(pod: &Pod) -> Vec<&str> {
 /// What a pod has on its node, and its replacement would lack on another. The scheduler considers none of it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeDependencies {
-    /// The host paths in which it writes data.
+    /// The host paths in which it has data.
     pub data_paths: Vec<String>,
     /// The paths of its serial and USB devices.
     pub devices: Vec<String>,

@@ -2,6 +2,7 @@
 //! after the uncordon.
 
 use super::destination::{Destination, destinations};
+use super::loss::is_protected;
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
@@ -11,12 +12,7 @@ use crate::facts::{Constraints, Facts, HOST_NAME, ImageName, Node, Pod, Taints};
 pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> impl Iterator<Item = &'a Node> {
     let pod = entry.pod;
     let waits = |entry: &PodEntry<'_>| view.destination(entry) != Destination::OtherNode;
-    let follows = |other: &PodEntry<'_>| {
-        other.pod.metadata.namespace == pod.metadata.namespace
-            && other.pod.would_move()
-            && pod.placement.companions.iter().any(|selector| selector.matches(&other.pod.metadata.labels))
-    };
-    let moves = pod.would_move() && !waits(entry) && !view.entries.iter().any(|other| follows(other) && waits(other));
+    let moves = pod.would_move() && !waits(entry) && !view.followed_by(pod).any(waits);
     let nodes = view.facts.nodes.valid().take_while(move |_| moves);
     destinations(view, entry, nodes)
         .filter(move |node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0))
@@ -40,14 +36,16 @@ fn images<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a String> {
     entry.pod.node_content.images.iter().filter(is_here).collect()
 }
 
-/// Whether a node that admits the pod does not list an image that it cannot pull. A node lists only its largest images, so
-/// that is a reason for the pod to stay, but not always a proof.
+/// A node lists only its largest images, so it can have this one all the same.
+fn is_unlisted(node: &Node, image: &str) -> bool {
+    node.local_images.as_ref().is_some_and(|listed| listed.size_of(&ImageName::of(image)).is_none())
+}
+
+/// Whether a node that admits the pod, now or later, does not list an image that the pod cannot pull.
 pub(super) fn may_lack_image(view: &DrainView<'_>, pod: &Pod, image: &str) -> bool {
-    let (name, constraints) = (ImageName::of(image), Constraints::of(pod, view.facts));
+    let constraints = Constraints::of(pod, view.facts);
     let may_lack = |node: &Node| {
-        node.metadata.name != view.node
-            && node.local_images.as_ref().is_some_and(|listed| listed.size_of(&name).is_none())
-            && constraints.allow(node, Taints::Lasting)
+        node.metadata.name != view.node && is_unlisted(node, image) && constraints.allow(node, Taints::Lasting)
     };
     let nodes = &view.facts.nodes;
     nodes.named(view.node).is_some_and(|own| !omits(view, own, image)) && nodes.valid().any(may_lack)
@@ -55,7 +53,9 @@ pub(super) fn may_lack_image(view: &DrainView<'_>, pod: &Pod, image: &str) -> bo
 
 pub(super) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
     images(view, entry).into_iter().find_map(|image| {
-        let lacking = other_nodes(view, entry).filter(|node| omits(view, node, image));
+        // For an application, a list that may be cut off is no reason to continue.
+        let may_lack = |node: &&Node| omits(view, node, image) || (is_protected(entry) && is_unlisted(node, image));
+        let lacking = other_nodes(view, entry).filter(may_lack);
         let nodes: Vec<String> = lacking.map(|node| node.metadata.name.clone()).collect();
         (!nodes.is_empty()).then(|| Obstacle::MissingImage {
             image: image.clone(),
@@ -79,19 +79,25 @@ pub(super) fn lacks_image_elsewhere<'a>(view: &DrainView<'a>, entry: &PodEntry<'
         && other_nodes(view, entry).all(|node| images.iter().any(|image| omits(view, node, image)))
 }
 
-/// The host paths in which the pod writes data, unless they are on a network share or their volume says where that data
+/// The host paths in which the pod has data, unless they are on a network share or their volume says where that data
 /// is. A pod that runs to completion has none, because each of its runs can be on another node anyway.
 pub(crate) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     let claimed = claimed_data_paths(pod, facts).map(|(_, path)| path);
-    let inline = pod.node_content.data_paths.iter().filter(|path| !facts.is_on_share(path, pod));
+    let read = pod.node_content.read_paths.iter().filter(|_| !reads_files_of_any_node(pod));
+    let inline = pod.node_content.data_paths.iter().chain(read).filter(|path| !facts.is_on_share(path, pod));
     inline.chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
 }
 
-/// Each claim to which the pod writes, with its path, if its volume is a host path on no particular node.
+/// An application reads its library from a host path. A component of the cluster reads what its installer has put on each node.
+fn reads_files_of_any_node(pod: &Pod) -> bool {
+    pod.metadata.namespace == "kube-system" || pod.has_system_priority_class()
+}
+
+/// Each claim of the pod, with its path, if its volume is a host path on no particular node.
 pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Iterator<Item = (&'a String, &'a String)> {
     facts.volumes_of(pod).filter(|volume| volume.nodes.is_empty()).filter_map(|volume| {
         let ((_, claim), path) = volume.claim.as_ref().zip(volume.data_path.as_ref())?;
-        (!pod.node_content.unwritten_claims.contains(claim) && !facts.is_on_share(path, pod)).then_some((claim, path))
+        (!facts.is_on_share(path, pod)).then_some((claim, path))
     })
 }
 

@@ -143,9 +143,7 @@ impl Obstacle {
             Self::MissingImage { image, nodes, .. } => {
                 (format!("image {image}"), format!("missing on {}", text::list(nodes, 3)), "present")
             }
-            Self::HostData { paths, .. } => {
-                ("writable hostPath".to_owned(), text::list(paths, 3), "none, or a node selector")
-            }
+            Self::HostData { paths, .. } => ("hostPath".to_owned(), text::list(paths, 3), "none, or a node selector"),
             Self::HostDevice { paths, .. } => ("device".to_owned(), text::list(paths, 3), "none, or a node selector"),
             Self::SharedClaim { claim, other, .. } => {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
@@ -220,11 +218,14 @@ impl std::fmt::Display for Obstacle {
             }
             Self::MissingImage { image, nodes, .. } => {
                 let nodes = text::list(nodes, 3);
-                return write!(f, "cannot pull image {image}, which is missing on {nodes}, where it can be scheduled");
+                return write!(
+                    f,
+                    "cannot pull image {image}, which is not listed on {nodes}, where it can be scheduled"
+                );
             }
             Self::HostData { paths, .. } => {
                 let paths = text::list(paths, 3);
-                return write!(f, "can write to host path {paths}, whose data stays behind when the pod moves");
+                return write!(f, "uses host path {paths}, whose data stays behind when the pod moves");
             }
             Self::HostDevice { paths, .. } => {
                 return write!(f, "uses device {}, which stays behind when the pod moves", text::list(paths, 3));

@@ -62,6 +62,13 @@ pub fn pin_advice(view: &DrainView<'_>) -> Vec<String> {
 /// A node selector would take the replicas on other nodes away from their data, and a drain does not stop several pinned
 /// members of a StatefulSet.
 fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
+    // A pinned pod would stay Pending once the pod that it requires has moved. Pinning that one keeps both here.
+    let followed = view.followed_by(pod).map(|entry| entry.pod).find(|other| !is_same_workload(pod, other));
+    let pod = followed.unwrap_or(pod);
+    if pod.placement.companions.iter().any(|selector| !selector.matches(&pod.metadata.labels)) {
+        return None;
+    }
+
     let (kind, name) = workload_of(pod)?;
     let here = view.entries.iter().filter(|other| other.pod.is_live() && is_same_workload(pod, other.pod)).count();
     let most = if kind == "StatefulSet" { 1 } else { i64::try_from(here).ok()? };

@@ -145,8 +145,9 @@ fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Po
             let stay_together = || {
                 entry.pinned
                     || follows(pod, other.pod)
-                    || (is_replaced(other) && follows(other.pod, pod))
+                    || (is_replaced(other) && !other.pinned && follows(other.pod, pod))
                     || (is_replaced(other)
+                        && !other.pinned
                         && view.entries.iter().any(|third| follows(pod, third.pod) && follows(other.pod, third.pod)))
                     || land_together(view, entry, other)
             };

@@ -1,7 +1,7 @@
 //! Resolves how a pod is drained, from the configured rules and the pod's label and annotation.
 
 use crate::api::names;
-use crate::config::{DrainRule, DrainSettings, Then};
+use crate::config::{DrainRule, DrainSettings, PodSelection, Then};
 use crate::facts::Pod;
 
 /// Where a pod's treatment comes from.
@@ -81,7 +81,7 @@ impl Treatment {
         Self {
             then,
             source,
-            accepts_move: label.is_none() && rule.is_some_and(|rule| rule.then == Some(Then::Evict)),
+            accepts_move: label.is_none() && rule.is_some_and(accepts_move),
             order: rule.map_or(0, |rule| rule.order),
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
@@ -89,6 +89,11 @@ impl Treatment {
             surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(|_| SurgeRule::of(pod, settings)),
         }
     }
+}
+
+/// A rule for all pods says nothing about an application. Up to 0.5.0, `maint config show` printed `then` for it too.
+fn accepts_move(rule: &DrainRule) -> bool {
+    rule.then == Some(Then::Evict) && !(rule.namespaces.is_empty() && rule.pods == PodSelection::default())
 }
 
 fn selects(rule: &DrainRule, pod: &Pod) -> bool {

@@ -77,7 +77,7 @@ impl std::fmt::Display for CannotStay {
             Self::Toleration(seconds) => write!(f, "it tolerates an unreachable node for only {seconds}s"),
             Self::Operator => f.write_str("its operator expects an eviction"),
             Self::Replicas => f.write_str("several pods of its workload would be down together"),
-            Self::Budget => f.write_str("its budget does not let it be down"),
+            Self::Budget => f.write_str("its budget does not let it go down with the node"),
             Self::NeededByRun => f.write_str("the run needs it while the node is down"),
         }
     }
@@ -116,8 +116,9 @@ fn decision<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, input: &DrainInput<'
         match decisions.get(&key(entry.pod)) {
             Some(true) => return Decision::Stays(losses),
             Some(false) => return Decision::Moves,
-            // The pod may have arrived after the start. Every step reads enough to see these losses.
-            None => losses.retain(Loss::breaks_application),
+            // The pod has arrived since, or an outdated CRD has dropped the decisions. Only the start reads enough to judge
+            // an address.
+            None => losses.retain(|loss| !matches!(loss, Loss::Address(_))),
         }
     }
     if losses.is_empty() {
@@ -142,7 +143,9 @@ fn key(pod: &Pod) -> String {
 impl DrainView<'_> {
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
-        let depends = |entry: &PodEntry<'_>| !NodeDependencies::of(entry.pod, self.facts).is_empty();
+        let depends = |entry: &PodEntry<'_>| {
+            loss::keeps_state(entry.pod) || !NodeDependencies::of(entry.pod, self.facts).is_empty()
+        };
         let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
         moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
     }
@@ -220,12 +223,14 @@ fn stops_too_many_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
 }
 
 /// Why the pod's availability matters more than its `emptyDir` or its address.
-fn reason_to_stay_up(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotStay> {
+fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<CannotStay> {
     if components::is_needed_by_run(entry.pod, view.facts, view.settings) {
         return Some(CannotStay::NeededByRun);
     }
 
-    // A surge can satisfy such a budget.
-    let forbids = entry.budgets.iter().any(|budget| exceeded_limit(view, budget, &[entry]).is_some());
-    (forbids && entry.treatment.surge.is_some() && entry.scalable).then_some(CannotStay::Budget)
+    // A budget that is too small for all pods that would wait for the node can still let them move in turn, or surge.
+    let waits = |other: &&PodEntry<'a>| other.pinned || !loss::of(view, other).is_empty();
+    let together: Vec<_> = view.to_evict().filter(|other| other.queue == entry.queue).filter(waits).collect();
+    let limit = exceeded_limit(view, entry.budgets.first()?, &together)?;
+    (limit > 0 || entry.treatment.surge.is_some()).then_some(CannotStay::Budget)
 }

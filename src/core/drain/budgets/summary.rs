@@ -227,8 +227,9 @@ fn pinned_verdict(
     let (number, limit) = (pinned.len(), exceeded_limit(view, budget, &pinned)?);
     (limit > 0 && count_budgeted(&pinned) > 0).then(|| {
         let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
+        let verb = if pinned.iter().all(|entry| entry.pinned) { "can run only on" } else { "would go down with" };
         let why = format!(
-            "it allows {}, but {number} of its pods can run only on this node ({})",
+            "it allows {}, but {number} of its pods {verb} this node ({})",
             count(limit, "disruption"),
             names.join(", ")
         );

@@ -52,6 +52,15 @@ fn host_path(world: &mut World) {
     mount(world, "files", json!({"hostPath": {"path": "/srv/web"}}));
 }
 
+fn read_only(world: &mut World) {
+    spec(world)["containers"][0]["volumeMounts"][0]["readOnly"] = json!(true);
+}
+
+fn follows_worker(world: &mut World) {
+    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "worker"}}});
+    spec(world)["affinity"] = json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+}
+
 fn host_volume(world: &mut World) {
     claim(world, json!({"hostPath": {"path": "/srv/web"}}));
 }
@@ -202,6 +211,8 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[host_path, |w| shares(w, &["a", "a"])],
             &[host_path, receiver],
             &[stick],
+            &[host_path, read_only],
+            &[host_volume, read_only],
             &[imported],
             &[imported, |w| list_images(w, "worker3", "other:1", 50)],
             &[member, empty_dir],
@@ -225,6 +236,8 @@ fn what_moves_harmlessly_leaves() {
             &[host_volume, kured, |w| shares(w, &["a", "a", "a"])],
             &[imported, |w| list_images(w, "worker3", "docker.io/library/web:1", 1)],
             &[empty_dir],
+            &[host_path, read_only, critical],
+            &[member, |w| mount(w, "tmp", json!({"emptyDir": {}}))],
             &[member, empty_dir, attached],
             &[member, empty_dir, |w| scale(w, 3, 3)],
             &[member, |w| mount(w, "db", json!({"emptyDir": {"medium": "Memory"}}))],
@@ -289,7 +302,9 @@ fn only_an_explicit_rule_accepts_the_move() {
 
 #[test]
 fn the_commands_of_init_end_the_block() {
-    let rows: [(&[Change], &[&str]); 5] = [
+    let rows: [(&[Change], &[&str]); 7] = [
+        (&[attached, |w| neighbor(w, "worker"), follows_worker, stick], &["deployment worker"]),
+        (&[attached, |w| neighbor(w, "worker"), follows_worker, pinned], &["deployment worker"]),
         (&[host_path, kured], &["deployment web"]),
         (&[imported, member, kured], &["statefulset web"]),
         (&[host_volume, member, kured, |w| scale(w, 3, 3)], &["persistentvolume pv"]),
@@ -382,7 +397,30 @@ fn a_run_keeps_its_decisions_when_it_reads_less() {
 
 #[test]
 fn a_pod_with_data_that_arrives_after_the_start_stays() {
-    let stays = Some(view(&cluster(&[]).case()).stay_decisions());
-    let case = Case { run: Some(RunContext { stays, ..RunContext::default() }), ..cluster(&[host_path]).case() };
-    assert_eq!(view(&case).kept().count(), 1);
+    for changes in [&[host_path as Change][..], &[member, empty_dir]] {
+        let stays = Some(view(&cluster(&[]).case()).stay_decisions());
+        let mut case = Case { run: Some(RunContext { stays, ..RunContext::default() }), ..cluster(changes).case() };
+        case.facts.stateful_sets = Observation::NotQueried;
+        assert_eq!(view(&case).kept().count(), 1);
+    }
+}
+
+#[test]
+fn a_rule_for_all_pods_accepts_no_move() {
+    let mut case = cluster(&[host_path]).case();
+    case.settings.drain.enable_surge();
+    case.settings = case.settings.with_effective_rules();
+    assert_eq!(outcome(&case), "stays");
+}
+
+#[test]
+fn pods_that_their_budget_lets_move_only_in_turn_give_up_their_addresses() {
+    let (mut world, mut budget) =
+        (cluster(&[host_port, |w| neighbor(w, "worker")]), budget_document("all", status(1, 2, 1, 2)));
+    budget["spec"]["selector"] = json!({});
+    world.set(PodDisruptionBudgets, &[budget]);
+
+    let case = world.case();
+    assert_eq!(outcome(&case), "leaves, warn PodAddressChanges");
+    assert_eq!(finding(&case, GateId::DisruptionBudgets).status, Pass);
 }

@@ -23,7 +23,11 @@ const SYSTEM_PATHS: &[&str] = &[
     "/var/lib/rancher/rke2/agent", "/var/lib/rancher/rke2/server",
 ];
 /// Prefixes of the files in `/dev` that only a node with certain hardware has, such as a Zigbee stick.
-const PLUGGED_DEVICES: &[&str] = &["ttyUSB", "ttyACM", "serial/", "bus/usb/", "usb/", "hidraw", "zigbee", "zwave"];
+#[rustfmt::skip]
+const PLUGGED_DEVICES: &[&str] = &[
+    "ttyUSB", "ttyACM", "ttyAMA", "ttyS", "serial", "bus/usb/", "usb/", "hidraw", "zigbee", "zwave", "conbee", "dvb/",
+    "video0/", "apex_",
+];
 /// Where removable disks are mounted.
 const MEDIA_PATH: &str = "/run/media";
 
@@ -38,12 +42,12 @@ pub struct NodeContent {
     pub has_pull_secrets: bool,
     /// The host paths in which a container can write data.
     pub data_paths: BTreeSet<String>,
+    /// The host paths from which containers only read data.
+    pub read_paths: BTreeSet<String>,
     /// The host paths of its volumes that can hold data, whether or not it writes to them.
     pub host_paths: BTreeSet<String>,
     /// The host paths of serial and USB devices.
     pub plugged_devices: BTreeSet<String>,
-    /// The claims that no container can write to.
-    pub unwritten_claims: BTreeSet<String>,
     /// It gets devices by dynamic resource allocation.
     pub has_resource_claims: bool,
     /// `spec.hostNetwork`
@@ -64,32 +68,29 @@ impl NodeContent {
             uses_host_network: spec.optional_bool("hostNetwork")? == Some(true),
             ..Self::default()
         };
-        // The volume and the `subPath` of each writable mount.
-        let mut written = Vec::new();
+        // The volume and the `subPath` of each mount.
+        let (mut written, mut read) = (Vec::new(), Vec::new());
         for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
             content.add_image(container)?;
             for mount in container.objects("volumeMounts")? {
-                if mount.optional_bool("readOnly")? != Some(true) {
-                    let sub_path = mount.optional_str("subPath")?.or(mount.optional_str("subPathExpr")?);
-                    written.push((mount.optional_str("name")?, sub_path));
-                }
+                let sub_path = mount.optional_str("subPath")?.or(mount.optional_str("subPathExpr")?);
+                let mounts = if mount.optional_bool("readOnly")? == Some(true) { &mut read } else { &mut written };
+                mounts.push((mount.optional_str("name")?, sub_path));
             }
         }
         for volume in spec.objects("volumes")? {
             let name = volume.optional_str("name")?;
-            let mut mounts = written.iter().filter(|(mounted, _)| *mounted == name);
-            if let Some(claim) = volume.optional_object("persistentVolumeClaim")? {
-                if claim.optional_bool("readOnly")? == Some(true) || mounts.next().is_none() {
-                    content.unwritten_claims.extend(claim.optional_str("claimName")?.map(str::to_owned));
-                }
-                continue;
-            }
+            let mounts = written.iter().filter(|(mounted, _)| *mounted == name);
             content.plugged_devices.extend(plugged_device(&volume)?.map(str::to_owned));
             content.host_paths.extend(host_path(&volume, None)?.filter(|path| !is_system_path(Path::new(path))));
             for (_, sub_path) in mounts {
                 content
                     .data_paths
                     .extend(host_path(&volume, *sub_path)?.filter(|path| !is_system_path(Path::new(path))));
+            }
+            for (_, sub_path) in read.iter().filter(|(mounted, _)| *mounted == name) {
+                let path = host_path(&volume, *sub_path)?.filter(|path| !is_system_path(Path::new(path)));
+                content.read_paths.extend(path.filter(|path| !content.data_paths.contains(path)));
             }
         }
         Ok(content.into())

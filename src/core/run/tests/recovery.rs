@@ -478,6 +478,6 @@ fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
     sim.run_until(Draining, 0);
 
     let status = sim.status();
-    assert!(status.outbox[0].text.contains("can write to host path /srv/web"), "{}", sim.describe());
+    assert!(status.outbox[0].text.contains("uses host path /srv/web"), "{}", sim.describe());
     assert!(status.warnings.iter().any(|warning| warning.contains("/srv/web")), "{}", sim.describe());
 }

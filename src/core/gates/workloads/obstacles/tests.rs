@@ -143,7 +143,7 @@ pub(in crate::gates) fn table() -> Table {
             manual_power_off,
             Warn,
             ImageMissingElsewhere,
-            "missing on worker3",
+            "not listed on worker3",
         ),
         (
             "a host path",

@@ -48,13 +48,13 @@ fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
     }
     let variants: &[Variant] = &[
         (|w| full_list(w, 99), Warn),
-        (|w| full_list(w, 100), Pass),
+        (|w| full_list(w, 100), Warn),
         (same, Warn),
         (in_init_container, Warn),
         (without_registry, Warn),
         (|w| container(w)["imagePullPolicy"] = json!("IfNotPresent"), Pass),
         (|w| list(w, "worker3", "docker.io/library/web:1", 1), Pass),
-        (|w| list(w, "worker3", "other:1", 50), Pass),
+        (|w| list(w, "worker3", "other:1", 50), Warn),
         (|w| list(w, "worker2", "other:1", 50), Warn),
         (|w| list(w, "worker2", "other:1", 5), Pass),
         (cordon_worker3, Pass),
@@ -63,7 +63,7 @@ fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
 }
 
 #[test]
-fn a_host_path_counts_if_a_pod_that_moves_can_write_to_it() {
+fn a_host_path_counts_if_a_pod_that_moves_has_data_in_it() {
     fn claimed(world: &mut World, read_only: bool) {
         let claim = json!({"claimName": "data", "readOnly": read_only});
         spec(world)["volumes"] = json!([{"name": "data", "persistentVolumeClaim": claim}]);
@@ -82,8 +82,8 @@ fn a_host_path_counts_if_a_pod_that_moves_can_write_to_it() {
         (in_init_container, Warn),
         (below_a_system_path, Warn),
         (|w| claimed(w, false), Warn),
-        (|w| claimed(w, true), Pass),
-        (|w| container(w)["volumeMounts"][0]["readOnly"] = json!(true), Pass),
+        (|w| claimed(w, true), Warn),
+        (|w| container(w)["volumeMounts"][0]["readOnly"] = json!(true), Warn),
         (|w| spec(w)["volumes"][0]["hostPath"]["type"] = json!("Socket"), Pass),
         (selects_its_node, Pass),
     ];
