@@ -16,6 +16,7 @@ mod hosts;
 mod images;
 pub(crate) mod jobs;
 pub mod longhorn;
+pub mod needs;
 mod nodes;
 mod observe;
 mod operator;
@@ -35,7 +36,7 @@ use serde_json::Value;
 pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub use hosts::{DATA_DISK, HostFault, has_reboot_file, reboot_file};
 pub use images::LARGE_IMAGE;
-pub(crate) use images::has_large_image;
+pub(crate) use images::{has_large_image, lacks_image};
 pub(crate) use nodes::next_version;
 #[cfg(test)]
 pub(crate) use scheduler::has_room;

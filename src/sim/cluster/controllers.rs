@@ -269,6 +269,10 @@ pub fn slices(store: &Store) -> Vec<Write> {
             .filter(|pod| !matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed"))
             .map(|pod| endpoint(pod))
             .collect();
+        if service["spec"]["type"] == "LoadBalancer" {
+            writes.push(publish_addresses(store, service, &endpoints));
+        }
+
         let key = ObjectKey::new("discovery.k8s.io", "endpointslices", namespace, &format!("{name}-sim"));
         if let Some(slice) = store.object(&key) {
             let mut new = Value::clone(slice);
@@ -286,6 +290,20 @@ pub fn slices(store: &Store) -> Vec<Write> {
         }
     }
     writes
+}
+
+/// k3s's ServiceLB publishes the nodes' own addresses. For local traffic, only nodes with a ready endpoint count.
+fn publish_addresses(store: &Store, service: &Value, endpoints: &[Value]) -> Write {
+    let serves = |node: &str| {
+        service["spec"]["externalTrafficPolicy"] != "Local"
+            || endpoints.iter().any(|endpoint| endpoint["nodeName"] == node && endpoint["conditions"]["ready"] == true)
+    };
+    let nodes = store.all("", "nodes").filter(|node| object::is_true(node, "Ready") && serves(object::name(node)));
+
+    let mut new = service.clone();
+    new["status"]["loadBalancer"]["ingress"] =
+        nodes.map(|node| json!({"ip": object::text(node, "/status/addresses/0/address")})).collect();
+    Write::Put(ObjectKey::new("", "services", object::namespace(service), object::name(service)), new)
 }
 
 fn endpoint(pod: &Value) -> Value {

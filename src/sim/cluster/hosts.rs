@@ -9,6 +9,8 @@ use crate::apiserver::{ObjectKey, Store, object};
 const NAMESPACE: &str = "sim-hosts";
 /// Where the data disk of each node is mounted.
 pub const DATA_DISK: &str = "/data";
+/// Where all nodes mount the network share, if there is one.
+pub(super) const SHARE: &str = "/mnt/nas";
 
 /// A fault of a node's operating system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +37,11 @@ impl HostFault {
     }
 }
 
+/// The object that exists while the nodes mount [`SHARE`].
+pub(super) fn share() -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": NAMESPACE, "name": "share"}})
+}
+
 /// The object for the file that an update has written on a node. Unless it `survives`, it ends with the node's boot.
 pub fn reboot_file(node: &Value, survives: bool) -> Value {
     let mut file = HostFault::NeedsReboot.object(object::name(node));
@@ -53,13 +60,18 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
     let node = object::text(pod, "/spec/nodeName");
     let has = |fault: HostFault| store.object(&fault.key(node)).is_some();
     let (current, file) = (store.object(&ObjectKey::node(node))?, store.object(&HostFault::NeedsReboot.key(node)));
-    let report = HostReport {
+    let mut report = HostReport {
         boot_id: object::text(current, "/status/nodeInfo/bootID").to_owned(),
         reboot_required: Some(HostFile { written_at: has_reboot_file(current, file.map(|file| &**file)).then_some(1) }),
         inhibitors: has(HostFault::Busy).then(|| "backup (PID 7): nightly copy".to_owned()).into_iter().collect(),
         mounts: ["/"].into_iter().chain((!has(HostFault::NoDisk)).then_some(DATA_DISK)).map(str::to_owned).collect(),
         ..HostReport::default()
     };
+    if store.object(&ObjectKey::new("", "configmaps", NAMESPACE, "share")).is_some() {
+        report.mounts.push(SHARE.to_owned());
+        report.shares.insert(SHARE.to_owned(), "5a4e".to_owned());
+    }
+
     let (phase, terminated) = if has(HostFault::NoExamination) {
         ("Failed", json!({"exitCode": 128, "reason": "StartError"}))
     } else {

@@ -1,4 +1,4 @@
-//! The one image that nodes have to pull. They have every other image already.
+//! The one image that nodes have to pull, and those that they may not. They have every other image already.
 
 use std::time::Duration;
 
@@ -15,7 +15,26 @@ pub const LARGE_IMAGE: &str = "registry.example/large:1";
 const BACK_OFF: Duration = Duration::from_secs(10);
 
 pub(crate) fn has_large_image(node: &Value) -> bool {
-    node.at("/status/images/0/names/0").is_some_and(|name| name == LARGE_IMAGE)
+    lists(node, LARGE_IMAGE)
+}
+
+fn lists(node: &Value, image: &str) -> bool {
+    node["status"]["images"].as_array().into_iter().flatten().any(|listed| listed["names"][0] == image)
+}
+
+/// Adds an image to a node's list.
+pub(super) fn add(node: &mut Value, image: &str, bytes: u64) {
+    if !lists(node, image) {
+        super::needs::push(&mut node["status"]["images"], json!({"names": [image], "sizeBytes": bytes}));
+    }
+}
+
+/// Whether the pod may not pull its image, and the node lists only others.
+pub(crate) fn lacks_image(node: &Value, pod: &Value) -> bool {
+    let container = &pod["spec"]["containers"][0];
+    container["imagePullPolicy"] == "Never"
+        && node.at("/status/images").is_some()
+        && !lists(node, object::text(container, "/image"))
 }
 
 /// What the kubelet does instead of starting the pod. `None` if the node has the pod's image.
@@ -28,17 +47,23 @@ pub(super) fn pull(
 ) -> Option<Vec<Write>> {
     let node_name = object::text(pod, "/spec/nodeName");
     let node = store.object(&ObjectKey::node(node_name))?;
+    let again = |delay| Write::Later(delay, ClusterEvent::Start(key.clone(), object::uid(pod).to_owned()));
+    let fail = |reason: &str, message: &str| {
+        let mut new = pod.clone();
+        new["status"]["containerStatuses"] = statuses(pod, json!({"waiting": {"reason": reason, "message": message}}));
+        vec![again(BACK_OFF), Write::Put(key.clone(), new)]
+    };
+
+    if lacks_image(node, pod) {
+        return Some(fail("ErrImageNeverPull", "the image is not present with pull policy of Never"));
+    }
     if pod["spec"]["containers"][0]["image"] != LARGE_IMAGE || has_large_image(node) {
         return None;
     }
-    let again = |delay| Write::Later(delay, ClusterEvent::Start(key.clone(), object::uid(pod).to_owned()));
 
     let Some(duration) = state.settings.pull else {
         state.pulls.remove(node_name);
-        let waiting = json!({"reason": "ErrImagePull", "message": format!("{LARGE_IMAGE}: not found")});
-        let mut new = pod.clone();
-        new["status"]["containerStatuses"] = statuses(pod, json!({"waiting": waiting}));
-        return Some(vec![again(BACK_OFF), Write::Put(key.clone(), new)]);
+        return Some(fail("ErrImagePull", &format!("{LARGE_IMAGE}: not found")));
     };
 
     let began = *state.pulls.entry(node_name.to_owned()).or_insert(now);
@@ -47,7 +72,7 @@ pub(super) fn pull(
         return Some(vec![again(left)]);
     }
     let mut new = Value::clone(node);
-    new["status"]["images"] = json!([{"names": [LARGE_IMAGE], "sizeBytes": 1_000_000_000}]);
+    add(&mut new, LARGE_IMAGE, 1_000_000_000);
     Some(vec![Write::Put(ObjectKey::node(node_name), new), again(Duration::ZERO)])
 }
 

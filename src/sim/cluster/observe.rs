@@ -76,9 +76,10 @@ fn pod(
     found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, ClusterEvent::Workload(owner))));
     let Some(pod) = after else {
         // A pending pod may be waiting for this one to leave its node.
-        found.extend(
-            before.and_then(|pod| pod.at("/spec/affinity")).map(|_| (settings.reaction, ClusterEvent::Schedule)),
-        );
+        let has = |field: &str| before.is_some_and(|pod| pod.at(field).is_some());
+        if has("/spec/affinity") || has("/spec/containers/0/ports/0/hostPort") {
+            found.push((settings.reaction, ClusterEvent::Schedule));
+        }
         return found;
     };
     let has_changed = |field: &str| before.is_some_and(|before| before.at(field) != pod.at(field));

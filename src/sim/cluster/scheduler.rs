@@ -56,6 +56,24 @@ pub(crate) fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value
     })
 }
 
+/// Checks required affinity by hostname. Terminating pods count, and the first pod of a group that selects itself can go
+/// anywhere.
+fn satisfies_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+    let terms = pod.at("/spec/affinity/podAffinity/requiredDuringSchedulingIgnoredDuringExecution");
+    let terms = terms.and_then(Value::as_array).into_iter().flatten();
+    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
+        let matches = |other: &Value| object::namespace(other) == object::namespace(pod) && selector.matches(other);
+        let hosts: Vec<&str> = placed.iter().filter(|(other, _)| matches(other)).map(|(_, host)| *host).collect();
+        hosts.contains(&node) || (hosts.is_empty() && matches(pod))
+    })
+}
+
+/// Whether no pod on the node has the pod's host port. Only the first port is modeled.
+fn has_free_port(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+    const PORT: &str = "/spec/containers/0/ports/0/hostPort";
+    pod.at(PORT).is_none_or(|port| !placed.iter().any(|(other, host)| *host == node && other.at(PORT) == Some(port)))
+}
+
 /// Whether the node has the memory that the pod requests. Only the first container's request in `Gi` is modeled.
 pub(crate) fn has_room<'a>(pod: &Value, node: &Value, pods: impl Iterator<Item = &'a Value>) -> bool {
     let gibibytes = |object: &Value, pointer| object::text(object, pointer).strip_suffix("Gi")?.parse::<u64>().ok();
@@ -82,7 +100,10 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
         let (mut candidates, mut lacks_room) = (Vec::new(), false);
         for node in store.all("", "nodes") {
             let name = object::name(node);
-            if schedulable(pod, node) && selects(pod, node) && satisfies_anti_affinity(pod, name, &placed) {
+            let suits_neighbors = satisfies_affinity(pod, name, &placed)
+                && satisfies_anti_affinity(pod, name, &placed)
+                && has_free_port(pod, name, &placed);
+            if schedulable(pod, node) && selects(pod, node) && suits_neighbors {
                 let pods: Vec<_> = placed.iter().filter(|(_, host)| *host == name).map(|(pod, _)| *pod).collect();
                 if has_room(pod, node, pods.iter().copied()) {
                     candidates.push(Candidate { node, pods });

@@ -185,6 +185,9 @@ impl Event<'_> {
             (!world.is_down(&key.name) && inner.store.remove(&key)).then_some(())?;
             let mut new = fixture::node(&key.name, address, server, boot_id(&old), now);
             object::map(&mut new, "status").insert("nodeInfo".to_owned(), info);
+            if let Some(images) = old.at("/status/images") {
+                new["status"]["images"] = images.clone();
+            }
             // An API server stores no empty map.
             object::map(&mut new, "metadata").remove("annotations");
             inner.store.seed(new, now).map(drop)
