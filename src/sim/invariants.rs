@@ -29,6 +29,7 @@ mod returns;
 #[cfg(test)]
 mod run;
 mod start;
+mod staying;
 mod stops;
 mod surge;
 mod tenant;
@@ -414,6 +415,12 @@ pub const INVARIANTS: &[Invariant] = &[
         "a run for /var/run/reboot-required starts only on a node that has the file, and for only one boot", hosts::reboot_file_respected),
     always("S53", "moved-data-is-named",
         "a successful run names the host path that an evicted pod has left for another node", host_data::moved_data_is_named),
+    always("S54", "no-harm-by-move",
+        "no unattended run moves a pod away from its host data, its device or its image", staying::no_harm_by_move),
+    always("S55", "staying-within-budget",
+        "pods that stay on a drained node go down only if their budgets allow it", staying::staying_within_budget),
+    always("S56", "left-data-stops-window",
+        "if a pod leaves its host data in an unattended run, a headline names it, and no such run follows in that window", host_data::left_data_stops_window),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -518,6 +525,9 @@ mod tests {
         ("host-respected", hosts::tests::HOST_RESPECTED),
         ("reboot-file-respected", hosts::tests::REBOOT_FILE_RESPECTED),
         ("moved-data-is-named", host_data::tests::MOVED_DATA_IS_NAMED),
+        ("no-harm-by-move", staying::tests::NO_HARM_BY_MOVE),
+        ("staying-within-budget", staying::tests::STAYING_WITHIN_BUDGET),
+        ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),

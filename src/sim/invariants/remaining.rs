@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::handover::is_only_node;
+use super::staying::may_stay;
 use super::views::{self, changes};
 use super::{History, Objects};
 use crate::apiserver::object::{self, At as _};
@@ -15,7 +16,7 @@ use crate::cluster::ACTION_NAMESPACE;
 pub(super) struct Drains(BTreeMap<String, BTreeSet<String>>);
 
 /// The pods on the node that `kubectl drain` would evict.
-fn evictable<'a>(objects: &'a Objects, node: &'a str) -> impl Iterator<Item = &'a Value> {
+pub(super) fn evictable<'a>(objects: &'a Objects, node: &'a str) -> impl Iterator<Item = &'a Value> {
     let stays = |pod: &Value| {
         let owners = pod.at("/metadata/ownerReferences").and_then(Value::as_array);
         owners.into_iter().flatten().any(|owner| object::text(owner, "/kind") == "DaemonSet")
@@ -51,7 +52,8 @@ impl Drains {
             && self.0.get(object::uid(maintenance)).is_some_and(|listed| !listed.contains(object::uid(pod)))
     }
 
-    /// Checks that no evictable pod is left, other than those that have returned, and maint and DNS on the only node.
+    /// Checks that no evictable pod is left, other than those that have returned or that a move would harm, and maint
+    /// and DNS on the only node.
     pub(super) fn remaining_pod(&self, objects: &Objects, maintenance: &Value, node: &str) -> Option<String> {
         if object::text(maintenance, "/status/strategy") != "drain" {
             return None;
@@ -60,7 +62,9 @@ impl Drains {
             (object::namespace(pod) == "maint" || views::label(pod, "k8s-app") == Some("kube-dns"))
                 && is_only_node(objects)
         };
-        let pod = evictable(objects, node).find(|pod| !self.has_returned(maintenance, pod) && !is_needed(pod))?;
+        let pod = evictable(objects, node).find(|pod| {
+            !self.has_returned(maintenance, pod) && !is_needed(pod) && !may_stay(objects, maintenance, pod)
+        })?;
         Some(format!("pod {}/{} is still on the node", object::namespace(pod), object::name(pod)))
     }
 
@@ -73,16 +77,21 @@ impl Drains {
             self.has_returned(maintenance, pod) && object::is_true(pod, "Ready") && !object::is_deleting(pod)
         };
         let lost: Vec<&Value> = evictable(objects, node).filter(is_lost).collect();
-        views::all(objects, "policy", "poddisruptionbudgets").find_map(|(key, budget)| {
-            let labels = Labels::of_object(budget.at("/spec/selector"))?;
-            let down = lost.iter().filter(|pod| object::namespace(pod) == key.namespace && labels.matches(pod)).count();
-            let allowed = budget.at("/status/disruptionsAllowed").and_then(Value::as_u64).unwrap_or(0);
-            (down as u64 > allowed).then(|| {
-                format!(
-                    "budget {}/{} allows {allowed} disruptions, and the node has {down} of its pods",
-                    key.namespace, key.name
-                )
-            })
-        })
+        exceeded_budget(objects, &lost)
     }
+}
+
+/// Describes a budget that does not allow the loss of these Ready pods.
+pub(super) fn exceeded_budget(objects: &Objects, lost: &[&Value]) -> Option<String> {
+    views::all(objects, "policy", "poddisruptionbudgets").find_map(|(key, budget)| {
+        let labels = Labels::of_object(budget.at("/spec/selector"))?;
+        let down = lost.iter().filter(|pod| object::namespace(pod) == key.namespace && labels.matches(pod)).count();
+        let allowed = budget.at("/status/disruptionsAllowed").and_then(Value::as_u64).unwrap_or(0);
+        (down as u64 > allowed).then(|| {
+            format!(
+                "budget {}/{} allows {allowed} disruptions, and the node has {down} of its pods",
+                key.namespace, key.name
+            )
+        })
+    })
 }

@@ -26,7 +26,7 @@ use availability::{Availability, Workload};
 use kubelet::Kubelets;
 
 /// The age of the pod list behind an eviction or a result, when responses are slow.
-const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
+pub(super) const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
 /// The error in seconds that each outage and each leader adds. The API has whole seconds, and figures are rounded up.
 const ROUNDING: i64 = 2;
 

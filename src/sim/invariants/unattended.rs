@@ -12,7 +12,7 @@ use crate::apiserver::{Change, object};
 use crate::trace::Step;
 
 /// The unattended runs that a step starts.
-fn started(step: &Step) -> impl Iterator<Item = &Value> {
+pub(super) fn started(step: &Step) -> impl Iterator<Item = &Value> {
     views::started(step).filter(|maintenance| !is_manual(maintenance))
 }
 
@@ -130,7 +130,7 @@ impl Breaker {
 const MAX_STOP: SignedDuration = SignedDuration::from_hours(24);
 
 /// Whether any window was open at every moment of a period.
-fn stayed_open(rules: &Rules, from: Timestamp, until: Timestamp) -> bool {
+pub(super) fn stayed_open(rules: &Rules, from: Timestamp, until: Timestamp) -> bool {
     let mut occurrences: Vec<_> = rules.occurrences.iter().collect();
     occurrences.sort_by_key(|occurrence| occurrence.starts);
     let closes = occurrences.iter().fold(from, |end, next| if next.starts <= end { end.max(next.ends) } else { end });
