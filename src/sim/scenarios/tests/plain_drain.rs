@@ -1,202 +1,48 @@
-//! maint is never worse than a plain drain. If `kubectl drain` would finish and the reboot would harm nothing, a run
-//! that starts finishes too. Otherwise the node is blocked before the cordon.
+//! maint is never worse than a plain drain or a plain reboot. After a run, every application has what it has after a
+//! plain reboot. If that is impossible, or the reboot would disrupt too much, the node is blocked before the cordon.
 //!
-//! Each cluster is simulated twice: with a plain drain, whose outcome is read from the objects, and with maint.
+//! Each cluster is simulated three times: with a reboot alone, with `kubectl drain` before it, and with maint. The
+//! outcomes are read from the pods, so no warning excuses a loss.
+
+mod sides;
+mod site;
+mod workload;
 
 use maint_core::api::v1alpha1::MaintenanceStatus;
 use serde_json::json;
 
+use self::sides::{Loss, Night, Pods, Side};
+use self::site::{Site, name_of};
+use self::workload::{Disk, PLAIN, Pin, Workload};
 use super::*;
-use crate::apiserver::Context;
-use crate::cluster::{ACTION_NAMESPACE, fixture};
-use crate::invariants::views::is_cordoned;
-
-/// How a workload is tied to the target.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Pin {
-    None,
-    /// It can run anywhere, but the scheduler chooses the target if it can.
-    Preferred,
-    Selector,
-    NodeName,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Workload {
-    kind: &'static str,
-    replicas: i64,
-    tolerates_all: bool,
-    pin: Pin,
-    /// The `maxUnavailable` of its budget.
-    budget: Option<i64>,
-}
-
-const PLAIN: Workload =
-    Workload { kind: "Deployment", replicas: 1, tolerates_all: false, pin: Pin::None, budget: None };
-
-#[derive(Debug, Clone)]
-struct Site {
-    seed: u64,
-    nodes: usize,
-    by_kured: bool,
-    /// maint's pods tolerate the cordon, as the chart sets it for one node.
-    single_node_values: bool,
-    workloads: Vec<Workload>,
-}
-
-fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
-    choices[usize::try_from(random.below(choices.len() as u64)).expect("an index")]
-}
+use crate::cluster::needs::Need;
+use crate::invariants::views::{is_cordoned, is_released};
 
 impl Site {
-    fn new(nodes: usize, by_kured: bool, workloads: &[Workload]) -> Self {
-        Self { seed: 1, nodes, by_kured, single_node_values: nodes == 1, workloads: workloads.to_vec() }
-    }
-
-    fn draw(seed: u64) -> Self {
-        let random = &mut Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00d7_a119);
-        let workloads: Vec<Workload> = (0..=random.below(3))
-            .map(|_| Workload {
-                kind: pick(random, &["Deployment", "Deployment", "StatefulSet"]),
-                replicas: pick(random, &[1, 1, 2, 3, 4]),
-                tolerates_all: pick(random, &[true, false]),
-                pin: pick(random, &[Pin::None, Pin::None, Pin::Preferred, Pin::Selector, Pin::NodeName]),
-                budget: pick(random, &[None, None, None, None, Some(1), Some(1), Some(2), Some(0)]),
-            })
-            .collect();
-        let nodes = usize::try_from(seed % 5).expect("few") + 1;
-        Self { seed, ..Self::new(nodes, pick(random, &[true, false]), &workloads) }
-    }
-
-    /// With two nodes the target is the worker, because two servers have no quorum to spare.
-    fn add_nodes(&self, inner: &mut Inner, now: Timestamp) {
-        let names = if self.nodes == 2 { &["n2", TARGET][..] } else { &[TARGET, "n2", "n3", "n4", "n5"][..self.nodes] };
-        inner.servers.truncate(if self.nodes < 3 { 1 } else { 3 });
-        for (index, name) in names.iter().enumerate() {
-            let is_server = inner.servers.get_mut(index).map(|server| server.node = Some((*name).to_owned())).is_some();
-            let (address, boot) = (format!("10.0.0.{}", index + 1), format!("boot-of-{name}"));
-            inner.store.seed(fixture::node(name, &address, is_server, &boot, now), now);
-        }
-        defaults::mark_verified(inner, names, now);
-    }
-
-    fn objects(&self, now: Timestamp) -> Vec<Value> {
-        let namespace = |name: &str| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-        let dns = json!({"k8s-app": "kube-dns"});
-        let mut objects = vec![namespace("maint"), namespace(ACTION_NAMESPACE)];
-        objects.extend(defaults::controllers(now).into_iter().filter(|controller| controller["kind"] == "Lease"));
-        objects.extend(fixture::application("kube-system", "coredns", &dns, 2).into_iter().take(1));
-        objects.push(json!({"apiVersion": "v1", "kind": "Service",
-            "metadata": {"name": "kube-dns", "namespace": "kube-system", "labels": dns},
-            "spec": {"selector": dns, "clusterIP": "10.43.0.10"}}));
-        for (index, workload) in self.workloads.iter().enumerate() {
-            let name = format!("app{index}");
-            let parts = fixture::application("default", &name, &json!({"app": name}), workload.replicas);
-            let [mut controller, mut budget] = <[Value; 2]>::try_from(parts).expect("a workload and its budget");
-            controller["kind"] = json!(workload.kind);
-            let spec = &mut controller["spec"]["template"]["spec"];
-            if workload.tolerates_all {
-                spec["tolerations"] = json!([{"operator": "Exists"}]);
-            }
-            match workload.pin {
-                Pin::None => {}
-                Pin::Preferred => {
-                    let field = json!({"key": "metadata.name", "operator": "In", "values": [TARGET]});
-                    spec["affinity"]["nodeAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"] =
-                        json!([{"weight": 100, "preference": {"matchFields": [field]}}]);
-                }
-                Pin::Selector => spec["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET}),
-                Pin::NodeName => spec["nodeName"] = json!(TARGET),
-            }
-            budget["spec"]["maxUnavailable"] = json!(workload.budget);
-            objects.push(controller);
-            objects.extend(workload.budget.map(|_| budget));
-        }
-        objects
-    }
-
-    fn simulation(&self, with_maint: bool) -> Arc<Simulation> {
-        let plan = Plan { seed: self.seed, ..Plan::default() };
-        let (flags, daemon_set, mut settings) = kured::installation();
-        if !self.by_kured {
-            settings = defaults::settings(&scenario::SUCCESS);
-        }
-        settings.run.drain_timeout_seconds = 600;
-        if self.nodes == 1 {
-            // The settings of `maint init`.
-            (settings.coredns.min_replicas, settings.coredns.min_nodes) = (1, 1);
-            (settings.run.allow_self, settings.control_plane.allow_quorum_loss) = (true, true);
-        }
-        let mut setup = Setup::new(&plan, settings, |inner, now| {
-            fixture::register(&mut inner.store);
-            self.add_nodes(inner, now);
-            for object in self.objects(now).into_iter().chain(self.by_kured.then_some(daemon_set)) {
-                inner.store.seed(object, now);
-            }
-        });
-        setup.replica_nodes = (self.nodes == 1).then_some([TARGET, TARGET]);
-        setup.replicas_tolerate_cordon = self.single_node_values;
-        setup.kured = (self.by_kured && with_maint).then_some((flags, &[TARGET][..]));
-        Simulation::new(Transport::Typed, setup, &plan)
-    }
-
-    /// Whether a plain drain finishes, and leaves the cluster in a state in which the reboot harms nothing.
-    fn is_safe_without_maint(&self) -> bool {
+    /// Runs maint until the run has ended, or has been blocked for a minute.
+    fn run_maint(&self) -> (SimulationResult, MaintenanceStatus, Night) {
         sample::block_on(async {
-            let sim = self.simulation(false);
-            tokio::select! {
-                biased;
-                () = crate::cluster::drive(Arc::clone(&sim.cluster), Arc::clone(&sim.world)) => false,
-                finished = plain_drain(&sim) => finished && !self.is_harmed(&sim),
-            }
-        })
-    }
-
-    /// Whether the loss of the target breaks a budget. If the cluster has other nodes, it must also not take down several
-    /// members of a StatefulSet without a budget, or all of several replicas of a Deployment that could run there.
-    fn is_harmed(&self, sim: &Simulation) -> bool {
-        let inner = sim.cluster.lock();
-        self.workloads.iter().enumerate().any(|(index, workload)| {
-            let serving = inner.store.all("", "pods").filter(|pod| {
-                pod["metadata"]["labels"]["app"] == format!("app{index}")
-                    && object::is_true(pod, "Ready")
-                    && object::text(pod, "/spec/nodeName") != TARGET
-            });
-            let down = workload.replicas - i64::try_from(serving.count()).expect("few");
-            let limit = workload.budget.or_else(|| (workload.kind == "StatefulSet" && self.nodes > 1).then_some(1));
-            let can_move = self.nodes > 1 && matches!(workload.pin, Pin::None | Pin::Preferred);
-            let is_lost = workload.kind == "Deployment" && can_move && down > 1 && down == workload.replicas;
-            is_lost || limit.is_some_and(|limit| down > limit)
-        })
-    }
-
-    /// Whether the target has several pods of a workload that the scheduler may or may not put there again.
-    fn is_unpredictable(&self, sim: &Simulation) -> bool {
-        let inner = sim.cluster.lock();
-        self.workloads.iter().enumerate().any(|(index, workload)| {
-            let here = inner.store.all("", "pods").filter(|pod| {
-                pod["metadata"]["labels"]["app"] == format!("app{index}")
-                    && object::text(pod, "/spec/nodeName") == TARGET
-            });
-            workload.tolerates_all && workload.pin == Pin::None && here.count() > 1
-        })
-    }
-
-    /// Runs maint until the run has ended, or has been blocked for a minute. Also returns [`Self::is_unpredictable`].
-    fn run_maint(&self) -> (SimulationResult, MaintenanceStatus, bool) {
-        sample::block_on(async {
-            let sim = self.simulation(true);
+            let (sim, mut night) = (self.simulation(true), Night::default());
             let script = async {
-                if !self.by_kured {
-                    Person::new(&sim, "person").request("reboot", "pod", false).await;
+                night.before = Pods::now(&sim);
+                if self.has_share() {
+                    // The service examines the hosts meanwhile.
+                    sleep(Duration::from_secs(120)).await;
                 }
+                match (self.by_kured, self.is_unattended) {
+                    (true, _) => {}
+                    (false, true) => Person::new(&sim, "requester").request_unattended("reboot", "pod").await,
+                    (false, false) => Person::new(&sim, "person").request("reboot", "pod", false).await,
+                }
+
                 while !has_ended_or_is_blocked(&status(&sim)) {
                     sleep(Duration::from_secs(2)).await;
                 }
                 sleep(Duration::from_secs(60)).await;
             };
             let result = sim.run(script, |history| FinalState::of(&sim, history)).await;
-            (result, status(&sim), self.is_unpredictable(&sim))
+            night.after = Pods::now(&sim);
+            (result, status(&sim), night)
         })
     }
 }
@@ -223,79 +69,145 @@ fn has_ended_or_is_blocked(status: &MaintenanceStatus) -> bool {
     }
 }
 
-/// Like `kubectl drain`: cordons the target, lists its pods once, and evicts them until they are gone. Returns whether
-/// that happens within three minutes, and then lets the replacements start.
-async fn plain_drain(sim: &Simulation) -> bool {
-    sleep(Duration::from_secs(30)).await;
-    let pods: Vec<Arc<Value>> = sim.with(|_, inner, _| {
-        inner.store.edit(&ObjectKey::node(TARGET), |node| node["spec"]["unschedulable"] = json!(true));
-        let is_evicted = |pod: &&Arc<Value>| {
-            object::text(pod, "/spec/nodeName") == TARGET
-                && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet"
-        };
-        inner.store.all("", "pods").filter(is_evicted).cloned().collect()
-    });
-    for _ in 0..36 {
-        sleep(Duration::from_secs(5)).await;
-        let left = sim.with(|_, inner, now| {
-            let mut left = 0;
-            for pod in &pods {
-                let (namespace, name) = (object::namespace(pod), object::name(pod));
-                let found = inner.store.object(&ObjectKey::pod(namespace, name));
-                if found.is_some_and(|found| object::uid(found) == object::uid(pod)) {
-                    left += 1;
-                    // A refused eviction is repeated in the next round.
-                    let _refused = inner.store.evict(namespace, name, &json!({}), &Context::new(now, "kubectl"));
-                }
-            }
-            left
-        });
-        if left == 0 {
-            sleep(Duration::from_secs(30)).await;
-            return true;
-        }
+fn written(history: &History) -> impl Iterator<Item = &Value> {
+    history.steps.iter().flat_map(|step| &step.changes).filter_map(|change| change.after.as_deref())
+}
+
+/// Whether a workload gives maint a reason to block a run that would disrupt nothing.
+fn is_justified(site: &Site, night: &Night, reason: &str) -> bool {
+    site.workloads.iter().enumerate().any(|(index, workload)| {
+        let here = night.before.on_target(index).len();
+        // maint cannot know where the scheduler puts a pod that tolerates the cordon, and assumes the worst.
+        let is_unpredictable = workload.tolerates_all && workload.pin == Pin::None && here > 1;
+        (is_unpredictable && reason == "PodReturnsToNode") || (here > 0 && site.refusal(workload) == Some(reason))
+    })
+}
+
+/// What is wrong with a workload after a run.
+fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<String> {
+    let (workload, name) = (&site.workloads[index], name_of(index));
+    let is_accepted = |loss: &Loss| match loss {
+        Loss::Readiness => false,
+        Loss::NodeContent | Loss::SharedDisk => workload.accepts_move,
+        Loss::EmptyDir | Loss::Address => workload.accepts_move || !site.can_stay(workload),
+    };
+    if let Some(loss) = night.loss(index, workload).filter(|loss| !is_accepted(loss)) {
+        return Some(format!("{name} has lost its {loss:?}"));
     }
-    false
+    if night.has_stayed(index) && !site.keeps(workload) {
+        return Some(format!("{name} was not evicted"));
+    }
+
+    let is_stateless = matches!(workload.need, Need::Nothing | Need::Share | Need::LoadBalancer { is_local: false })
+        && matches!(workload, Workload { kind: "Deployment", replicas: 1, disk: Disk::None, tolerates_all: false, .. });
+    let must_surge =
+        site.surges && is_stateless && site.can_move(workload) && !night.before.on_target(index).is_empty();
+    let has_surged = || written(history).any(|pod| object::name(pod).starts_with(&name) && is_released(pod));
+    (must_surge && !has_surged()).then(|| format!("{name} did not surge"))
+}
+
+/// Whether the reboot disrupts no workload too much, if those stay that should, and a plain drain moves the others.
+fn is_safe_without_maint(site: &Site) -> bool {
+    let (reboot, drain) = (Side::plain_reboot(site), Side::plain_drain(site));
+    for (index, workload) in site.workloads.iter().enumerate() {
+        assert_eq!(reboot.night.loss(index, workload), None, "a plain reboot costs nothing: {site:?}");
+    }
+
+    site.workloads.iter().enumerate().all(|(index, workload)| {
+        if site.keeps(workload) {
+            !reboot.disrupts(site, index)
+        } else {
+            !drain.night.has_stayed(index) && !drain.disrupts(site, index)
+        }
+    })
 }
 
 /// Checks the property. Returns the final status of the run, or what went wrong.
 fn check(site: &Site) -> Result<MaintenanceStatus, String> {
-    let (is_safe, (result, status, is_unpredictable)) = (site.is_safe_without_maint(), site.run_maint());
-    let changes = result.history.steps.iter().flat_map(|step| &step.changes);
-    let mut states = changes.filter(|change| change.key == ObjectKey::node(TARGET));
-    let was_cordoned = states.any(|change| change.after.as_deref().is_some_and(is_cordoned));
-    let end = &result.end;
+    let (is_safe, (result, status, night)) = (is_safe_without_maint(site), site.run_maint());
+    let (end, history, mut harms) = (&result.end, &result.history, Vec::new());
+
     let is_right = if status.phase.as_str() == "Pending" {
-        // maint cannot know where the scheduler puts a pod that tolerates the cordon, and assumes the worst.
-        let is_cautious = is_unpredictable && blockers(&status) == ["PodReturnsToNode"];
+        let reasons = blockers(&status);
+        let has_reason = reasons.iter().all(|reason| is_justified(site, &night, reason));
         let cannot_survive = site.nodes == 1 && site.by_kured && !site.single_node_values;
-        !was_cordoned && !blockers(&status).is_empty() && (!is_safe || is_cautious || cannot_survive)
+        !written(history).any(is_cordoned) && !reasons.is_empty() && (!is_safe || has_reason || cannot_survive)
     } else {
+        harms.extend((0..site.workloads.len()).filter_map(|index| harm(site, index, &night, history)));
+        harms.extend(status.data_left_at.iter().map(|_| "the run reports that a pod has left its data".to_owned()));
         is_safe && status.phase.as_str() == "Succeeded" && end.boots == 1 && end.verified && !end.unschedulable
     };
-    if is_right && result.finished && result.violations.is_empty() {
+    if is_right && harms.is_empty() && result.finished && result.violations.is_empty() {
         return Ok(status);
     }
+
     let lines: Vec<String> = end::timeline_lines(&status).chain(end::finding_lines(&status)).collect();
-    Err(format!("{site:?}\nsafe without maint: {is_safe}\n{:?}\n{}", result.violations, lines.join("\n")))
+    let verdict = format!("safe without maint: {is_safe}; with maint: {} {harms:?}", status.phase);
+    Err(format!("{site:?}\n{verdict}\n{:?}\n{}", result.violations, lines.join("\n")))
 }
 
 fn checked(site: &Site) -> MaintenanceStatus {
     check(site).unwrap_or_else(|why| panic!("{why}"))
 }
 
-/// To run more: `MAINT_SIM_PLAIN_SITES=500 cargo test --lib never_worse -- --include-ignored`.
-#[test]
-#[ignore = "long"]
-fn never_worse_than_a_plain_drain() {
-    let sites = env_number("MAINT_SIM_PLAIN_SITES", sample::pick(4, 15, 200));
+/// Checks generated clusters. `MAINT_SIM_PLAIN_SITES` sets their number, and `MAINT_SIM_FIRST` the first seed.
+fn check_generated(draw: fn(u64) -> Site, sites: u64) {
+    let (first, sites) = (env_number("MAINT_SIM_FIRST", 0), env_number("MAINT_SIM_PLAIN_SITES", sites));
     let (accepted, failures): (Vec<_>, Vec<_>) =
-        (0..sites).map(|seed| check(&Site::draw(seed))).partition(Result::is_ok);
+        (first..first + sites).map(|seed| check(&draw(seed))).partition(Result::is_ok);
+
     let failures: Vec<String> = failures.into_iter().filter_map(Result::err).collect();
     assert!(failures.is_empty(), "{} of {sites} failed\n{}", failures.len(), failures.join("\n\n"));
     for phase in ["Succeeded", "Pending"] {
-        assert!(accepted.iter().flatten().any(|status| status.phase.as_str() == phase), "no run ended as {phase}");
+        let runs = accepted.iter().flatten().filter(|status| status.phase.as_str() == phase).count();
+        println!("{runs} of {sites} runs ended as {phase}");
+        assert!(runs > 0 || sites == 1, "no run ended as {phase}");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn never_worse_than_a_plain_drain() {
+    check_generated(Site::draw, sample::pick(4, 15, 200));
+}
+
+#[test]
+#[ignore = "long"]
+fn never_worse_than_a_plain_reboot() {
+    check_generated(Site::draw_home, sample::pick(1, 8, 1_000));
+}
+
+#[test]
+fn applications_keep_what_a_plain_drain_takes() {
+    let on_target = |need| Workload { need, pin: Pin::Preferred, ..PLAIN };
+    let rows = [
+        (on_target(Need::HostPath), Some(Loss::NodeContent)),
+        (on_target(Need::HostPathVolume), Some(Loss::NodeContent)),
+        (on_target(Need::Device), Some(Loss::NodeContent)),
+        (on_target(Need::ImportedImage), Some(Loss::Readiness)),
+        (Workload { kind: "StatefulSet", ..on_target(Need::EmptyDir) }, Some(Loss::EmptyDir)),
+        (on_target(Need::HostNetwork), Some(Loss::Address)),
+        (on_target(Need::HostPort(8123)), Some(Loss::Address)),
+        (on_target(Need::LoadBalancer { is_local: true }), Some(Loss::Address)),
+        (Workload { disk: Disk::SharedWithAffinity, ..on_target(Need::Nothing) }, None),
+        (on_target(Need::Nothing), None),
+    ];
+    let site = Site { is_unattended: true, surges: true, ..Site::new(3, false, &rows.map(|(workload, _)| workload)) };
+
+    let drain = Side::plain_drain(&site);
+    for (index, (workload, loss)) in rows.iter().enumerate() {
+        assert_eq!(drain.night.loss(index, workload), *loss, "{workload:?}");
+    }
+    assert_eq!(checked(&site).phase.as_str(), "Succeeded");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_host_path_moves_if_it_is_on_a_share() {
+    let workloads = [Need::Share, Need::HostPath].map(|need| Workload { need, pin: Pin::Preferred, ..PLAIN });
+    let status = checked(&Site { is_unattended: true, surges: true, ..Site::new(3, false, &workloads) });
+
+    assert_eq!(status.phase.as_str(), "Succeeded");
 }
 
 #[test]
