@@ -119,6 +119,9 @@ mutants! {
     ReturnsNoPods, "returns-no-pods", "after a shutdown, the scheduler places every pod";
     TrustsOldFile, "trusts-old-file", "a reboot-required file that has survived a reboot requests another one";
     HidesMovedData, "hides-moved-data", "a result omits a pod that has left its host path";
+    MovesHostData, "moves-host-data", "every pod is drained as if its rule accepted the move";
+    StaysPastBudget, "stays-past-budget", "no budget applies to a pod that stays for the reboot";
+    ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";
     IgnoresOtherWorkloads, "ignores-other-workloads", "a result omits a workload that broke on another node";
     ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";

@@ -166,6 +166,7 @@ fn named(name: &str) -> &'static Scenario {
         .iter()
         .chain(fleets::SCENARIOS)
         .chain(permissions::SCENARIOS)
+        .chain(scenarios::staying::SCENARIOS)
         .chain(scenarios::stops::SCENARIOS)
         .find(|scenario| scenario.name == name);
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))

@@ -26,6 +26,8 @@ pub mod round;
 mod runner;
 pub mod scenario;
 #[cfg(test)]
+pub(crate) mod staying;
+#[cfg(test)]
 pub(crate) mod stops;
 mod surges;
 #[cfg(test)]

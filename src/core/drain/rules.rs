@@ -78,10 +78,13 @@ impl Treatment {
             (None, None) => (Then::Evict, TreatmentSource::Default),
         };
         let annotated = pod.metadata.annotations.get(names::ANNOTATION_EVICT).is_some_and(|value| value == "true");
+        let accepts_move = label.is_none() && rule.is_some_and(|rule| rule.then == Some(Then::Evict));
+        crate::mutant!(MovesHostData => let accepts_move = true);
+
         Self {
             then,
             source,
-            accepts_move: label.is_none() && rule.is_some_and(|rule| rule.then == Some(Then::Evict)),
+            accepts_move,
             order: rule.map_or(0, |rule| rule.order),
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),

@@ -94,6 +94,7 @@ pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
                 entry.disposition = Disposition::Stays(StayReason::Kept(losses));
                 entry.returns = None;
                 entry.scalable = false;
+                crate::mutant!(StaysPastBudget => entry.budgets.clear());
             }
             Decision::MustLeave(why) => entry.cannot_stay = Some(why),
         }

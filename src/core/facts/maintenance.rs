@@ -193,6 +193,7 @@ impl MaintenanceSummary {
 
     /// When it was last held or a pod last left its data. Either stops the window, even if the run succeeds.
     pub fn troubled_at(&self) -> Option<Timestamp> {
+        crate::mutant!(ForgetsLeftData => return self.held_at);
         self.held_at.max(self.data_left_at)
     }
 

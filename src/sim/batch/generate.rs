@@ -10,7 +10,7 @@ use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
 use crate::scenarios::kured::Chaos;
 use crate::scenarios::round::{RequestMethod, Shape, cycle};
 use crate::scenarios::year::Site;
-use crate::scenarios::{Plan, SCENARIOS, Scenario, Surge, one_server};
+use crate::scenarios::{Plan, SCENARIOS, Scenario, Surge, TARGET, one_server};
 
 /// The probability, per thousand, that an applicable fault kind is enabled.
 const SWARM: u32 = 330;
@@ -120,6 +120,9 @@ impl SimulationCase {
         if self.seed.is_multiple_of(4) {
             shape.method = RequestMethod::File { survives: self.seed.is_multiple_of(8) };
         }
+        if self.kinds.contains(&FaultKind::LongAbsence) && !shape.requested.contains(&TARGET) {
+            shape.requested.insert(0, TARGET);
+        }
         let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
         // A request fault whose probability is 0 stays in the list as a no-op. The regression seeds depend on that.
         let events = self
@@ -185,6 +188,8 @@ fn swarm(family: Family, random: &mut Random) -> BTreeSet<FaultKind> {
     let mut kinds = BTreeSet::new();
     for kind in FaultKind::ALL.iter().filter(|kind| kind.families().contains(&family)) {
         let often = match kind.class() {
+            // Only rounds have it, which are rare themselves.
+            _ if *kind == FaultKind::LongAbsence => SWARM,
             Class::Condition => SWARM_CONDITION,
             _ if kind.is_endless() => SWARM_ENDLESS,
             _ => SWARM,

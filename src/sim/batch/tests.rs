@@ -158,6 +158,11 @@ fn a_release_ends_while_the_api_is_away() {
     assert_eq!((outcome.case.family, outcome.failures), (Family::OneServer, Vec::new()), "{}", outcome.details);
 }
 
+/// The night of a seed that was found without those applications.
+fn without_home_apps(seed: u64) -> SimulationCase {
+    SimulationCase::of(seed).without(FaultKind::HomeApps).without(FaultKind::LongAbsence)
+}
+
 #[test]
 #[ignore = "long"]
 fn rare_nights_pass() {
@@ -167,7 +172,7 @@ fn rare_nights_pass() {
         (9_800_072, "a slow list shows a switchover that began after its request"),
     ];
     for (seed, row) in crate::sample::thin(rows, 2, 0) {
-        let drawn = SimulationCase::of(seed);
+        let drawn = without_home_apps(seed);
         let case =
             crate::scenarios::inject::applications::KINDS.into_iter().fold(drawn, |case, kind| case.without(kind));
         let outcome = simulate(Transport::Typed, &case, false).expect("a runtime");
@@ -185,7 +190,7 @@ fn rare_nights_with_an_operator_pass() {
         (9_200_692, "after a shutdown during a run, the clocks are two hours ahead for a minute"),
     ];
     for (seed, row) in sample::thin(rows, 2, 0) {
-        let outcome = simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");
+        let outcome = simulate(Transport::Typed, &without_home_apps(seed), false).expect("a runtime");
         assert_eq!(outcome.failures, Vec::new(), "{row}: {}", outcome.details);
     }
 }

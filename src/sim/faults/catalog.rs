@@ -217,6 +217,9 @@ catalog! {
     LaggingStatuses, "lagging-statuses", Initial, [PowerCycles], "a kubelet reports its pods long after its new boot ID";
     RestartedServices, "restarted-services", Initial, [PowerCycles], "the nodes' services are replaced just before the shutdown";
     LooseDisk, "loose-disk", Initial, [PowerCycles], "the node of a pod with a host path returns without that disk";
+    // Applications that depend on their node.
+    HomeApps, "home-apps", Condition, [Plain, Drains, Kured, Rounds], "pods need data, a device, an image or the address of the target, and the budget of one can close";
+    LongAbsence, "long-absence", Condition, [Rounds], "the target stays down until Kubernetes has replaced such pods on other nodes";
 }
 
 impl FaultKind {

@@ -107,7 +107,10 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::ReturnsNoPods, Sweep(Family::PowerCycles), 71),
     // Files on a host.
     search(Mutant::TrustsOldFile, Sweep(Family::Rounds), 144),
-    search(Mutant::HidesMovedData, Sweep(Family::PowerCycles), 111),
+    search(Mutant::HidesMovedData, Plain("pod-cannot-stay"), 1),
+    search(Mutant::MovesHostData, Plain("pod-stays"), 1),
+    search(Mutant::StaysPastBudget, Plain("pod-stays-under-budget"), 1),
+    search(Mutant::ForgetsLeftData, Plain("long-absence"), 1),
     // Permissions.
     search(Mutant::IgnoresBlockingPods, Kured("blocking-pod"), 1),
     search(Mutant::ForgetsDeletedRuns, Kured("deleted-in-drain"), 1),

@@ -6,6 +6,7 @@
 pub(crate) mod applications;
 pub mod conditions;
 pub mod endpoints;
+pub(crate) mod home_apps;
 pub mod hosts;
 pub(crate) mod kured;
 pub(super) mod readiness;

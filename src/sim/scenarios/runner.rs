@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
 use serde_json::Value;
 
-use super::inject::{applications, readiness, workloads};
+use super::inject::{applications, home_apps, readiness, workloads};
 use super::kured::{KUREDS, NODES};
 use super::query_service::QueryService;
 use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
@@ -68,6 +68,7 @@ impl<'a> Setup<'a> {
         }
         settings.drain.steer |= plan.steers;
         applications::configure(plan, &mut settings);
+        home_apps::configure(plan, &mut settings);
         if super::inject::hosts::KINDS.iter().any(|kind| plan.conditions.contains(kind)) {
             settings.image = Some("sim.invalid/maint:1".to_owned());
             // Nights with kured otherwise have no privileged pods, which turns the examination off.
@@ -191,6 +192,7 @@ impl Simulation {
                 readiness::prepare(&mut inner, plan.seed.is_multiple_of(2), now);
             }
             applications::prepare(plan, &mut inner, now);
+            home_apps::prepare(plan, &mut inner, now);
             if let Some(surge) = plan.surge {
                 surge.prepare(&mut inner, now);
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{applications, endpoints, hosts, readiness, seconds, tenant};
+use super::{applications, endpoints, home_apps, hosts, readiness, seconds, tenant};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
@@ -32,7 +32,15 @@ const SLOW_DRAIN: Duration = Duration::from_secs(55);
 
 /// Injects the plan's conditions, and reverts them.
 pub async fn run(sim: &Simulation) {
-    tokio::join!(biased; run_sequence(sim), readiness::run(sim), hosts::run(sim), endpoints::run(sim), applications::run(sim));
+    tokio::join!(
+        biased;
+        run_sequence(sim),
+        readiness::run(sim),
+        hosts::run(sim),
+        endpoints::run(sim),
+        applications::run(sim),
+        home_apps::run(sim),
+    );
 }
 
 /// The conditions that come one after another. Each is reverted before the next.
@@ -40,7 +48,7 @@ pub fn in_sequence(plan: &Plan) -> impl Iterator<Item = &FaultKind> {
     plan.conditions
         .iter()
         .filter(|kind| !readiness::KINDS.contains(kind) && !hosts::KINDS.contains(kind) && **kind != endpoints::KIND)
-        .filter(|kind| !applications::KINDS.contains(kind))
+        .filter(|kind| !applications::KINDS.contains(kind) && !home_apps::KINDS.contains(kind))
         .take(MAX_CONDITIONS)
 }
 

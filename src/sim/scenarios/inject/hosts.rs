@@ -49,7 +49,7 @@ pub(super) async fn run(sim: &Simulation) {
     tokio::join!(biased; refusal, busy, disk);
 }
 
-async fn goes_down(sim: &Simulation) -> bool {
+pub(super) async fn goes_down(sim: &Simulation) -> bool {
     for _ in 0..MAX_POLLS {
         if sim.cluster.lock().kubelets_down.contains(TARGET) {
             return true;

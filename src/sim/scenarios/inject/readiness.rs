@@ -41,7 +41,7 @@ pub fn prepare(inner: &mut Inner, is_late: bool, now: Timestamp) {
 }
 
 /// A Deployment whose only pod prefers this node.
-pub(super) fn on_node(name: &str, node: &str) -> Value {
+pub fn on_node(name: &str, node: &str) -> Value {
     let mut deployment = fixture::application("default", name, &json!({"app": name}), 1).swap_remove(0);
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     deployment["spec"]["template"]["spec"]["affinity"] = json!({"nodeAffinity":

@@ -14,6 +14,7 @@ use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::HostFault;
 use crate::invariants::views::{in_flight, is_cordoned, label, phase};
+use crate::scenarios::inject::home_apps;
 use crate::scenarios::{Person, Simulation};
 
 /// How long k3s takes to start again.
@@ -75,6 +76,7 @@ impl<'a> OnCall<'a> {
                 self.intervene(maintenance).await;
             }
             self.uncordon_as_advised(&maintenances).await;
+            home_apps::bring_back(self.sim);
             if end::unverified(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
                 self.spread_dns().await;
             }

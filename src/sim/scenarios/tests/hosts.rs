@@ -1,9 +1,9 @@
-//! Seeded nights in which hosts are busy and lose their disk.
+//! Seeded nights in which hosts are busy, lose their disk, or have applications that depend on them.
 
 use super::*;
 use crate::batch::{self, SimulationCase};
 use crate::faults::Family;
-use crate::scenarios::inject::hosts;
+use crate::scenarios::inject::{home_apps, hosts};
 
 /// Few seeds draw both faults.
 #[test]
@@ -45,4 +45,23 @@ fn nights_with_kured_respect_the_host() {
         failures
     });
     assert_eq!(failed.concat(), [""; 0]);
+}
+
+/// Runs the first `MAINT_SIM_SEEDS` nights from `MAINT_SIM_FIRST` on whose applications depend on their node.
+#[test]
+#[ignore = "long"]
+fn nights_with_home_apps_pass() {
+    let nights = usize::try_from(env_number("MAINT_SIM_SEEDS", sample::or_full(1, 100))).expect("few");
+    let cases = (env_number("MAINT_SIM_FIRST", 2)..u64::MAX).map(SimulationCase::of);
+
+    let mut failed = Vec::new();
+    for case in cases.filter(|case| home_apps::KINDS.iter().any(|kind| case.kinds.contains(kind))).take(nights) {
+        let outcome = batch::simulate(Transport::Typed, &case, false).expect("a runtime");
+        println!(
+            "seed {}, {}: {:?} {:?}\n{}",
+            case.seed, case.scenario, outcome.ends, outcome.failures, outcome.details
+        );
+        failed.extend(outcome.failures.into_iter().map(|failure| (case.seed, failure.rule)));
+    }
+    assert!(failed.is_empty(), "{failed:?}");
 }

@@ -1,0 +1,103 @@
+//! Scenarios with a pod that has its data on the target.
+
+use std::time::Duration;
+
+use maint_core::api::Trigger;
+
+use super::inject::home_apps::{NOTES, add_notes, bring_back, close_budget, keep_away};
+use super::inject::readiness::on_node;
+use super::scenario::{SUCCESS, window};
+use super::{Person, Plan, Scenario, Simulation, SimulationResult, TARGET, Transport, simulate};
+use crate::clock::sleep;
+use crate::cluster::needs::{Need, attach_volume};
+use crate::invariants::views::{changes, label, node_of};
+
+const STAYS: Scenario = Scenario {
+    name: "pod-stays",
+    prepare: |inner, now| add_notes(inner, Need::HostPath, now),
+    configure: |settings| {
+        window(settings, "01:30", "05:00");
+        (settings.max_nodes_per_window, settings.run.return_timeout_seconds) = (3, 600);
+    },
+    script: |sim| Box::pin(request(sim)),
+    ..SUCCESS
+};
+const UNDER_BUDGET: Scenario =
+    Scenario { name: "pod-stays-under-budget", script: |sim| Box::pin(request_under_closed_budget(sim)), ..STAYS };
+const LONG_ABSENCE: Scenario = Scenario { name: "long-absence", script: |sim| Box::pin(stay_away(sim)), ..STAYS };
+const MANUAL_MOVE: Scenario = Scenario {
+    name: "pod-cannot-stay",
+    prepare: |inner, now| {
+        let mut workload = on_node(NOTES, TARGET);
+        let storage = [Need::HostPath.add_to(&mut workload), attach_volume(&mut workload).to_vec()];
+        for object in storage.into_iter().flatten().chain([workload]) {
+            inner.store.seed(object, now);
+        }
+    },
+    script: |sim| Box::pin(async move { Person::new(sim, "person").request("reboot", "pod", false).await }),
+    ..SUCCESS
+};
+
+#[cfg(feature = "planted")]
+pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, LONG_ABSENCE, MANUAL_MOVE];
+
+async fn request(sim: &Simulation) {
+    Person::new(sim, "requester").request_unattended("reboot", "pod").await;
+}
+
+async fn request_under_closed_budget(sim: &Simulation) {
+    let later = async {
+        sleep(Duration::from_secs(50)).await;
+        request(sim).await;
+    };
+    tokio::join!(biased; close_budget(sim, Duration::from_secs(110)), later);
+}
+
+/// Another node waits for its turn meanwhile, and after the user has brought the pod back.
+async fn stay_away(sim: &Simulation) {
+    request(sim).await;
+    sim.until(|sim| sim.with(|world, _, _| world.is_down(TARGET))).await;
+
+    Person::new(sim, "requester").create_request(("n2-night", "n2"), Trigger::Unattended, "reboot", "pod", false).await;
+    keep_away(sim).await;
+
+    bring_back(sim);
+    sleep(Duration::from_secs(60)).await;
+}
+
+fn checked(scenario: &Scenario) -> SimulationResult {
+    let result = crate::sample::block_on(simulate(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!(result.violations, [], "{}", result.details());
+    assert_eq!((result.end.phase.as_str(), result.end.outcome.as_str()), scenario.ends, "{}", result.details());
+    result
+}
+
+/// When a pod of the application was first bound to another node.
+fn left_at(result: &SimulationResult) -> Option<jiff::Timestamp> {
+    let step = result.history.steps.iter().find(|step| {
+        let mut pods = changes(step, "", "pods").filter_map(|change| change.after.as_deref());
+        pods.any(|pod| label(pod, "app") == Some(NOTES) && !["", TARGET].contains(&node_of(pod)))
+    });
+    step.map(|step| step.at)
+}
+
+#[test]
+fn the_reboot_waits_for_the_budget_of_a_pod_that_stays() {
+    assert_eq!(left_at(&checked(&UNDER_BUDGET)), None);
+}
+
+#[test]
+fn a_manual_run_moves_a_pod_that_cannot_stay() {
+    assert!(left_at(&checked(&MANUAL_MOVE)).is_some());
+}
+
+#[test]
+#[ignore = "long"]
+fn a_pod_that_leaves_its_data_is_notified_at_once_and_ends_the_night() {
+    let result = checked(&LONG_ABSENCE);
+    let due = left_at(&result).expect("the pod is replaced") + Duration::from_secs(30);
+
+    let sent = &result.history.truth.attempts;
+    assert!(sent.iter().any(|sent| sent.headline.contains(NOTES) && sent.at <= due), "due at {due}: {sent:#?}");
+    assert!(result.end.others_untouched, "{}", result.details());
+}
