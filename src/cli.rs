@@ -213,7 +213,7 @@ enum Command {
     /// Stop all applications and databases, so that the nodes can be switched off
     Shutdown(commands::shutdown::Shutdown),
     /// End a shutdown now, so that the applications start
-    Start,
+    Start(commands::shutdown::Start),
     /// Show or reset the circuit breaker, which stops unattended runs after failures
     #[command(subcommand)]
     Breaker(commands::breaker::Breaker),
@@ -304,7 +304,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Halt(halt) => Box::pin(halt.run(&cli.common)).await,
         Command::Unhalt(who) => Box::pin(halt::unhalt(who, &cli.common)).await,
         Command::Shutdown(shutdown) => Box::pin(shutdown.run(&cli.common)).await,
-        Command::Start => Box::pin(commands::shutdown::start(&cli.common)).await,
+        Command::Start(start) => Box::pin(start.run(&cli.common)).await,
         Command::Breaker(breaker) => Box::pin(breaker.run(&cli.common)).await,
         Command::Skip(skip) => Box::pin(skip.run(&cli.common)).await,
         Command::Hold(hold) => Box::pin(hold.run(&cli.common)).await,
@@ -337,7 +337,7 @@ impl Cli {
             self.verb,
             Command::Halt(_)
                 | Command::Unhalt(_)
-                | Command::Start
+                | Command::Start(_)
                 | Command::Breaker(commands::breaker::Breaker::Reset(_))
                 | Command::Notify(_)
                 | Command::PreDelete(_)

@@ -117,6 +117,7 @@ mutants! {
     SkipsDetach, "skips-detach", "a shutdown succeeds as soon as it has sent its deletions";
     StartsAtFirstBoot, "starts-at-first-boot", "after a shutdown, the applications start as soon as one node has booted";
     ReturnsNoPods, "returns-no-pods", "after a shutdown, the scheduler places every pod";
+    ReleasesWaitingPods, "releases-waiting-pods", "after a shutdown, the scheduler places a pod that cannot return to its data";
     TrustsOldFile, "trusts-old-file", "a reboot-required file that has survived a reboot requests another one";
     HidesMovedData, "hides-moved-data", "a result omits a pod that has left its host path";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";

@@ -3,7 +3,7 @@
 //!
 //! [`Plan`] classifies the pods. [`Procedure`] decides each step of `maint shutdown` from fresh facts, so the command can
 //! be repeated after any interruption. [`release`] says what the service waits for after the power-on, and [`Start`] then
-//! returns each pod to its node, except those that are [`Waiting`] for a disk.
+//! returns each pod to its node, or keeps it [`Waiting`].
 
 pub mod admission;
 mod disks;
@@ -22,11 +22,11 @@ mod start;
 #[cfg(test)]
 mod tests;
 mod unread;
+mod waiting;
 mod warnings;
 
 use crate::api::SourceId;
 
-pub use disks::Waiting;
 pub use grant::Grant;
 pub use observed_time::ObservedTime;
 pub use order::Stage;
@@ -36,6 +36,7 @@ pub use remaining::{Remaining, Stays};
 pub use spared::{Spared, SparedFor};
 pub use start::{Binding, Start, StartStep};
 pub use unread::Unread;
+pub use waiting::{Remedy, Waiting};
 pub use warnings::Warning;
 
 /// What a user must know once pods may start.

@@ -1,22 +1,22 @@
 //! `maint shutdown` and `maint start`: stop all applications before a power-off, and let them start.
 
 mod result;
+mod start;
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Args;
-use maint_core::command;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, Warning, policy};
+use maint_core::shutdown::{Plan, Procedure, SOURCES, Warning};
 use maint_core::text::duration;
-use maint_engine::request::{Outcome, ServiceStart, Shown, StartError};
+use maint_engine::request::{Outcome, ServiceStart, Shown};
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
 use self::result::{OLD_SERVICE, describe};
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::cluster::Session;
 use crate::cli::confirmation::leader;
 use crate::cli::input::Input;
 use crate::cli::interrupt::Interrupts;
@@ -24,6 +24,8 @@ use crate::cli::output::{self, ShutdownPlanReport};
 use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
 use crate::cli::{Common, Exit, Failure, terminal, time};
+
+pub use start::Start;
 
 /// Shown below `maint shutdown --help`.
 const HELP: &str = "\
@@ -34,7 +36,7 @@ Examples:
 
 Keeps new pods from being scheduled, and deletes the pods of applications and then of databases, also despite their
 disruption budgets. It needs an administrator's rights, and switches nothing off. After the power-on, the service starts
-each pod on the node on which it ran; `maint start` does that without waiting for the nodes or their disks.
+each pod on the node on which it ran; `maint start` does that without waiting for new boots.
 
 Exits with 0 only if the nodes can be switched off in any order, with 3 if something that holds data cannot be stopped,
 with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.";
@@ -163,36 +165,6 @@ async fn service_start(session: &Session, limit: Duration) -> ServiceStart {
         if is_running { session.shutdowns().service_start().await } else { ServiceStart::None }
     };
     session.clock.timeout(SERVICE_TIMEOUT.min(limit), check).await.unwrap_or(ServiceStart::None)
-}
-
-/// Runs `maint start`.
-/// Fails if the API server rejects a request.
-pub async fn start(common: &Common) -> anyhow::Result<Exit> {
-    let session = Session::open_for_writes(common).await?;
-    let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
-    let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {
-        StartError::Request(error) => explain(error, Permission::START),
-        StartError::Forbidden(_) => {
-            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig; {}", policy::lift_advice())
-        }
-        StartError::Replaced => Failure { exit: Exit::Conflict, text: error.to_string() }.into(),
-    })?;
-
-    let warning = |pod: &maint_core::api::StoppedPod| {
-        format!("{} needs node {}, but could not return there, and can start on another", pod.display_name(), pod.node)
-    };
-    let without_disks = started.without_disks.map(|loss| format!("at the last examination of the hosts, {loss}"));
-    let warnings: Vec<String> = without_disks.into_iter().chain(started.not_returned.iter().map(warning)).collect();
-    let mut lines = vec!["the cluster is not shut down".to_owned()];
-    if started.was_shut_down {
-        lines = vec!["the shutdown has ended, and the applications may start".to_owned(), NO_LONGER_SAFE.to_owned()];
-        lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
-        lines.push(format!("to wait for them: {}", command!("maint post-check")));
-    }
-
-    let fields = json!({"wasShutDown": started.was_shut_down, "warnings": warnings});
-    common.print_result(&text_of(&lines), "Start", fields)?;
-    Ok(Exit::Success)
 }
 
 /// The first line, with the others indented below it.

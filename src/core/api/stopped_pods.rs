@@ -64,9 +64,17 @@ pub struct StoppedPod {
     /// All paths of its node that it uses, also if it is pinned there or only reads them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub host_paths: Vec<String>,
+    /// All of those are on network shares that the other nodes mount too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_share: bool,
 }
 
 impl StoppedPod {
+    /// Whether it uses anything of its node, also if it is pinned there.
+    pub const fn uses_node(&self) -> bool {
+        self.needs_node || !self.host_paths.is_empty()
+    }
+
     /// `namespace/name` of the pod if its replacement has that name too, or else of its workload.
     pub fn display_name(&self) -> String {
         format!("{}/{}", self.workload.namespace, if self.keeps_name() { &self.name } else { &self.workload.name })

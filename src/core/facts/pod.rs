@@ -2,6 +2,7 @@
 
 mod constraints;
 mod diagnosis;
+mod host_ports;
 mod node_content;
 mod placement;
 mod security;

@@ -14,6 +14,8 @@ pub struct ShutdownPolicy {
     pub resource_version: String,
     /// The start time of the shutdown that wrote it last.
     pub since: Option<Timestamp>,
+    /// Whether it has `spec.paramRef`, without which the start cannot release only some pods.
+    pub has_parameter: bool,
 }
 
 impl ShutdownPolicy {
@@ -22,6 +24,7 @@ impl ShutdownPolicy {
     pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let Metadata { uid, resource_version, annotations, .. } = Metadata::of(root)?;
         let since = annotations.get(names::ANNOTATION_SHUTDOWN).and_then(|time| time.parse().ok());
-        Ok(Self { uid, resource_version, since })
+        let has_parameter = root.object_or_empty("spec")?.optional_object("paramRef")?.is_some();
+        Ok(Self { uid, resource_version, since, has_parameter })
     }
 }

@@ -7,23 +7,19 @@
 mod notices;
 mod watch;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use self::notices::{MAX_NAMES, alert};
 use self::watch::Watch;
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::{CheckStatus, ReportKind, Shutdown, StoppedPod, Time, Verdict, after};
+use crate::api::{CheckStatus, ReportKind, Shutdown, Time, Verdict, after};
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
-use crate::shutdown::{Binding, ObservedTime, Start, StartStep, Waiting, release};
+use crate::shutdown::{Binding, Start, StartStep, release};
 use crate::text::list;
 
 /// For how long the service tries to remove the policy before it tells the user.
 const LIFT_SECONDS: i64 = 60;
-/// For how long pods wait for the first report of their host.
-const REPORT_SECONDS: i64 = 300;
-/// For how long the pods that are left to the scheduler wait for the node of another pod.
-const ABSENCE_SECONDS: i64 = 180;
 
 /// Where an active shutdown stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +31,7 @@ enum Phase {
     AwaitingOtherNodes { is_long: bool },
     /// No node runs as before, and this is not back yet.
     AwaitingCluster { awaited: String },
-    /// Pods are returned to their nodes, and those without their disks wait. `without` is what the deadline has ended the
+    /// Pods are returned to their nodes, and those that cannot return wait. `without` is what the deadline has ended the
     /// wait for.
     Starting { without: Option<String> },
 }
@@ -78,27 +74,8 @@ impl Memory {
 #[derive(Debug, Clone, Default)]
 struct Starting {
     start: Start,
-    time: ObservedTime,
-    /// For how long the nodes of all waiting pods have been Ready, and for how long one has not.
-    present: SignedDuration,
-    absent: SignedDuration,
     /// When it first tried to remove the policy.
     lifting_since: Option<Timestamp>,
-}
-
-impl Starting {
-    /// Finds the pods that must not start yet, and leaves them out of the start.
-    fn observe_waiting(&mut self, input: &Input<'_>) -> Waiting {
-        let observed = self.time.advance(input.now);
-        let waiting = Waiting::of(input.facts, input.settings, self.present.as_secs() < REPORT_SECONDS);
-        (self.present, self.absent) = match waiting.absent.is_empty() {
-            true => (self.present + observed, SignedDuration::ZERO),
-            false => (SignedDuration::ZERO, self.absent + observed),
-        };
-
-        self.start.leave_out(&waiting.pods);
-        waiting
-    }
 }
 
 /// Whether a shutdown has ended that no post-check has followed yet.
@@ -187,7 +164,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     Effects { report: Some(update), has_booted, ..Effects::default() }
 }
 
-/// Returns the pods to their nodes, and then removes the policy. It stays for the pods that wait for a disk.
+/// Returns the pods to their nodes, and then removes the policy. It stays for the pods that wait.
 fn start(
     input: &Input<'_>,
     shutdown: &Shutdown,
@@ -196,11 +173,11 @@ fn start(
     mut update: Update,
 ) -> Effects {
     let Input { facts, settings, now, .. } = *input;
-    let waiting = starting.observe_waiting(input);
     let step = starting.start.step(facts, settings, now);
+    let waiting = &starting.start.waiting;
 
     let lack = Some(waiting.describe().join("; ")).filter(|lack| !lack.is_empty());
-    let state = lack.map(|lack| format!(", except those that wait for a disk ({lack})")).unwrap_or_default();
+    let state = lack.map(|lack| format!(", except those that wait for their nodes ({lack})")).unwrap_or_default();
     update.1.message.extend(["; letting the applications start", &state]);
     if let Some(awaited) = without.filter(|_| step != StartStep::Wait) {
         notices::of_forced_start(input, shutdown, awaited, &mut update);
@@ -208,16 +185,15 @@ fn start(
 
     let mut effects = Effects { has_booted: true, ..Effects::default() };
     match step {
-        StartStep::Bind(bindings) => {
-            notify_of_refusals(input, &starting.start.refused, &mut update);
-            effects.bindings = bindings;
-        }
+        StartStep::Bind(bindings) => effects.bindings = bindings,
         StartStep::Wait => {}
-        StartStep::Lift if !waiting.pods.is_empty() => {
-            if waiting.is_lasting || starting.absent.as_secs() >= ABSENCE_SECONDS {
-                notices::of_waiting_pods(input, &waiting, &mut update);
-                (effects.release, effects.has_booted) = (Some((shutdown.since, waiting.pattern())), false);
-            }
+        StartStep::Hold => {
+            notices::of_waiting_pods(input, waiting, &mut update);
+            (effects.release, effects.has_booted) = (Some((shutdown.since, waiting.pattern())), false);
+        }
+        StartStep::Unreadable(source) => {
+            alert(input, &mut update, "applications cannot start", format!("the service cannot read {source}"));
+            effects.has_booted = false;
         }
         StartStep::Lift => {
             if now >= after(*starting.lifting_since.get_or_insert(now), LIFT_SECONDS) {
@@ -231,14 +207,6 @@ fn start(
 
     effects.starting = (!shutdown.is_starting && effects.lift.is_none()).then_some(shutdown.since);
     Effects { report: Some(update), ..effects }
-}
-
-fn notify_of_refusals(input: &Input<'_>, refused: &[StoppedPod], update: &mut Update) {
-    if !refused.is_empty() {
-        let names = list(refused.iter().map(StoppedPod::display_name), MAX_NAMES);
-        let cause = format!("unless you return them within a few minutes, these can start on another node: {names}");
-        alert(input, update, "the service cannot return pods to their nodes", cause);
-    }
 }
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {

@@ -49,8 +49,7 @@ pub struct Rules {
     needed: BTreeSet<String>,
     /// Patterns for single pods that it may not bind in any case, because they would take the room of stopped pods.
     waiting: BTreeSet<String>,
-    /// The service's namespace, if the service examines hosts. It can then release all pods but those that lack a disk, with
-    /// two keys of its ConfigMap.
+    /// The service's namespace, if its ConfigMap exists. Two keys of that release all pods but those that wait.
     service: Option<String>,
 }
 
@@ -96,7 +95,7 @@ impl Rules {
             }
         }
 
-        let service = (!facts.host_records(settings).0.is_empty()).then(|| settings.namespace.clone());
+        let service = facts.config_map(settings, STATE_CONFIG_MAP).is_some().then(|| settings.namespace.clone());
         Self { since, spared: spared.namespaces.keys().cloned().collect(), mixed, stopped, needed, waiting, service }
     }
 
@@ -171,7 +170,8 @@ impl Rules {
 /// Whether the pod was pending for a lack of room before the shutdown. Once there is room, it is pending because the policy of
 /// an earlier command denies it, although it replaces no stopped pod.
 fn waits_for_room(pod: &Pod, record: &StoppedPods) -> bool {
-    let lacks_room = |message: &str| message.contains("Insufficient ") || message.contains("Too many pods");
+    let lacks_room =
+        |message: &str| ["Insufficient ", "Too many pods", "free ports"].iter().any(|lack| message.contains(lack));
     let is_denied = pod.node_name.is_none() && pod.conditions.iter().any(|one| one.message.contains(SHUTDOWN_POLICY));
     (pod.unschedulable().is_some_and(lacks_room) || is_denied)
         && !record.pods.iter().any(|stopped| stopped.is_succeeded_by(pod))

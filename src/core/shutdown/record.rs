@@ -22,14 +22,18 @@ pub(super) const fn empty(since: Timestamp) -> StoppedPods {
 /// The record for a command that follows an unfinished shutdown. Once the service has let the scheduler place pods, those that
 /// run may have moved since, and are recorded again.
 pub(super) fn continued(record: StoppedPods, since: Timestamp, facts: &Facts, settings: &Settings) -> StoppedPods {
-    let state = facts.config_map(settings, names::STATE_CONFIG_MAP);
-    let released = state.and_then(|map| map.data.get(names::STATE_SHUTDOWN_RELEASED_KEY)?.parse().ok());
-    if released != Some(record.since) {
+    if !is_partly_released(&record, facts, settings) {
         return StoppedPods { since, ..record };
     }
 
     let pods = unreturned(&record, facts).into_iter().map(|(stopped, _)| stopped.clone()).collect();
     StoppedPods { since, pods, ..record }
+}
+
+/// Whether the start has let the scheduler place the pods that do not wait.
+pub(super) fn is_partly_released(record: &StoppedPods, facts: &Facts, settings: &Settings) -> bool {
+    let state = facts.config_map(settings, names::STATE_CONFIG_MAP);
+    state.and_then(|map| map.data.get(names::STATE_SHUTDOWN_RELEASED_KEY)?.parse().ok()) == Some(record.since)
 }
 
 /// Adds those of the pods that the record lacks, while there is room. What it has is never changed, because a replacement
@@ -68,6 +72,7 @@ pub(super) fn is_recordable(pod: &Pod) -> bool {
 
 fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
     let dependencies = NodeDependencies::of(pod, facts);
+    let host_paths = host_paths(pod, facts);
     Some(StoppedPod {
         workload: pod.workload_name()?,
         name: pod.metadata.name.clone(),
@@ -75,7 +80,8 @@ fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
         template: pod.template_digest(),
         needs_node: !dependencies.is_empty(),
         data_paths: dependencies.data_paths,
-        host_paths: host_paths(pod, facts),
+        is_on_share: !host_paths.is_empty() && host_paths.iter().all(|path| facts.is_on_share(path, pod)),
+        host_paths,
     })
 }
 
@@ -86,7 +92,7 @@ pub(super) fn host_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
 }
 
 /// A plain power cycle leaves pods on a node despite its cordon and these taints. The kubelet would refuse a pod because of
-/// the others, which follow the node's conditions.
+/// the others, which follow the node's conditions. Only a service of release 0.5.0 needs the entry for the cordon.
 fn lasting_taints(node: &Node) -> BTreeSet<String> {
     let taints = node.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
     let lasting = taints.filter(|taint| Taints::Lasting.includes(taint)).map(|taint| taint.key.as_str());

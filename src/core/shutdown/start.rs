@@ -1,38 +1,47 @@
 //! Returns each pod to the node on which a shutdown stopped it, as a plain power cycle does. The service and `maint start`
 //! do that before they remove the policy.
 //!
-//! Some pods are created only when others run: the later members of an `OrderedReady` StatefulSet, and the instances of an
-//! operator. The policy stays for those for a limited time. Whatever has no node then is left to the scheduler.
+//! A pod that depends on its node starts there, or waits. The time limits only decide when the other pods are left to the
+//! scheduler, and when the user is told.
 
+mod kubelets;
 mod placement;
+mod sorting;
+mod successors;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use self::placement::{Nodes, Placement};
+use self::kubelets::Kubelets;
+use self::sorting::Sorted;
 use super::observed_time::ObservedTime;
+use super::record::is_partly_released;
 use super::spared::backends;
 use super::unread::Unread;
+use super::waiting::{Obstacle, Waiting};
 use crate::api::names::ANNOTATION_SHUTDOWN;
 use crate::api::{SourceId, StoppedPod, StoppedPods};
 use crate::config::Settings;
-use crate::facts::{Facts, Metadata, Node, Pod};
+use crate::facts::{Facts, Metadata, Pod};
 use crate::post_check::PodStatuses;
 use crate::text::list;
 
 pub(super) use placement::needs_scheduler;
+pub(super) use successors::unreturned;
 
-/// How long the start waits for the next pod, and for all of them.
+/// How long the start waits for the next pod, and for all of them, before the scheduler may place the others.
 const IDLE_SECONDS: i64 = 180;
 const TOTAL_SECONDS: i64 = 600;
 /// How long the first pods wait for a webhook that the later ones need.
 const INJECTOR_SECONDS: i64 = 120;
 /// The most Bindings in one step.
 const MAX_BINDINGS: usize = 12;
-/// How often a Binding is sent for a pod that also works on another node.
+/// After so many Bindings, a pod counts as refused.
 const MAX_ATTEMPTS: usize = 5;
+/// The time between the further Bindings of a refused pod that waits.
+const RETRY_SECONDS: i64 = 30;
 /// The most names in a line of progress.
 const MAX_NAMES: usize = 5;
 
@@ -63,42 +72,58 @@ pub enum StartStep {
     Bind(Vec<Binding>),
     /// Reads again after a pause.
     Wait,
+    /// Keeps the policy for [`Start::waiting`], lets the scheduler place all other pods, and tells the user.
+    Hold,
+    /// Keeps the policy, and tells the user that this source has been unreadable for minutes.
+    Unreadable(String),
     /// Removes the policy.
     Lift,
 }
 
-/// The state of one start. It has only time limits and counts, so another process can continue at any step.
+/// The state of one start. Another process can continue at any step, and then observes the nodes and the time anew.
 #[derive(Debug, Clone, Default)]
 pub struct Start {
+    /// Whether it is that of `maint start`, which does not wait for the examination of the hosts.
+    is_by_user: bool,
     time: ObservedTime,
-    /// The time that the steps have observed in all, and since a pod last returned.
-    total: SignedDuration,
-    idle: SignedDuration,
-    /// The pods that must not start yet.
-    left_out: Vec<StoppedPod>,
-    /// The lowest number of recorded pods that had not returned.
-    fewest_vacant: Option<usize>,
-    /// By the UID of a pending pod, how many Bindings were sent.
-    attempts: BTreeMap<String, usize>,
+    /// The time in which the steps have had their facts.
+    elapsed: SignedDuration,
+    /// What `elapsed` was when a pod last returned, and at the last [`StartStep::Hold`].
+    returned_at: SignedDuration,
+    held_at: SignedDuration,
+    /// For how long a source has been unreadable.
+    unread: SignedDuration,
+    kubelets: Kubelets,
+    /// The lowest number of pods that had not returned.
+    fewest_unreturned: Option<usize>,
+    /// By the UID of a pending pod, how many Bindings were sent, and what `elapsed` was at the last.
+    attempts: BTreeMap<String, (usize, SignedDuration)>,
     /// What the last step did or waited for.
     pub progress: String,
-    /// The pods that depend on their nodes and have not returned, as of the last step.
-    pub not_returned: Vec<StoppedPod>,
-    /// Those of them whose Bindings keep failing, as when a replacement is newer than the service's right.
-    pub refused: Vec<StoppedPod>,
+    /// The pods that wait, as of the last step.
+    pub waiting: Waiting,
+    /// Those that the user has released.
+    pub released: Waiting,
 }
 
 impl Start {
     /// The sources that each step reads. The target's pods are all pods.
-    pub const SOURCES: [SourceId; 7] = [
+    pub const SOURCES: [SourceId; 9] = [
         SourceId::Nodes,
+        SourceId::Leases,
         SourceId::ConfigMaps,
         SourceId::TargetPods,
+        SourceId::ReplicaSets,
         SourceId::StatefulSets,
         SourceId::PersistentVolumes,
         SourceId::MutatingWebhooks,
         SourceId::WebhookServices,
     ];
+
+    /// The start of `maint start`.
+    pub fn by_user() -> Self {
+        Self { is_by_user: true, ..Self::default() }
+    }
 
     /// The source that the caller may not read, if any. Waiting would not help.
     pub fn forbidden(facts: &Facts) -> Option<Unread> {
@@ -108,28 +133,49 @@ impl Start {
     /// Decides the next step.
     pub fn step(&mut self, facts: &Facts, settings: &Settings, now: Timestamp) -> StartStep {
         let observed = self.time.advance(now);
-        (self.total, self.idle) = (self.total + observed, self.idle + observed);
-
         let record = facts.stopped_pods(settings).filter(|record| !record.pods.is_empty());
-        if (record.is_none() && facts.config_maps.known().is_some()) || self.total.as_secs() >= TOTAL_SECONDS {
+        if record.is_none() && facts.config_maps.known().is_some() {
             return StartStep::Lift;
         }
 
         match (record, Unread::of_start(facts).next()) {
-            (Some(record), None) => self.return_pods(&record, facts, settings),
-            (_, unread) => {
-                self.idle = SignedDuration::ZERO;
-                self.wait(format!("waiting to read {}", list(unread, 1)))
+            (Some(record), None) => {
+                (self.elapsed, self.unread) = (self.elapsed + observed, SignedDuration::ZERO);
+                self.kubelets.observe(observed, facts, settings);
+                self.return_pods(&record, facts, settings)
+            }
+            (record, unread) => {
+                self.unread += observed;
+                if self.unread.as_secs() < TOTAL_SECONDS {
+                    self.wait(format!("waiting to read {}", list(unread, 1)))
+                } else if record.is_some_and(|record| !record.pods.iter().any(StoppedPod::uses_node)) {
+                    StartStep::Lift
+                } else {
+                    StartStep::Unreadable(list(unread, 1))
+                }
             }
         }
     }
 
-    /// Leaves these pods out of the next steps. A pod that no longer is gets the whole time.
-    pub fn leave_out(&mut self, pods: &[StoppedPod]) {
-        if self.left_out.iter().any(|pod| !pods.contains(pod)) {
-            (self.total, self.idle, self.fewest_vacant) = (SignedDuration::ZERO, SignedDuration::ZERO, None);
-        }
-        self.left_out = pods.to_vec();
+    /// Lets the pods that wait now start without their disks, or on any node. Only a user may decide that.
+    pub fn release(&mut self) {
+        self.released.0.append(&mut self.waiting.0);
+    }
+
+    fn is_released(&self, stopped: &StoppedPod) -> bool {
+        self.released.pods().any(|released| released == stopped)
+    }
+
+    fn attempts(&self, pod: &Pod) -> (usize, SignedDuration) {
+        self.attempts.get(&pod.metadata.uid).copied().unwrap_or_default()
+    }
+
+    fn is_refused(&self, pod: &Pod) -> bool {
+        self.attempts(pod).0 >= MAX_ATTEMPTS
+    }
+
+    fn seconds_since(&self, earlier: SignedDuration) -> i64 {
+        (self.elapsed - earlier).as_secs()
     }
 
     fn wait(&mut self, progress: String) -> StartStep {
@@ -139,119 +185,77 @@ impl Start {
 
     fn return_pods(&mut self, record: &StoppedPods, facts: &Facts, settings: &Settings) -> StartStep {
         crate::mutant!(ReturnsNoPods => return StartStep::Lift);
-        let mut vacant = vacant(record, facts);
-        vacant.retain(|stopped| !self.left_out.contains(stopped));
-        if self.fewest_vacant.is_none_or(|fewest| vacant.len() < fewest) {
-            (self.fewest_vacant, self.idle) = (Some(vacant.len()), SignedDuration::ZERO);
+        let mut pairs = unreturned(record, facts);
+        successors::add_rollouts(&mut pairs, record, facts);
+        if self.fewest_unreturned.is_none_or(|fewest| pairs.len() < fewest) {
+            (self.fewest_unreturned, self.returned_at) = (Some(pairs.len()), self.elapsed);
         }
-        let successors = successors(&vacant, facts);
-        let replaced = successors.iter().filter(|(stopped, pod)| pod.is_some() || is_expected(stopped, facts));
-        self.not_returned = replaced.map(|(stopped, _)| *stopped).filter(|one| one.needs_node).cloned().collect();
 
-        if self.idle.as_secs() >= IDLE_SECONDS {
-            return StartStep::Lift;
-        }
-        let has_late_pods = successors.iter().any(|(stopped, pod)| pod.is_none() && is_expected(stopped, facts));
-        if let Some(webhook) = unready_injector(facts, settings).filter(|_| has_late_pods)
-            && self.total.as_secs() < INJECTOR_SECONDS
+        if self.elapsed.as_secs() < INJECTOR_SECONDS
+            && pairs.iter().any(|(_, pod)| pod.is_none())
+            && let Some(webhook) = unready_injector(facts, settings)
         {
-            self.idle = SignedDuration::ZERO;
+            self.returned_at = self.elapsed;
             return self.wait(format!("waiting for the backend of webhook {webhook}"));
         }
 
-        self.place(record, &successors, facts)
-    }
-
-    fn place(&mut self, record: &StoppedPods, successors: &[(&StoppedPod, Option<&Pod>)], facts: &Facts) -> StartStep {
-        let nodes = Nodes::of(record, facts);
-        let (mut room, mut bindings) = (nodes.room(facts), Vec::new());
-        let (mut awaited, mut left) = (Vec::new(), BTreeSet::new());
-        self.refused.clear();
-        for &(stopped, pod) in successors {
-            let attempts = pod.and_then(|pod| self.attempts.get(&pod.metadata.uid)).copied().unwrap_or(0);
-            match (nodes.placement(stopped, pod, &mut room, facts), pod) {
-                (Placement::Now, Some(pod)) if stopped.needs_node || attempts < MAX_ATTEMPTS => {
-                    self.refused.extend((attempts >= MAX_ATTEMPTS).then(|| stopped.clone()));
-                    let (pod, node) = (pod.metadata.clone(), stopped.node.clone());
-                    bindings.push((attempts, Binding { pod, node, since: record.since }));
-                }
-                (Placement::Later, _) => awaited.push(stopped),
-                (_, Some(_)) => drop(left.insert(&stopped.workload)),
-                (_, None) => {}
-            }
+        let sorted = sorting::sort(self, pairs, record, facts, settings);
+        self.waiting.clone_from(&sorted.waiting);
+        if let Some(step) = self.bind(&sorted, record.since) {
+            return step;
         }
 
-        if !bindings.is_empty() {
-            // Bindings that keep failing must not keep the others from being sent.
-            bindings.sort_by_key(|(attempts, _)| *attempts);
-            self.progress = format!("returning pods to their nodes: {} left", bindings.len());
-            let next: Vec<Binding> = bindings.into_iter().take(MAX_BINDINGS).map(|(_, binding)| binding).collect();
-            for binding in &next {
-                *self.attempts.entry(binding.pod.uid.clone()).or_default() += 1;
-            }
-            return StartStep::Bind(next);
+        let awaited = self.awaited(&sorted, is_partly_released(record, facts, settings));
+        if !awaited.is_empty() {
+            return self.wait(format!("waiting to start {}", list(awaited, MAX_NAMES)));
         }
 
-        // The pods that are left to the scheduler wait for the policy's removal, so only data and devices justify that.
-        // The later members of their own sets cannot be created before it anyway.
-        awaited.retain(|stopped| left.is_empty() || (stopped.needs_node && !left.contains(&stopped.workload)));
-        if awaited.is_empty() {
-            return StartStep::Lift;
+        crate::mutant!(ReleasesWaitingPods => return StartStep::Lift);
+        self.held_at = self.elapsed;
+        if self.waiting.is_empty() { StartStep::Lift } else { StartStep::Hold }
+    }
+
+    fn bind(&mut self, sorted: &Sorted<'_>, since: Timestamp) -> Option<StartStep> {
+        // A hold precedes each further attempt, so that refused pods cannot prevent it.
+        let may_retry = |last: SignedDuration| last < self.held_at && self.seconds_since(last) >= RETRY_SECONDS;
+        let mut due = sorted.admitted.clone();
+        due.retain(|(_, pod)| !self.is_refused(pod) || may_retry(self.attempts(pod).1));
+        if due.is_empty() {
+            return None;
         }
-        let name = |stopped: &&StoppedPod| format!("{} on {}", stopped.display_name(), stopped.node);
-        self.wait(format!("waiting to start {}", list(awaited.iter().map(name), MAX_NAMES)))
-    }
-}
 
-fn vacant<'r>(record: &'r StoppedPods, facts: &Facts) -> Vec<&'r StoppedPod> {
-    record.occupancy(facts.target_pods.valid().filter(|pod| !pod.is_terminating())).vacant
-}
+        // Bindings that keep failing must not keep the others from being sent.
+        due.sort_by_key(|(_, pod)| self.attempts(pod).0);
+        self.progress = format!("returning pods to their nodes: {} left", due.len());
 
-/// The recorded pods that have not returned and may still do so, each with its pending replacement if there is one.
-pub(super) fn unreturned<'r, 'a>(record: &'r StoppedPods, facts: &'a Facts) -> Vec<(&'r StoppedPod, Option<&'a Pod>)> {
-    let is_known = facts.target_pods.known().is_some() && facts.stateful_sets.known().is_some();
-    let mut pairs = successors(&vacant(record, facts), facts);
-    pairs.retain(|(stopped, pod)| !is_known || pod.is_some() || is_expected(stopped, facts));
-    pairs
-}
-
-/// Pairs each recorded pod with a pending replacement, preferably one with the same template.
-fn successors<'r, 'a>(vacant: &[&'r StoppedPod], facts: &'a Facts) -> Vec<(&'r StoppedPod, Option<&'a Pod>)> {
-    let mut pending: Vec<&Pod> =
-        facts.target_pods.valid().filter(|pod| pod.node_name.is_none() && pod.is_recreated()).collect();
-    let mut pairs: Vec<_> = vacant.iter().map(|stopped| (*stopped, None)).collect();
-
-    // While a workload has too few replacements, they go to the nodes that can take them.
-    pairs.sort_by_key(|(stopped, _)| facts.nodes.named(&stopped.node).is_none_or(Node::is_unavailable));
-
-    for is_exact in [true, false] {
-        for (stopped, successor) in pairs.iter_mut().filter(|(_, successor)| successor.is_none()) {
-            let fits = |pod: &&Pod| {
-                // Each replacement of a DaemonSet is for one node.
-                let is_for_other_node = pod.is_controlled_by("DaemonSet") && !pod.placement.names_only(&stopped.node);
-                stopped.is_succeeded_by(pod)
-                    && !is_for_other_node
-                    && (!is_exact || pod.template_digest() == stopped.template)
-            };
-            *successor = pending.iter().position(fits).map(|at| pending.remove(at));
+        let mut bindings = Vec::new();
+        for (stopped, pod) in due.into_iter().take(MAX_BINDINGS) {
+            let attempts = self.attempts(pod).0.saturating_add(1);
+            self.attempts.insert(pod.metadata.uid.clone(), (attempts, self.elapsed));
+            bindings.push(Binding { pod: pod.metadata.clone(), node: stopped.node.clone(), since });
         }
-    }
-    pairs
-}
-
-/// Whether a replacement will be created, although there is none yet.
-fn is_expected(stopped: &StoppedPod, facts: &Facts) -> bool {
-    let mut pods = facts.target_pods.valid().filter(|pod| stopped.is_succeeded_by(pod) && !pod.is_finished());
-    if !stopped.keeps_name() {
-        return pods.any(|pod| pod.is_terminating() && stopped.is_occupied_by(pod));
+        Some(StartStep::Bind(bindings))
     }
 
-    let workload = &stopped.workload;
-    let is_desired = workload.kind != "StatefulSet" || {
-        let set = facts.stateful_sets.named(&workload.namespace, &workload.name);
-        set.is_some_and(|set| set.members_above(&stopped.name).is_some())
-    };
-    is_desired && pods.all(Pod::is_terminating)
+    /// The pods that are likely to return soon, each with its obstacle. `was_held` if any process has had a hold, so that
+    /// the effects of the boot have had their time.
+    fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> Vec<String> {
+        let has_time =
+            self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;
+        let is_awaited = |obstacle: &Obstacle| match obstacle {
+            // These have their own time limits.
+            Obstacle::HostNotExamined | Obstacle::NodeSilent { is_lasting: false } => true,
+            _ => has_time && (obstacle.is_brief() || (obstacle.follows_boot() && !was_held)),
+        };
+
+        // Only a pod that waits justifies a delay of those that are left to the scheduler.
+        let late = sorted.late.iter().map(|(stopped, obstacle)| (*stopped, obstacle));
+        let late = late.filter(|(_, obstacle)| !sorted.has_left_pods || obstacle.is_absence());
+        let waiting = sorted.waiting.0.iter().map(|(stopped, obstacle)| (stopped, obstacle));
+
+        let awaited = waiting.chain(late).filter(|(_, obstacle)| is_awaited(obstacle));
+        awaited.map(|(one, obstacle)| format!("{} ({})", one.display_name(), obstacle.describe(&one.node))).collect()
+    }
 }
 
 /// The name of a webhook that changes new pods and fails open, and whose backend has not become Ready yet.

@@ -111,7 +111,12 @@ fn waves(plan: &Plan<'_>) -> Vec<String> {
 }
 
 fn policy_of(since: jiff::Timestamp) -> ShutdownPolicy {
-    ShutdownPolicy { uid: "uid-policy".to_owned(), resource_version: "1".to_owned(), since: Some(since) }
+    ShutdownPolicy {
+        uid: "uid-policy".to_owned(),
+        resource_version: "1".to_owned(),
+        since: Some(since),
+        has_parameter: true,
+    }
 }
 
 /// The record of the pods that a shutdown of this cluster stops.

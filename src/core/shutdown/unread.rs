@@ -68,6 +68,8 @@ impl Unread {
             Self::required(SourceId::Nodes, &facts.nodes),
             Self::required(SourceId::TargetPods, &facts.target_pods),
             Self::required(SourceId::StatefulSets, &facts.stateful_sets),
+            Self::failed(SourceId::Leases, &facts.leases),
+            Self::failed(SourceId::ReplicaSets, &facts.replica_sets),
             Self::failed(SourceId::PersistentVolumes, &facts.persistent_volumes),
             Self::failed(SourceId::MutatingWebhooks, &facts.mutating_webhooks),
             Self::failed(SourceId::WebhookServices, &facts.webhook_services),

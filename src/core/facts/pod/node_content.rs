@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use super::host_ports::HostPorts;
 use crate::facts::{Fields, ImageName, Malformed, Shared};
 
 /// Paths that every node has for itself, or whose content need not last. Applications also keep data below `/etc`,
@@ -42,6 +43,8 @@ pub struct NodeContent {
     pub host_paths: BTreeSet<String>,
     /// The host paths of serial and USB devices.
     pub plugged_devices: BTreeSet<String>,
+    /// The ports that it reserves.
+    pub ports: HostPorts,
     /// The claims that no container can write to.
     pub unwritten_claims: BTreeSet<String>,
     /// It gets devices by dynamic resource allocation.
@@ -57,6 +60,7 @@ impl NodeContent {
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
         let mut content = Self {
+            ports: HostPorts::of(spec)?,
             has_resource_claims: !spec.objects("resourceClaims")?.is_empty(),
             has_pull_secrets: !spec.objects("imagePullSecrets")?.is_empty(),
             ..Self::default()

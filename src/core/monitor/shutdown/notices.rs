@@ -8,7 +8,7 @@ use crate::facts::Observation;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
 use crate::notification::{self, Notification};
-use crate::shutdown::{NO_LONGER_SAFE, Waiting, policy, release};
+use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, policy, release};
 use crate::text::{duration, list};
 
 /// How long after the shutdown the user is told that no node has rebooted.
@@ -78,21 +78,45 @@ fn with_start(alert: Notification) -> Notification {
 
 /// Tells the user of the pods that stay stopped, while the others start.
 pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut Update) {
-    let (headline, reason, remedy) = match waiting.lacks_mount() {
-        true => ("a disk is missing, and its applications stay stopped", Reason::HostMountMissing, "mount the disk"),
-        false => (
-            "a node is away, and the applications with data on it stay stopped",
-            Reason::NodeNotReady,
-            "bring the node back",
+    const HELD: &str = "applications cannot return to their nodes, and stay stopped";
+    const AWAY: &str = "a node is away, and the applications with data on it stay stopped";
+
+    let remedy = waiting.remedy();
+    let (headline, reason, advice) = match remedy {
+        Remedy::Bind => (
+            "the service cannot return applications to their nodes, so they stay stopped",
+            Reason::ClusterShutDown,
+            "the service may bind only the pods that existed at the shutdown, not those of a later rollout",
         ),
+        Remedy::MountDisk => (
+            "a disk is missing, and its applications stay stopped",
+            Reason::HostMountMissing,
+            "mount the disk, and its applications start within five minutes",
+        ),
+        Remedy::ReturnNode => {
+            (AWAY, Reason::NodeNotReady, "bring the node back, and its applications start within five minutes")
+        }
+        Remedy::Other => (HELD, Reason::ClusterShutDown, "remove the cause, and they start on their nodes"),
     };
+    let next = match remedy {
+        Remedy::Bind => NextStep::required("To start them on their nodes", command!("maint start")),
+        _ => NextStep::optional("To release them, also without their data", command!("maint start")),
+    };
+    let others = match input.facts.shutdown_policy.known() {
+        Some(policy) if !policy.has_parameter => "only the pods that return to their nodes start meanwhile",
+        _ => "the other applications may start",
+    };
+
     let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
         .lines(waiting.describe())
-        .line(format!("{remedy}, and its applications start within five minutes"))
-        .line(format!("the other applications may start, so {NO_LONGER_SAFE}"))
+        .line(advice)
+        .line(format!("{others}, so {NO_LONGER_SAFE}"))
         .reason(reason.as_str())
-        .next_step(NextStep::optional("To start them now, also without their data", command!("maint start")));
-    send_alert(input, update, headline.to_owned(), alert);
+        .next_step(next);
+
+    // A node that returns has taints for a while, which is no news.
+    let subject = if remedy == Remedy::Other { AWAY } else { headline };
+    send_alert(input, update, subject.to_owned(), alert);
 }
 
 /// Tells the user of a subject once, and then reminds.

@@ -31,7 +31,12 @@ impl Site {
         leader.mutate = |case| {
             (case.settings.image, case.settings.action.pod.enabled) = (Some("maint:1".to_owned()), true);
             (case.settings.mode, case.settings.monitor.post_check_timeout_seconds) = (crate::config::Mode::Auto, 6);
-            let value = ShutdownPolicy { uid: "uid".to_owned(), resource_version: "1".to_owned(), since: None };
+            let value = ShutdownPolicy {
+                uid: "uid".to_owned(),
+                resource_version: "1".to_owned(),
+                since: None,
+                has_parameter: true,
+            };
             case.facts.shutdown_policy = Observation::Known { value, at: now() };
         };
         let map = |name| json!({"metadata": {"name": name, "namespace": "maint"}, "data": {}});

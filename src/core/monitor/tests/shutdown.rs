@@ -12,7 +12,12 @@ fn shut_down(failure: &Value) -> Leader {
     let shutdown = json!({"by": "anna", "since": ago(100), "boots": boots, "hasPolicy": true, "failure": failure});
     leader.set_control(&json!({"shutdown": shutdown.to_string()}));
     leader.mutate = |case| {
-        let value = ShutdownPolicy { uid: "uid".to_owned(), resource_version: "1".to_owned(), since: None };
+        let value = ShutdownPolicy {
+            uid: "uid".to_owned(),
+            resource_version: "1".to_owned(),
+            since: None,
+            has_parameter: true,
+        };
         case.facts.shutdown_policy = Observation::Known { value, at: now() };
     };
     leader
@@ -228,9 +233,10 @@ fn the_user_is_told_of_a_pod_that_the_service_cannot_return() {
     }
 
     assert_eq!((leader.poll().bindings.len(), leader.notifications().len()), (1, 0));
-    assert!(!lifts_after(&mut leader, 60));
-    let text = leader.notifications().concat();
-    assert!(text.contains("can start on another node: shop/web-1") && text.contains("maint start"), "{text}");
+    assert!(!lifts_after(&mut leader, 800));
+    let sent = leader.notifications();
+    let is_it = |text: &str| text.contains("to worker2; waiting: shop/web-1") && text.contains("maint start");
+    assert!(matches!(sent[..], [only] if is_it(only)), "{sent:?}");
 }
 
 #[test]

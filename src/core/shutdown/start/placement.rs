@@ -1,88 +1,11 @@
-//! Decides whether a replacement may be bound to its predecessor's node. A Binding skips the scheduler's filters, and the
-//! kubelet fails a pod that it cannot admit.
+//! Decides whether a node would admit a pod. A Binding skips the scheduler's filters, and the kubelet fails a pod that it
+//! cannot admit.
 
-use super::is_expected;
+use std::collections::BTreeMap;
+
 use crate::api::{StoppedPod, StoppedPods};
-use crate::drain::FreeCapacity;
-use crate::facts::{Constraints, Facts, Node, Pod, TaintEffect, Taints};
-
-/// When a pod can return to its node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Placement {
-    Now,
-    /// The pod, the node or one of its devices is not there yet.
-    Later,
-    /// It is left to the scheduler, or there is no replacement.
-    Never,
-}
-
-/// The nodes, without the cordons and the taints despite which the pods ran there.
-pub(super) struct Nodes(Vec<Node>);
-
-/// What is left on the nodes. It is `None` if that is unknown; the pods did fit before.
-pub(super) type Room<'a> = Option<FreeCapacity<'a>>;
-
-impl Nodes {
-    pub(super) fn of(record: &StoppedPods, facts: &Facts) -> Self {
-        let as_seen_by_pods = |node: &Node| {
-            let mut node = node.clone();
-            if let Some(known) = record.taints.get(&node.metadata.name) {
-                node.taints.retain(|taint| taint.effect != TaintEffect::NoSchedule || !known.contains(&taint.key));
-                node.unschedulable &= !known.contains(Node::UNSCHEDULABLE_TAINT);
-            }
-            node
-        };
-        Self(facts.nodes.valid().map(as_seen_by_pods).collect())
-    }
-
-    pub(super) fn room(&self, facts: &Facts) -> Room<'_> {
-        FreeCapacity::of(&self.0, "")?.without(facts.target_pods.valid())
-    }
-
-    /// `pod` is the pending replacement, if there is one. It takes its room if it can be bound now.
-    pub(super) fn placement(
-        &self,
-        stopped: &StoppedPod,
-        pod: Option<&Pod>,
-        room: &mut Room<'_>,
-        facts: &Facts,
-    ) -> Placement {
-        let Some(node) = self.0.iter().find(|node| node.metadata.name == stopped.node) else { return Placement::Never };
-        if node.is_cordoned() || (!node.is_ready() && !stopped.needs_node) {
-            return Placement::Never;
-        }
-        let Some(pod) = pod else {
-            return if is_expected(stopped, facts) { Placement::Later } else { Placement::Never };
-        };
-
-        let constraints = Constraints::of(pod, facts);
-        let has_volumes = facts.volumes_of(pod).count() == pod.placement.lasting_claims().count();
-        // A pod that depends on its node would not work on any other, whatever its template.
-        let is_unchanged = stopped.needs_node || pod.template_digest() == stopped.template;
-        if needs_scheduler(pod).is_some() || !has_volumes || !is_unchanged || !constraints.select(node) {
-            return Placement::Never;
-        }
-
-        // A node has taints for a while after its boot, and its device plugins register one by one.
-        let is_there = |other: &&Pod| other.node_name.as_ref() == Some(&stopped.node) && !other.is_finished();
-        let neighbors = || facts.target_pods.valid().filter(is_there);
-        let is_prepared = node.is_ready()
-            && constraints.allow(node, Taints::All)
-            && pod.devices.iter().all(|device| node.devices.allocatable(device) > 0)
-            && !neighbors().any(|other| other.is_terminating() && stopped.is_succeeded_by(other));
-        if !is_prepared {
-            return Placement::Later;
-        }
-
-        let mut take_room = || match room.as_mut().zip(pod.requests) {
-            Some((room, requests)) => {
-                room.place_if(vec![(pod, requests)], facts, |_, other| other.metadata.name == stopped.node).is_empty()
-            }
-            None => true,
-        };
-        if !neighbors().any(|other| conflict(pod, other)) && take_room() { Placement::Now } else { Placement::Never }
-    }
-}
+use crate::facts::{Facts, Node, Pod, Taint, TaintEffect, Taints};
+use crate::shutdown::waiting::Obstacle;
 
 /// What only the scheduler can arrange for the pod, if anything.
 pub(in crate::shutdown) fn needs_scheduler(pod: &Pod) -> Option<&'static str> {
@@ -95,9 +18,76 @@ pub(in crate::shutdown) fn needs_scheduler(pod: &Pod) -> Option<&'static str> {
     }
 }
 
-/// Whether two pods must not share a node, because of an anti-affinity. A pod that was scheduled during the shutdown can be
-/// new there.
+/// What keeps the replacement from a node that runs, apart from its [`Room`].
+pub(super) fn obstacle(
+    stopped: &StoppedPod,
+    pod: &Pod,
+    node: &Node,
+    record: &StoppedPods,
+    facts: &Facts,
+) -> Option<Obstacle> {
+    if let Some(what) = needs_scheduler(pod) {
+        return Some(Obstacle::NeedsScheduler(what));
+    }
+    if facts.volumes_of(pod).count() != pod.placement.lasting_claims().count() {
+        return Some(Obstacle::NeedsScheduler("an unbound claim"));
+    }
+
+    // A plain power cycle leaves a pod on its node despite a cordon, and despite the taints with which it ran.
+    let is_ignored = |taint: &Taint| {
+        let is_known = record.taints.get(&stopped.node).is_some_and(|keys| keys.contains(&taint.key));
+        taint.effect == TaintEffect::NoSchedule && (is_known || taint.key == Node::UNSCHEDULABLE_TAINT)
+    };
+    let repels = |taint: &&Taint| Taints::All.includes(taint) && !is_ignored(taint) && !pod.placement.tolerates(taint);
+    if let Some(taint) = node.taints.iter().find(repels) {
+        return Some(Obstacle::Taint(taint.key.clone()));
+    }
+    if let Some(device) = pod.devices.iter().find(|device| node.devices.allocatable(device) == 0) {
+        return Some(Obstacle::Device(device.clone()));
+    }
+
+    let is_predecessor = |other: &Pod| other.is_terminating() && !other.is_finished() && stopped.is_occupied_by(other);
+    facts.target_pods.valid().any(is_predecessor).then_some(Obstacle::PredecessorTerminating)
+}
+
+/// By node, the pods that are there or have a place there.
+#[derive(Clone)]
+pub(super) struct Room<'a>(BTreeMap<&'a str, Vec<&'a Pod>>);
+
+impl<'a> Room<'a> {
+    pub(super) fn of(facts: &'a Facts) -> Self {
+        let mut room = Self(BTreeMap::new());
+        for pod in facts.target_pods.valid().filter(|pod| !pod.is_finished()) {
+            if let Some(node) = &pod.node_name {
+                room.take(pod, node);
+            }
+        }
+        room
+    }
+
+    pub(super) fn take(&mut self, pod: &'a Pod, node: &'a str) {
+        self.0.entry(node).or_default().push(pod);
+    }
+
+    /// Why the pod does not fit beside the others. If a quantity is unknown, it fits, as it did before.
+    pub(super) fn obstacle(&self, pod: &Pod, node: &Node) -> Option<Obstacle> {
+        let others = self.0.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
+        if let Some(other) = others.iter().find(|other| conflict(pod, other)) {
+            return Some(Obstacle::Conflict(other.metadata.full_name()));
+        }
+
+        let mut left = node.allocatable?;
+        for other in others {
+            left = left.combine(other.requests?, u64::saturating_sub);
+        }
+        let is_full = node.max_pods.is_some_and(|most| u64::try_from(others.len()).is_ok_and(|pods| pods >= most));
+        (is_full || !left.can_fit(pod.requests?)).then_some(Obstacle::NoRoom)
+    }
+}
+
+/// Whether two pods must not share a node. A pod that was scheduled during the shutdown can be new there.
 fn conflict(first: &Pod, second: &Pod) -> bool {
-    first.metadata.namespace == second.metadata.namespace
-        && (first.placement.avoids(&second.metadata.labels) || second.placement.avoids(&first.metadata.labels))
+    let are_kept_apart = first.metadata.namespace == second.metadata.namespace
+        && (first.placement.avoids(&second.metadata.labels) || second.placement.avoids(&first.metadata.labels));
+    are_kept_apart || first.node_content.ports.overlap(&second.node_content.ports)
 }

@@ -53,6 +53,11 @@ fn a_spared_pod_that_lacked_room_does_not_get_that_of_the_stopped_ones() {
     let rows = [
         (within("kube-system", pod("a")), ("Unschedulable", "0/3 nodes are available: 3 Insufficient memory."), true),
         (daemon("a", "exporter"), ("Unschedulable", "0/3 nodes are available: 1 Too many pods"), true),
+        (
+            daemon("a", "exporter"),
+            ("Unschedulable", "1 node(s) didn't have free ports for the requested pod ports"),
+            true,
+        ),
         (within("kube-system", pod("a")), denied, true),
         (within("kube-system", pod("a")), ("Unschedulable", "3 node(s) were unschedulable"), false),
         (with_image(pod("a"), "kube-vip"), ("Unschedulable", "3 Insufficient cpu"), false),

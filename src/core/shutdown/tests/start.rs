@@ -17,15 +17,18 @@ impl Starting {
             json!({"shutdown": shutdown.to_string(), "shutdown-pods": json!(record_of(&before.case())).to_string()});
         before.set(ConfigMaps, &[json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": data})]);
         before.set(TargetPods, &replacements.iter().cloned().map(pending).collect::<Vec<_>>());
+        before.of(SourceId::Leases).clear();
         Self { world: before, start: Start::default(), seconds: 0 }
     }
 
-    /// `wait`, `lift`, or the Bindings as `name@node`.
+    /// `wait`, `hold`, `lift`, or the Bindings as `name@node`.
     fn step(&mut self) -> String {
         let case = self.world.case();
         self.seconds += 10;
         match self.start.step(&case.facts, &case.settings, after(now(), self.seconds)) {
             StartStep::Wait => "wait".to_owned(),
+            StartStep::Hold => "hold".to_owned(),
+            StartStep::Unreadable(source) => source,
             StartStep::Lift => "lift".to_owned(),
             StartStep::Bind(bindings) => {
                 bindings.iter().map(|one| format!("{}@{}", one.pod.name, one.node)).collect::<Vec<_>>().join(" ")
@@ -33,15 +36,39 @@ impl Starting {
         }
     }
 
-    fn seconds_until_lift(&mut self) -> i64 {
+    fn seconds_until(&mut self, step: &str) -> i64 {
         let began = self.seconds + 10;
-        assert!((0..100).any(|_| self.step() == "lift"), "the policy stays");
+        assert!((0..100).any(|_| self.step() == step), "no step is {step}");
         self.seconds - began
     }
 
-    fn not_returned(&self) -> Vec<String> {
-        self.start.not_returned.iter().map(crate::api::StoppedPod::display_name).collect()
+    fn waiting(&self) -> String {
+        self.start.waiting.describe().join("\n")
     }
+}
+
+/// The Binding that returns `photos("bbbbb")`.
+const BOUND: &str = "photos-5d8f7c9b6-bbbbb@worker2";
+
+fn after_photos() -> Starting {
+    Starting::after(world(&[photos("aaaaa")]), &[photos("bbbbb")])
+}
+
+/// Makes a pod so large that `worker2` has room for only one such.
+fn make_large(world: &mut World, at: usize) {
+    node(world)["status"]["allocatable"] = json!({"cpu": "2", "memory": "1Gi", "pods": "110"});
+    world.of(TargetPods)[at]["spec"]["containers"] = json!([{"resources": {"requests": {"memory": "600Mi"}}}]);
+}
+
+fn listen(world: &mut World, at: usize) {
+    world.of(TargetPods)[at]["spec"]["containers"] = json!([{"ports": [{"hostPort": 53}]}]);
+}
+
+/// Adds a pod to `worker2`, and gives it and the replacement the same demand.
+fn add_rival(world: &mut World, demand: fn(&mut World, usize)) {
+    world.of(TargetPods).push(pod("rival"));
+    demand(world, 0);
+    demand(world, 1);
 }
 
 fn photos(suffix: &str) -> Value {
@@ -79,40 +106,148 @@ fn the_only_replacement_goes_to_the_node_that_can_take_it() {
 }
 
 #[test]
-fn a_pod_is_bound_only_where_the_kubelet_admits_it_and_no_user_has_objected() {
-    const BOUND: &str = "photos-5d8f7c9b6-bbbbb@worker2";
-    let rows: [(&str, fn(&mut World), &str); 9] = [
+fn a_pod_returns_where_the_kubelet_admits_it_unless_a_user_has_moved_it() {
+    let rows: [(&str, fn(&mut World), &str); 6] = [
         ("as before", |_| {}, BOUND),
         (
             "a new template",
             |w| w.of(TargetPods)[0]["metadata"]["labels"]["controller-revision-hash"] = json!("2"),
             BOUND,
         ),
-        ("a new cordon", |w| node(w)["spec"]["unschedulable"] = json!(true), "lift"),
-        ("a deleted node", |w| drop(w.of(Nodes).remove(1)), "lift"),
-        ("a new selector", |w| w.of(TargetPods)[0]["spec"]["nodeSelector"] = json!({"disk": "ssd"}), "lift"),
-        ("a scheduling gate", |w| w.of(TargetPods)[0]["spec"]["schedulingGates"] = json!([{"name": "a"}]), "lift"),
-        ("a node that is off", |w| node(w)["status"]["conditions"][0]["status"] = json!("Unknown"), "wait"),
-        ("the taint of a network plugin", |w| taint(w, "node.cilium.io/agent-not-ready"), "wait"),
         (
-            "a node that has become full",
+            "a new cordon",
             |w| {
-                for node in w.of(Nodes) {
-                    node["status"]["allocatable"] = json!({"cpu": "2", "memory": "1Gi", "pods": "110"});
-                }
-                let resources = json!({"requests": {"memory": "600Mi"}});
-                w.of(TargetPods)[0]["spec"]["containers"][0]["resources"] = resources.clone();
-                w.of(TargetPods).push(with(pod("new"), json!({"spec": {"containers": [{"resources": resources}]}})));
+                taint(w, "node.kubernetes.io/unschedulable");
+                node(w)["spec"]["unschedulable"] = json!(true);
             },
-            "lift",
+            BOUND,
         ),
+        (
+            "its port with another protocol",
+            |w| {
+                add_rival(w, listen);
+                w.of(TargetPods)[1]["spec"]["containers"][0]["ports"][0]["protocol"] = json!("UDP");
+            },
+            BOUND,
+        ),
+        ("a new selector", |w| w.of(TargetPods)[0]["spec"]["nodeSelector"] = json!({"disk": "ssd"}), "lift"),
+        ("scaled to zero", |w| w.of(TargetPods).clear(), "lift"),
     ];
     for (name, change, expected) in rows {
-        let mut starting = Starting::after(world(&[photos("aaaaa")]), &[photos("bbbbb")]);
+        let mut starting = after_photos();
         change(&mut starting.world);
         assert_eq!(starting.step(), expected, "{name}");
-        assert_eq!(starting.not_returned(), ["shop/photos"], "{name}");
     }
+}
+
+#[test]
+fn a_pod_with_host_data_waits_whatever_the_obstacle_until_a_user_releases_it() {
+    let rows: [(fn(&mut World), &str, i64); 8] = [
+        (|w| drop(w.of(Nodes).remove(1)), "node worker2 no longer exists", 0),
+        (|w| w.switch_off_worker("worker2"), "not Ready: worker2", 180),
+        (|w| taint(w, "node.kubernetes.io/disk-pressure"), "has the taint node.kubernetes.io/disk-pressure", 180),
+        (|w| w.of(TargetPods)[0]["spec"]["schedulingGates"] = json!([{"name": "a"}]), "a scheduling gate", 0),
+        (|w| add_rival(w, make_large), "worker2 has no room", 0),
+        (|w| add_rival(w, listen), "conflicts with pod shop/rival", 0),
+        (|_| {}, "does not accept the Binding", 50),
+        (
+            |w| {
+                let set =
+                    json!({"metadata": {"name": "photos-5d8f7c9b6", "namespace": "shop"}, "spec": {}, "status": {}});
+                w.of(ReplicaSets).push(owned_by("Deployment", "photos", set));
+                w.of(TargetPods).clear();
+            },
+            "has not been created",
+            180,
+        ),
+    ];
+    for (change, cause, seconds) in rows {
+        let mut starting = after_photos();
+        change(&mut starting.world);
+        assert_eq!(starting.seconds_until("hold"), seconds, "{cause}");
+        assert!((0..65).all(|_| starting.step() != "lift"), "{cause}");
+        let waiting = starting.waiting();
+        assert!(waiting.contains(cause) && waiting.ends_with("waiting: shop/photos"), "{waiting}");
+
+        let mut repaired = Starting { start: starting.start.clone(), seconds: starting.seconds, ..after_photos() };
+        assert!(repaired.seconds_until(BOUND) <= 30, "{cause}");
+
+        starting.start.release();
+        assert_eq!(starting.step(), "lift", "{cause}");
+        assert_eq!(starting.start.released.risks(), ["shop/photos needs node worker2, but can start on another"]);
+    }
+}
+
+#[test]
+fn a_waiting_pod_keeps_its_room_and_its_ports() {
+    for demand in [make_large, listen] {
+        let before = world(&[app("web", "aaaaa"), photos("aaaaa"), app("small", "aaaaa")]);
+        let mut starting = Starting::after(before, &[app("web", "bbbbb"), photos("bbbbb"), app("small", "bbbbb")]);
+        demand(&mut starting.world, 0);
+        demand(&mut starting.world, 1);
+        starting.world.of(TargetPods)[1]["spec"]["schedulingGates"] = json!([{"name": "a"}]);
+        assert_eq!(starting.step(), "small-5d8f7c9b6-bbbbb@worker2");
+
+        starting.world.of(TargetPods)[2]["spec"]["nodeName"] = json!("worker2");
+        assert_eq!(starting.step(), "hold");
+        assert!(starting.start.waiting.pattern().contains("shop/web-"), "{}", starting.waiting());
+
+        starting.world.of(TargetPods)[1]["spec"]["schedulingGates"] = json!([]);
+        assert_eq!(starting.step(), BOUND);
+        starting.world.of(TargetPods)[1]["spec"]["nodeName"] = json!("worker2");
+        assert_eq!(starting.step(), "lift");
+    }
+}
+
+#[test]
+fn the_new_pod_of_a_rolling_update_follows_the_old_one_but_a_further_replica_does_not() {
+    let new = with(photos("ccccc"), json!({"metadata": {"labels": {"controller-revision-hash": "2"}}}));
+    for (further, expected) in [(new, "photos-5d8f7c9b6-ccccc@worker2"), (photos("ccccc"), "lift")] {
+        let mut starting = Starting::after(world(&[photos("aaaaa")]), &[photos("bbbbb"), further]);
+        assert!(starting.step().starts_with(BOUND));
+        starting.world.of(TargetPods)[0]["spec"]["nodeName"] = json!("worker2");
+        assert_eq!(starting.step(), expected);
+    }
+}
+
+#[test]
+fn a_node_without_a_new_boot_gets_pods_only_once_it_renews_its_lease() {
+    let lease = |age| [crate::gates::testing::node_lease("worker2", age)];
+    let mut starting = after_photos();
+    starting.world.set(SourceId::Leases, &lease(5));
+    assert_eq!([(); 5].map(|()| starting.step()), ["wait", "wait", "wait", "wait", "hold"]);
+    assert_eq!(starting.waiting(), "no heartbeat from worker2 yet; waiting: shop/photos");
+
+    // Its clock is wrong.
+    starting.world.set(SourceId::Leases, &lease(9_000));
+    assert_eq!(starting.step(), BOUND);
+}
+
+#[test]
+fn the_pods_that_release_0_5_0_has_stopped_return() {
+    let control: Value = serde_json::from_str(include_str!("shut_down_by_0_5_0.json")).expect("JSON");
+    let record: Value = serde_json::from_str(control["shutdown-pods"].as_str().expect("a text")).expect("JSON");
+    let mut starting = after_photos();
+    starting.world.of(ConfigMaps)[0]["data"] = control;
+    for (node, name) in starting.world.of(Nodes).iter_mut().zip(["n1", "n2", "n3"]) {
+        node["metadata"]["name"] = json!(name);
+    }
+
+    let (mut pods, mut expected) = (Vec::new(), Vec::new());
+    for stopped in record["pods"].as_array().expect("a list") {
+        let [name, node] = ["name", "node"].map(|key| stopped[key].as_str().expect("a text"));
+        let (set, _) = name.rsplit_once('-').expect("a suffix");
+        let pod = labeled(name, json!({"pod-template-hash": set.rsplit('-').next()}));
+        pods.push(pending(within("default", owned_by("ReplicaSet", set, pod))));
+        expected.push(format!("{name}@{node}"));
+    }
+    starting.world.set(TargetPods, &pods);
+    assert_eq!((starting.step(), expected.len()), (expected.join(" "), 7));
+
+    for (pod, stopped) in starting.world.of(TargetPods).iter_mut().zip(record["pods"].as_array().expect("a list")) {
+        pod["spec"]["nodeName"] = stopped["node"].clone();
+    }
+    assert_eq!(starting.step(), "lift");
 }
 
 #[test]
@@ -124,18 +259,14 @@ fn a_pod_returns_despite_the_cordon_and_the_taint_with_which_it_ran() {
 }
 
 #[test]
-fn only_a_pod_that_needs_its_node_waits_for_it_and_not_for_ever() {
-    for (pod, seconds) in [(photos as fn(&str) -> Value, 180), (|suffix| app("web", suffix), 0)] {
-        let mut starting = Starting::after(world(&[pod("aaaaa")]), &[pod("bbbbb")]);
-        starting.world.switch_off_worker("worker2");
-        assert_eq!(starting.seconds_until_lift(), seconds);
-    }
-}
-
-#[test]
-fn a_binding_that_keeps_failing_ends_the_start() {
-    for (pod, seconds) in [(photos as fn(&str) -> Value, 180), (|suffix| app("web", suffix), 50)] {
-        assert_eq!(Starting::after(world(&[pod("aaaaa")]), &[pod("bbbbb")]).seconds_until_lift(), seconds);
+fn a_pod_without_host_data_is_left_to_the_scheduler_if_it_cannot_return() {
+    // In the last row, its Bindings fail.
+    let rows: [(fn(&mut World), i64); 3] =
+        [(|w| w.switch_off_worker("worker2"), 0), (|w| taint(w, "new"), 180), (|_| {}, 50)];
+    for (change, seconds) in rows {
+        let mut starting = Starting::after(world(&[app("web", "aaaaa")]), &[app("web", "bbbbb")]);
+        change(&mut starting.world);
+        assert_eq!(starting.seconds_until("lift"), seconds);
     }
 }
 
@@ -179,11 +310,14 @@ fn a_shutdown_without_a_record_of_its_own_ends_at_once() {
 }
 
 #[test]
-fn a_failed_read_delays_the_start_for_a_limited_time() {
-    let mut case = Starting::after(world(&[photos("aaaaa")]), &[photos("bbbbb")]).world.case();
-    case.facts.target_pods = failed(FailureKind::Timeout);
+fn a_failed_read_releases_no_pod_with_host_data() {
+    for (pod, lifts) in [(photos("aaaaa"), false), (app("web", "aaaaa"), true)] {
+        let mut case = Starting::after(world(&[pod]), &[]).world.case();
+        case.facts.target_pods = failed(FailureKind::Timeout);
 
-    let mut start = Start::default();
-    let lifts = |seconds: &i64| start.step(&case.facts, &case.settings, after(now(), *seconds)) == StartStep::Lift;
-    assert_eq!((0..1_000).step_by(10).find(lifts), Some(600));
+        let mut start = Start::default();
+        let mut step = |seconds| start.step(&case.facts, &case.settings, after(now(), seconds));
+        assert!((0..600).step_by(10).all(|seconds| step(seconds) == StartStep::Wait));
+        assert!(matches!((step(600), lifts), (StartStep::Lift, true) | (StartStep::Unreadable(_), false)));
+    }
 }

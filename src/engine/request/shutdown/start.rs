@@ -1,12 +1,14 @@
 //! Performs `maint start`: returns the pods to their nodes, removes the policy and stores the end of the shutdown.
 
 use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::DeleteParams;
-use maint_core::api::names::SHUTDOWN_POLICY;
-use maint_core::api::{Shutdown, SourceId, StoppedPod};
+use maint_core::api::names::{self, SHUTDOWN_POLICY};
+use maint_core::api::{Shutdown, SourceId};
 use maint_core::facts::{Facts, Observation};
 use maint_core::jiff::Timestamp;
 use maint_core::shutdown::{Start, StartStep, Waiting};
+use serde_json::json;
 
 use super::{POLL_INTERVAL, Shutdowns};
 use crate::client::api;
@@ -17,10 +19,8 @@ use crate::execute::{WriteError, shutdown_policy};
 pub struct Started {
     /// Whether the cluster was shut down.
     pub was_shut_down: bool,
-    /// The pods that depend on their nodes, and were left to the scheduler.
-    pub not_returned: Vec<StoppedPod>,
-    /// The disks that were missing at the last examination, and the pods that start without them.
-    pub without_disks: Option<String>,
+    /// The pods that could not return to their nodes or disks, and that the user has released.
+    pub released: Waiting,
 }
 
 /// Why `maint start` has not ended the shutdown, or may not have.
@@ -32,15 +32,27 @@ pub enum StartError {
     /// The caller may not read what shows where the pods belong. It has the source and the API server's message.
     #[error("cannot return the pods to their nodes: {0}")]
     Forbidden(String),
+    /// What shows where the pods belong has been unreadable for minutes.
+    #[error("cannot return the pods to their nodes: {0}")]
+    Unreadable(String),
+    /// The user has not released these pods.
+    #[error("some pods cannot return to their nodes, and stay stopped")]
+    Waiting(Waiting),
     /// A later `maint shutdown` has taken over.
     #[error("another shutdown has begun meanwhile, so the applications stay stopped")]
     Replaced,
 }
 
 impl Shutdowns<'_> {
-    /// Lets pods start and ends the shutdown. `show` gets each new line of progress.
-    pub async fn start(&self, show: &mut (dyn FnMut(&str) + Send)) -> Result<Started, StartError> {
-        let started = Box::pin(self.return_pods(show)).await?;
+    /// Lets pods start and ends the shutdown. `show` gets each new line of progress. `releases` decides whether the pods
+    /// that cannot return start all the same.
+    pub async fn start(
+        &self,
+        show: &mut (dyn FnMut(&str) + Send),
+        releases: &mut (dyn FnMut(&Waiting) -> bool + Send),
+        releases: &mut (dyn FnMut(&Waiting) -> bool + Send),
+    ) -> Result<Started, StartError> {
+        let started = Box::pin(self.return_pods(show, releases)).await?;
 
         // The policy goes first, because nothing looks for it once the shutdown has ended.
         let had_policy = self.lift().await?;
@@ -57,10 +69,9 @@ impl Shutdowns<'_> {
     /// Binds the replacements until the policy may be removed.
     async fn return_pods(&self, show: &mut (dyn FnMut(&str) + Send)) -> Result<Started, StartError> {
         let Some(since) = self.begin_start().await? else { return Ok(Started::default()) };
-        let mut without_disks = None;
 
         // The time limits of the start end this loop.
-        let (clock, mut start, mut shown) = (&self.requests().clock, Start::default(), String::new());
+        let (clock, mut start, mut shown) = (&self.requests().clock, Start::by_user(), String::new());
         loop {
             let facts = self.facts(&Start::SOURCES).await;
             if let Some(forbidden) = Start::forbidden(&facts) {
@@ -70,23 +81,41 @@ impl Shutdowns<'_> {
                 return Err(StartError::Replaced);
             }
 
-            without_disks = without_disks.or_else(|| Waiting::of(&facts, self.settings, false).describe_start());
             let step = start.step(&facts, self.settings, clock.now());
             if step == StartStep::Lift || matches!(facts.shutdown_policy, Observation::Absent { .. }) {
-                return Ok(Started { was_shut_down: true, not_returned: start.not_returned, without_disks });
+                return Ok(Started { was_shut_down: true, released: start.released });
             }
             if start.progress != shown {
                 shown.clone_from(&start.progress);
                 show(&shown);
             }
 
-            if let StartStep::Bind(bindings) = step {
-                // The next step repeats what has failed.
-                let requests = bindings.iter().map(shutdown_policy::bind_request).collect::<Result<_, _>>()?;
-                drop(self.send_all(requests).await);
+            match step {
+                StartStep::Bind(bindings) => {
+                    // The next step repeats what has failed.
+                    let requests = bindings.iter().map(shutdown_policy::bind_request).collect::<Result<_, _>>()?;
+                    drop(self.send_all(requests).await);
+                }
+                StartStep::Hold if releases(&start.waiting) => start.release(),
+                StartStep::Hold => {
+                    if facts.shutdown_policy.known().is_some_and(|policy| policy.has_parameter) {
+                        self.release_others(since, &start.waiting).await?;
+                    }
+                    return Err(StartError::Waiting(start.waiting));
+                }
+                StartStep::Unreadable(source) => return Err(StartError::Unreadable(source)),
+                StartStep::Wait | StartStep::Lift => {}
             }
             clock.sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Lets the scheduler place the pods that do not wait, as the service does if it runs.
+    async fn release_others(&self, since: Timestamp, waiting: &Waiting) -> Result<(), WriteError> {
+        let data =
+            json!({names::STATE_SHUTDOWN_RELEASED_KEY: since, names::STATE_SHUTDOWN_WAITING_KEY: waiting.pattern()});
+        let config_maps = api::namespaced::<ConfigMap>(&self.requests().namespace);
+        self.requests().patch(&config_maps, names::STATE_CONFIG_MAP, json!({"data": data})).await
     }
 
     /// The start time of the shutdown, if it has pods to return. The service then finishes the start if this command does

@@ -51,9 +51,19 @@ impl Person<'_> {
         self.sim.object(&ObjectKey::new(group, resource, "", SHUTDOWN_POLICY)).is_some()
     }
 
-    /// `maint start`
+    /// `maint start --yes`
     pub(crate) async fn start(&self) -> Result<bool, StartError> {
+        self.start_and_answer(true).await
+    }
+
+    /// `maint start`, with this answer to whether the pods that cannot return are released.
+    pub(crate) async fn start_and_answer(&self, releases: bool) -> Result<bool, StartError> {
         let shutdowns = Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings };
-        Ok(shutdowns.start(&mut |_| {}).await?.was_shut_down)
+        Ok(shutdowns.start(&mut |_| {}, &mut |_| releases).await?.was_shut_down)
+    }
+
+    /// Whether a notification has had this text.
+    pub(crate) fn was_told(&self, part: &str) -> bool {
+        self.sim.mail.notifications().iter().any(|(_, text)| text.contains(part))
     }
 }

@@ -1,0 +1,164 @@
+//! The pods that a start keeps pending, and what keeps each from its node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::pod_names::{of_successor, one_of};
+use crate::api::StoppedPod;
+use crate::text::list;
+
+/// The most pods or mounts that a line names.
+const MAX_NAMES: usize = 10;
+/// The most causes that are described.
+const MAX_LINES: usize = 10;
+
+/// Why a pod cannot return to its node now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    NodeDeleted,
+    NodeNotReady,
+    /// The node's status says Ready, but its kubelet has not been seen to renew its Lease.
+    NodeSilent {
+        is_lasting: bool,
+    },
+    MissingDisk {
+        mounts: Vec<String>,
+        is_lasting: bool,
+    },
+    HostNotExamined,
+    /// The key of a taint that the node did not have at the shutdown.
+    Taint(String),
+    /// A device whose plugin has not registered.
+    Device(String),
+    NotCreated,
+    /// It is created only when another pod of its workload runs, which waits.
+    EarlierMember,
+    PredecessorTerminating,
+    /// What only the scheduler can arrange.
+    NeedsScheduler(&'static str),
+    NoRoom,
+    /// The pod that has one of its host ports, or that an anti-affinity separates from it.
+    Conflict(String),
+    /// It would take the place of a pod that returns later.
+    Reserved,
+    /// Its Bindings keep failing, as when it is newer than the service's right.
+    Refused,
+}
+
+impl Obstacle {
+    /// Whether it is common in the first minutes after a boot, and then ends by itself.
+    pub(super) const fn follows_boot(&self) -> bool {
+        matches!(
+            self,
+            Self::NodeNotReady | Self::Taint(_) | Self::Device(_) | Self::MissingDisk { is_lasting: false, .. }
+        )
+    }
+
+    /// Whether it is a normal step of a start.
+    pub(super) const fn is_brief(&self) -> bool {
+        matches!(
+            self,
+            Self::NodeSilent { is_lasting: false }
+                | Self::HostNotExamined
+                | Self::NotCreated
+                | Self::PredecessorTerminating
+        )
+    }
+
+    pub(super) const fn is_absence(&self) -> bool {
+        matches!(self, Self::NodeNotReady | Self::NodeSilent { .. })
+    }
+
+    pub(super) fn describe(&self, node: &str) -> String {
+        match self {
+            Self::NodeDeleted => format!("node {node} no longer exists"),
+            Self::NodeNotReady => format!("not Ready: {node}"),
+            Self::NodeSilent { .. } => format!("no heartbeat from {node} yet"),
+            Self::MissingDisk { mounts, .. } => format!("missing or read-only: {} on {node}", list(mounts, MAX_NAMES)),
+            Self::HostNotExamined => format!("the disks of {node} have not been examined yet"),
+            Self::Taint(key) => format!("{node} has the taint {key}"),
+            Self::Device(name) => format!("{node} offers no {name}"),
+            Self::NotCreated => format!("the pod for {node} has not been created yet"),
+            Self::EarlierMember => "another pod of the workload must start first".to_owned(),
+            Self::PredecessorTerminating => format!("the old pod on {node} is still terminating"),
+            Self::NeedsScheduler(what) => {
+                format!("maint cannot bind a pod with {what}, so cordon all nodes but {node} before you release it")
+            }
+            Self::NoRoom => format!("{node} has no room"),
+            Self::Conflict(pod) => format!("a host port or an anti-affinity conflicts with pod {pod} on {node}"),
+            Self::Reserved => format!("the room on {node} is kept for a pod with data there"),
+            Self::Refused => format!("the API server does not accept the Binding to {node}"),
+        }
+    }
+}
+
+/// What the user can do for the waiting pods. The first that applies is notified.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Remedy {
+    /// Return them with an administrator's rights.
+    Bind,
+    /// Mount a disk.
+    MountDisk,
+    /// Bring a node back.
+    ReturnNode,
+    /// Remove another obstacle.
+    Other,
+}
+
+/// The stopped pods that only a user may leave to the scheduler.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Waiting(pub(super) Vec<(StoppedPod, Obstacle)>);
+
+impl Waiting {
+    /// Whether no pod waits.
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn pods(&self) -> impl Iterator<Item = &StoppedPod> {
+        self.0.iter().map(|(stopped, _)| stopped)
+    }
+
+    /// A regular expression for `NAMESPACE/NAME` of their replacements.
+    pub fn pattern(&self) -> String {
+        one_of(&self.pods().map(of_successor).collect::<BTreeSet<_>>())
+    }
+
+    /// What the user should do first.
+    pub fn remedy(&self) -> Remedy {
+        let remedies = self.0.iter().map(|(_, obstacle)| match obstacle {
+            Obstacle::Refused => Remedy::Bind,
+            Obstacle::MissingDisk { .. } => Remedy::MountDisk,
+            _ if obstacle.is_absence() => Remedy::ReturnNode,
+            _ => Remedy::Other,
+        });
+        remedies.min().unwrap_or(Remedy::Other)
+    }
+
+    /// A line for each cause, with its pods.
+    pub fn describe(&self) -> Vec<String> {
+        let mut causes = BTreeMap::<String, BTreeSet<String>>::new();
+        for (stopped, obstacle) in &self.0 {
+            causes.entry(obstacle.describe(&stopped.node)).or_default().insert(stopped.display_name());
+        }
+
+        let more = (causes.len() > MAX_LINES).then(|| format!("and {} more", causes.len() - MAX_LINES));
+        let lines = causes.iter().map(|(cause, pods)| format!("{cause}; waiting: {}", list(pods, MAX_NAMES)));
+        lines.take(MAX_LINES).chain(more).collect()
+    }
+
+    /// A sentence for each pod that its release can harm.
+    pub fn risks(&self) -> Vec<String> {
+        let risk = |(stopped, obstacle): &(StoppedPod, Obstacle)| {
+            let (name, node) = (stopped.display_name(), &stopped.node);
+            match obstacle {
+                Obstacle::MissingDisk { mounts, .. } => {
+                    Some(format!("{name} starts without {} on {node}", list(mounts, MAX_NAMES)))
+                }
+                _ if stopped.needs_node => Some(format!("{name} needs node {node}, but can start on another")),
+                _ if obstacle.is_absence() => Some(format!("{name} can start without its disk on {node}")),
+                _ => None,
+            }
+        };
+        self.0.iter().filter_map(risk).collect()
+    }
+}
