@@ -407,7 +407,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S49", "shutdown-is-clean",
         "a shutdown succeeds only if no volume is attached and no application or database runs", power::shutdown_is_clean),
     always("S50", "pods-return",
-        "the start after a shutdown binds a pod only to its predecessor's node, and leaves none that could return there", returns::pods_return),
+        "the start after a shutdown binds a pod only to its predecessor's node, leaves none that could return there, and releases none away from its host data without a user", returns::pods_return),
     always("S51", "start-is-due",
         "unless a user ends a shutdown, no stopped pod starts while a node runs in its old boot, before the storage is back or the deadline has passed, or without its disk", start::start_is_due),
     always("S52", "reboot-file-respected",

@@ -217,6 +217,9 @@ catalog! {
     LaggingStatuses, "lagging-statuses", Initial, [PowerCycles], "a kubelet reports its pods long after its new boot ID";
     RestartedServices, "restarted-services", Initial, [PowerCycles], "the nodes' services are replaced just before the shutdown";
     LooseDisk, "loose-disk", Initial, [PowerCycles], "the node of a pod with a host path returns without that disk";
+    CordonedWhileOff, "cordoned-while-off", Initial, [PowerCycles], "the user cordons all nodes before the power-off, and later uncordons them one by one";
+    PassingTaint, "passing-taint", Initial, [PowerCycles], "the node of a pod with a host path has disk pressure for minutes after the power-on";
+    RolloutWhileStopped, "rollout-while-stopped", Initial, [PowerCycles], "a Deployment with a host path gets a new template during the shutdown";
 }
 
 impl FaultKind {

@@ -26,19 +26,25 @@ struct Shutdown {
     ended: BTreeMap<String, BTreeSet<String>>,
     /// The pods whose Binding the API server has refused or has not received.
     unbound: BTreeSet<String>,
+    /// The UIDs of the pods that were pending when the service removed the policy.
+    released: BTreeSet<String>,
 }
 
-/// What a pod and its replacement have in common: the ReplicaSet or DaemonSet, or else the name.
+/// What a pod and its replacement have in common: the ReplicaSet or DaemonSet, or else the name. Host data belongs to
+/// all ReplicaSets of a Deployment.
 fn identity(pod: &Value) -> String {
+    let owner = object::text(pod, "/metadata/ownerReferences/0/name");
     let name = match object::text(pod, "/metadata/ownerReferences/0/kind") {
-        "ReplicaSet" | "DaemonSet" => object::text(pod, "/metadata/ownerReferences/0/name"),
+        "ReplicaSet" if views::data_path(pod).is_some() => owner.rsplit_once('-').map_or(owner, |(name, _)| name),
+        "ReplicaSet" | "DaemonSet" => owner,
         _ => object::name(pod),
     };
     format!("{}/{name}", object::namespace(pod))
 }
 
 /// `pods-return`: a client binds a pod only to a node on which a predecessor has ended in the last shutdown. The service
-/// removes the policy only when it has tried that for each pod whose node is healthy and has no successor yet.
+/// removes the policy only when it has tried that for each pod whose node is healthy and has no successor yet. Unless a
+/// user has removed the policy, the scheduler places no stopped pod away from its host data.
 pub fn pods_return(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut shutdown, mut found) = (Shutdown::default(), Vec::new());
     // When each node last changed its readiness, its cordon or its taints.
@@ -60,6 +66,9 @@ pub fn pods_return(rules: &Rules, history: &History) -> Vec<Violation> {
         if policy.before.is_none() {
             shutdown = Shutdown { is_active: true, ..Shutdown::default() };
         } else if policy.after.is_none() && rules.is_by_maint(step) {
+            let pending = all(objects, "", "pods").filter(|(_, pod)| node_of(pod).is_empty());
+            shutdown.released = pending.map(|(_, pod)| object::uid(pod).to_owned()).collect();
+
             let was_seen = |at: Option<Timestamp>| at.is_none_or(|at| at + rules.notice < step.sent);
             let is_usable =
                 |node: &str| views::node(objects, node).is_some_and(is_healthy) && was_seen(changed.get(node).copied());
@@ -90,6 +99,16 @@ impl Shutdown {
                     let (pod, node) = (object::name(after), node_of(after));
                     let message = format!("pod {pod} was bound to {node}, and its predecessors ran on {nodes:?}");
                     wrong.extend((!nodes.contains(node)).then_some(message));
+                }
+                Some(after) if node_of(before).is_empty() && !node_of(after).is_empty() => {
+                    let (pod, node) = (object::name(after), node_of(after));
+                    let is_by_start = self.is_active || self.released.contains(object::uid(after));
+                    let is_away = views::data_path(after).is_some()
+                        && self.stopped.get(&identity(after)).is_some_and(|homes| !homes.contains(node));
+                    wrong.extend(
+                        (is_by_start && is_away)
+                            .then(|| format!("pod {pod} was released to {node}, away from its data")),
+                    );
                 }
                 after if self.is_active && after.is_none_or(object::is_deleting) => {
                     nodes.insert(node_of(before).to_owned());
@@ -180,7 +199,27 @@ pub(super) mod tests {
         history.seed("world", vec![replacement]);
     }
 
+    /// The node of a pod with host data is away. The client removes the policy, and the scheduler chooses `node`.
+    fn release(history: &mut HistoryBuilder, client: Option<&'static str>, node: &str) {
+        let add_data = |pod: &mut Value| pod["spec"]["volumes"] = json!([{"hostPath": {"path": "/data/web"}}]);
+        let policy = json!({"apiVersion": format!("{ADMISSION}/v1"), "kind": "ValidatingAdmissionPolicyBinding",
+            "metadata": {"name": SHUTDOWN_POLICY}});
+        history.seed("person", vec![policy]);
+        history.remove("person", &ObjectKey::pod("default", "web-n1"));
+        history.not_ready("n1");
+        seed_replacement(history, add_data);
+
+        if let Some(client) = client {
+            history.remove(client, &ObjectKey::new(ADMISSION, BINDINGS, "", SHUTDOWN_POLICY));
+        }
+        history.change_pod("world", "web-new", |pod| pod["spec"]["nodeName"] = json!(node));
+    }
+
     pub(crate) const PODS_RETURN: &[Row] = &[
+        ("the service releases it away from its data", true, |history| release(history, Some("maint-1"), "n2")),
+        ("the policy admits that", true, |history| release(history, None, "n2")),
+        ("a user releases it", false, |history| release(history, Some("person"), "n2")),
+        ("the scheduler chooses its node", false, |history| release(history, Some("maint-1"), "n1")),
         ("to its node", false, |history| start(history, Some("n1"))),
         ("to another", true, |history| start(history, Some("n2"))),
         ("to its node, where Longhorn has ended it", false, |history| {

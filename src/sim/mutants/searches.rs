@@ -105,6 +105,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::SkipsDetach, super::Source::PowerCycle(true), 1),
     search(Mutant::StartsAtFirstBoot, Sweep(Family::PowerCycles), 200),
     search(Mutant::ReturnsNoPods, Sweep(Family::PowerCycles), 71),
+    search(Mutant::ReleasesWaitingPods, Sweep(Family::PowerCycles), 71),
     // Files on a host.
     search(Mutant::TrustsOldFile, Sweep(Family::Rounds), 144),
     search(Mutant::HidesMovedData, Sweep(Family::PowerCycles), 111),

@@ -124,6 +124,10 @@ impl Site {
         let policy =
             ObjectKey::new("admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", "maint-shutdown");
         while sim.object(&policy).is_some() {
+            let person = Person::new(sim, "person");
+            if person.was_told("maint cannot bind a pod with an ephemeral volume") {
+                assert_eq!(person.start().await, Ok(true), "{self:?}");
+            }
             sleep(POLL).await;
         }
         sleep(5 * POLL).await;

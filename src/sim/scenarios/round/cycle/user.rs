@@ -28,6 +28,10 @@ const DEADLINE_SECONDS: u32 = 600;
 const MAX_POLLS: usize = 300;
 /// Longer than maint waits for a node.
 const LONG_PAUSE: Duration = Duration::from_secs(900);
+/// The taint that passes.
+const PRESSURE: &str = "node.kubernetes.io/disk-pressure";
+/// How a notification asks for `maint start`.
+const ADVICE: &str = "the service cannot return applications";
 
 pub(super) struct User<'a> {
     sim: &'a Simulation,
@@ -96,7 +100,8 @@ impl<'a> User<'a> {
     pub(super) async fn power_cycle(&mut self) {
         let home = self.node_of_photos();
         if self.shut_down().await {
-            let loose = home.filter(|_| self.shape.faults.contains(&FaultKind::LooseDisk));
+            let cordoned = self.change_while_stopped(home.as_deref()).await;
+            let loose = home.clone().filter(|_| self.shape.faults.contains(&FaultKind::LooseDisk));
             let mut order = NODES;
             order.rotate_left(self.random.one_of([0, 1, 2]));
             order.swap(0, self.random.one_of([0, 1]));
@@ -105,12 +110,17 @@ impl<'a> User<'a> {
                 true => self.restart_one_by_one(order, loose.as_deref()).await,
                 false => self.restart_together(order, loose.as_deref()).await,
             }
+            self.undo_changes(&cordoned, home.as_deref()).await;
             if let Some(node) = loose {
                 self.mount_disk_later(&node).await;
             }
         }
 
         while self.person.is_shut_down() {
+            // Only a rollout excuses the service.
+            if self.shape.faults.contains(&FaultKind::RolloutWhileStopped) && self.person.was_told(ADVICE) {
+                drop(self.person.start_and_answer(false).await);
+            }
             sleep(POLL_INTERVAL).await;
         }
         self.sim.with(|world, _, now| {
@@ -128,6 +138,57 @@ impl<'a> User<'a> {
             sleep(POLL_INTERVAL).await;
         }
         false
+    }
+
+    /// `home` is the node of the pod with a host path. Returns the nodes that the user has cordoned.
+    async fn change_while_stopped(&mut self, home: Option<&str>) -> Vec<&'static str> {
+        if self.injects(FaultKind::RolloutWhileStopped) {
+            let strategy = self.random.one_of(["Recreate", "RollingUpdate"]);
+            self.sim.with(|_, inner, _| {
+                inner.store.edit(&ObjectKey::new("apps", "deployments", "default", PHOTOS), |deployment| {
+                    deployment["spec"]["strategy"] = json!({"type": strategy});
+                    object::annotate(&mut deployment["spec"]["template"], "kubectl.kubernetes.io/restartedAt", "now");
+                });
+            });
+        }
+        if let Some(node) = home
+            && self.injects(FaultKind::PassingTaint)
+        {
+            self.set_pressure(node, true);
+        }
+
+        let mut cordoned = Vec::new();
+        if self.injects(FaultKind::CordonedWhileOff) {
+            for node in NODES {
+                self.person.set_cordon(node, true).await;
+                cordoned.extend(self.person.has_cordoned(node).then_some(node));
+            }
+        }
+        cordoned
+    }
+
+    async fn undo_changes(&mut self, cordoned: &[&str], home: Option<&str>) {
+        for node in cordoned {
+            self.pause(&[3, 60, 300]).await;
+            self.person.set_cordon(node, false).await;
+        }
+        if let Some(node) = home
+            && self.shape.faults.contains(&FaultKind::PassingTaint)
+        {
+            self.pause(&[100, 400, 900]).await;
+            self.set_pressure(node, false);
+        }
+    }
+
+    fn set_pressure(&self, node: &str, is_on: bool) {
+        self.sim.with(|_, inner, _| {
+            inner.store.edit(&ObjectKey::node(node), |node| {
+                let mut taints = node["spec"]["taints"].as_array().cloned().unwrap_or_default();
+                taints.retain(|taint| taint["key"] != PRESSURE);
+                taints.extend(is_on.then(|| json!({"key": PRESSURE, "effect": "NoSchedule"})));
+                node["spec"]["taints"] = json!(taints);
+            });
+        });
     }
 
     async fn restart_one_by_one(&mut self, order: [&str; 3], loose: Option<&str>) {
