@@ -30,7 +30,7 @@ pretend_systemd worker3
 wait_until 400 notified "a disk is missing.*$DISK on worker3; waiting: home/notes"
 wait_until 60 is_available wiki
 assert_equal "$(app_node wiki) $(app_node notes)" "worker3 "
-expect 3 "wait for a disk" maint status
+expect 3 "wait for their nodes" maint status
 
 # Only the scheduler can place a new workload.
 create_app photos

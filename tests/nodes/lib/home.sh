@@ -76,7 +76,7 @@ placed_pods() {
       namespace: .metadata.namespace,
       name: .metadata.name,
       node: .spec.nodeName,
-      group: "\(.metadata.namespace)/\($member // $owner.name)",
+      group: "\(.metadata.namespace)/\($member // .metadata.labels["home-app"] // $owner.name)",
       app: (.metadata.labels["home-app"] | if . then $member // . else null end),
       ready: any(.status.conditions[]?; .type == "Ready" and .status == "True")
     }]'
@@ -226,5 +226,41 @@ cycle_with_command() {
   maint start || status=$?
   home_figure "$1" start_exit_code "$status" code
   kubectl -n "$NAMESPACE" scale deployment maint --replicas="$replicas"
+  judge_home "$1"
+}
+
+# cycle_with_cordons CYCLE: worker1, which has no data, is the only schedulable node until the start has ended.
+cycle_with_cordons() {
+  stop_home "$1"
+  kubectl cordon "${NODES[@]}"
+  cycle_home_power
+
+  kubectl uncordon worker1
+  (wait_until 300 are_gone validatingadmissionpolicybindings) || MISSED+=("a cordon has delayed the start")
+  kubectl uncordon worker2
+  kubectl uncordon worker3
+  judge_home "$1"
+}
+
+has_app_pods() { assert_equal "$(kubectl -n home get pods -l "home-app=$1" -o name | wc -l)" "$2"; }
+only_notes_is_down() { assert_equal "$(broken_apps)" notes; }
+
+# cycle_with_rollout CYCLE: the service may not bind the new pods, and asks for `maint start`. A rolling update keeps the
+# old pod of `wiki`, which serves meanwhile.
+cycle_with_rollout() {
+  local -i status=0
+  kubectl -n home patch deployment wiki -p '{"spec": {"strategy": {"type": "RollingUpdate"}}}'
+  stop_home "$1"
+  kubectl -n home rollout restart deployment/notes deployment/wiki
+  wait_until 60 has_app_pods wiki 2
+  cycle_home_power
+
+  wait_until 400 notified "the service cannot return applications.*waiting: home/notes, home/wiki.*maint start"
+  wait_until 120 only_notes_is_down
+  expect 3 "wait for their nodes" maint status
+
+  maint start </dev/null || status=$?
+  home_figure "$1" start_exit_code "$status" code
+  (wait_until 120 has_app_pods wiki 1) || true
   judge_home "$1"
 }
