@@ -26,8 +26,8 @@ impl Disks {
     pub(super) fn missing(&self, stopped: &StoppedPod, node: &Node) -> Option<Obstacle> {
         let host = self.0.of(node)?;
         let (before, after) = host.reports()?;
-        let is_used = |mount: &String| stopped.host_paths.iter().any(|path| overlaps(mount, path));
-        let mounts: Vec<String> = lost_paths(before, after).iter().map(ToString::to_string).filter(is_used).collect();
+        let is_used = |mount: &&String| stopped.host_paths.iter().any(|path| overlaps(mount, path));
+        let mounts: Vec<String> = lost_paths(before, after).into_iter().filter(is_used).cloned().collect();
 
         let is_lasting = host.status.retries >= LASTING_REPORTS;
         (!mounts.is_empty()).then_some(Obstacle::MissingDisk { mounts, is_lasting })

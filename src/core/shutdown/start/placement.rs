@@ -42,7 +42,7 @@ pub(super) fn obstacle(
     if let Some(taint) = node.taints.iter().find(repels) {
         return Some(Obstacle::Taint(taint.key.clone()));
     }
-    if let Some(device) = pod.devices.iter().find(|device| node.devices.allocatable(device) == 0) {
+    if let Some(device) = pod.devices.iter().find(|device| node.devices.allocatable(device) <= 0) {
         return Some(Obstacle::Device(device.clone()));
     }
 

@@ -212,7 +212,7 @@ fn the_new_pod_of_a_rolling_update_follows_the_old_one_but_a_further_replica_doe
 
 #[test]
 fn a_node_without_a_new_boot_gets_pods_only_once_it_renews_its_lease() {
-    let lease = |age| [crate::gates::testing::node_lease("worker2", age)];
+    let lease = |age| [crate::testing::node_lease("worker2", age)];
     let mut starting = after_photos();
     starting.world.set(SourceId::Leases, &lease(5));
     assert_eq!([(); 5].map(|()| starting.step()), ["wait", "wait", "wait", "wait", "hold"]);
