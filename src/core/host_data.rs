@@ -100,7 +100,7 @@ fn succeeds(pod: &Pod, place: &Place<'_>, workload: &WorkloadName) -> bool {
 
 /// A user who has pinned the pod elsewhere, or has a rule that evicts it, has made a choice. A taint of its former node,
 /// or the loss of that node, is none.
-fn was_moved_by_user(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
+pub(crate) fn was_moved_by_user(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
     let is_pinned_elsewhere = match facts.nodes.named(former) {
         Some(node) => !Constraints::of(pod, facts).select(node),
         None => !pod.placement.pinned_to.is_empty() || pod.placement.node_selector.get(HOST_NAME).is_some(),

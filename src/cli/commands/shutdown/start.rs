@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use clap::Args;
-use maint_core::shutdown::{NO_LONGER_SAFE, Waiting, policy};
+use maint_core::shutdown::{NO_LONGER_SAFE, Waiting};
 use maint_core::{code, command};
 use maint_engine::request::StartError;
 use serde_json::json;
@@ -71,7 +71,7 @@ fn failure(error: StartError) -> anyhow::Error {
     match error {
         StartError::Request(error) => explain(error, Permission::START),
         StartError::Forbidden(_) => {
-            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig; {}", policy::lift_advice())
+            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig")
         }
         StartError::Unreadable(_) => Failure { exit: Exit::Unknown, text: error.to_string() }.into(),
         StartError::Waiting(_) => {

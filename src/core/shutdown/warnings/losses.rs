@@ -64,15 +64,16 @@ fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<String>) {
         let dependencies = NodeDependencies::of(pod, facts);
         let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
         let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
-            Some(_) => needs_scheduler(pod).map(|what| format!("it has {what}")),
-            None if pod.is_controlled_by("Job") => Some("it is a Job".to_owned()),
-            None => Some("the record of the shutdown has no place for it".to_owned()),
+            Some(_) => {
+                needs_scheduler(pod).map(|what| format!("will wait for you at the start, because it has {what}"))
+            }
+            None if pod.is_controlled_by("Job") => Some("can start on another node, because it is a Job".to_owned()),
+            None => Some("can start on another node, because the record has no place for it".to_owned()),
         };
 
         match obstacle {
             Some(obstacle) => unreturned.push(format!(
-                "{} needs {dependencies} on {node}, but can start on another node, because {obstacle}; give the pod the \
-                 nodeSelector {}",
+                "{} needs {dependencies} on {node}, but {obstacle}; give the pod the nodeSelector {}",
                 name_of(pod),
                 node_selector(node, facts)
             )),

@@ -203,7 +203,7 @@ fn check(site: &Site) -> Vec<String> {
 
         // That a pod depends on its node is no excuse, unless the plan also says that maint cannot return it.
         let is_worse = has_survived(application, before, &plain[index]) && !has_survived(application, before, after);
-        if is_worse && !says("can start on another node") {
+        if is_worse && !says("will wait for you at the start") {
             wrong.push(format!("{name} survives only a plain cycle: {before:?} became {after:?}"));
         }
 
