@@ -97,7 +97,7 @@ fn after_power_on(service: ServiceStart, procedure: &Procedure) -> String {
 
 fn missing_right() -> String {
     format!(
-        "warning: the service could not be given the right to return all pods to their nodes, so some can start on another; \
+        "warning: the service could not be given the right to return all pods to their nodes, so some will wait for you; \
          run {} again as a user who may create Roles",
         code!("maint shutdown")
     )

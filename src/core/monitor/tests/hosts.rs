@@ -379,7 +379,7 @@ fn a_pod_waits_for_a_node_that_returns_after_a_forced_start_and_then_for_its_dis
     site.leader.boots("worker3");
     site.wait(1_200);
     assert!(!site.is_lifted && site.told().contains("not Ready: worker2; waiting: shop/photos"), "{}", site.told());
-    assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5})$");
+    assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5}|shop/web-[a-z0-9]{5})$");
 
     site.leader.node("worker2")["status"]["conditions"][0] = ready;
     site.mounts = Some(&["/"]);
@@ -434,4 +434,20 @@ fn a_post_check_names_a_host_that_it_leaves_out() {
     site.leader.boots("worker2");
     site.wait(26);
     assert!(site.told().contains("hosts not examined (not part of this check): worker3"), "{}", site.told());
+}
+
+#[test]
+fn a_pod_on_a_network_share_does_not_wait_for_a_node_that_is_away() {
+    for is_on_share in [false, true] {
+        let mut site = Site::new();
+        site.shut_down();
+        let stored = &mut site.leader.world.named(ConfigMaps, "maint-control")["data"]["shutdown-pods"];
+        let share = format!("\"isOnShare\":{is_on_share}");
+        *stored = json!(stored.as_str().unwrap().replace("\"needsNode\":true", &share));
+
+        site.leader.node("worker2")["status"]["conditions"][0]["status"] = json!("Unknown");
+        site.state()["shutdown-starting"] = json!(ago(100));
+        site.wait(200);
+        assert_eq!(site.is_lifted, is_on_share);
+    }
 }

@@ -25,7 +25,7 @@ fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
         (with(photos(), imported), Some("shop/photos needs image mine:1 on worker2; maint returns it")),
         (
             with(with_host_path(photos(), "/srv"), json!({"spec": {"schedulerName": "other"}})),
-            Some("shop/photos needs host path /srv on worker2, but can start on another node"),
+            Some("shop/photos needs host path /srv on worker2, but will wait for you at the start"),
         ),
         (with(with_host_path(photos(), "/srv"), pinned), None),
         (with_host_path(photos(), "/var/log"), None),
