@@ -47,7 +47,7 @@ pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,
 };
 pub use phase::{Action, MessageKind, Outcome, Phase};
-pub use power::{Containers, Shutdown, ShutdownFailure, WorkingPods, WorkingRecord};
+pub use power::{Containers, Shutdown, ShutdownFailure, ShutdownResult, WorkingPods, WorkingRecord};
 pub use remediation::{Remediation, SelfResolving};
 pub use source::SourceId;
 pub(crate) use source::source_table;

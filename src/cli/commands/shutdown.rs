@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use maint_core::command;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, Warning, policy};
+use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, Warning};
 use maint_core::text::duration;
 use maint_engine::request::{Outcome, ServiceStart, Shown, StartError};
 use maint_engine::runtime::Clock;
@@ -173,7 +173,7 @@ pub async fn start(common: &Common) -> anyhow::Result<Exit> {
     let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {
         StartError::Request(error) => explain(error, Permission::START),
         StartError::Forbidden(_) => {
-            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig; {}", policy::lift_advice())
+            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig")
         }
         StartError::Replaced => Failure { exit: Exit::Conflict, text: error.to_string() }.into(),
     })?;

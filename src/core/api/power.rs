@@ -139,6 +139,12 @@ pub struct Shutdown {
     /// Whether the policy has been created. From then on, its removal ends the shutdown.
     #[serde(default)]
     pub has_policy: bool,
+    /// When the command last showed that it still runs, by its own clock. Releases up to 0.5.0 store none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heartbeat: Option<Timestamp>,
+    /// Whether the command has stopped everything. This is its last write before it exits with 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_finished: bool,
     /// Why the command has ended without success, if it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<ShutdownFailure>,
@@ -162,7 +168,58 @@ pub struct ShutdownFailure {
     pub omitted: usize,
 }
 
+/// What the document shows of the result of `maint shutdown`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ShutdownResult<'a> {
+    /// The command still runs, or has vanished.
+    Unfinished,
+    /// The nodes can be switched off.
+    Finished,
+    /// The command has ended without success.
+    Failed(&'a ShutdownFailure),
+    /// The command is of a release that stores no success.
+    Unknown,
+}
+
+impl ShutdownResult<'_> {
+    /// What a user must know before a power-off.
+    pub fn warning(self) -> Option<String> {
+        match self {
+            Self::Finished => None,
+            Self::Unfinished => Some("the shutdown has not finished, so it is not safe to power off".to_owned()),
+            Self::Failed(failure) => {
+                Some(format!("the shutdown has failed: {}; it is not safe to power off", failure.cause))
+            }
+            Self::Unknown => Some(
+                "an earlier release has not stored the result; power off only if the command exited with 0".to_owned(),
+            ),
+        }
+    }
+}
+
 impl Shutdown {
+    /// How often a running command stores its heartbeat.
+    pub const HEARTBEAT_SECONDS: i64 = 30;
+
+    /// The result of the command.
+    pub const fn result(&self) -> ShutdownResult<'_> {
+        match &self.failure {
+            Some(failure) => ShutdownResult::Failed(failure),
+            None if self.has_finished => ShutdownResult::Finished,
+            // No release stops a pod before it has created the policy.
+            None if self.heartbeat.is_some() || !self.has_policy => ShutdownResult::Unfinished,
+            None => ShutdownResult::Unknown,
+        }
+    }
+
+    /// Who has begun or finished it, with the warning of its result.
+    pub fn describe(&self) -> String {
+        match self.result().warning() {
+            None => format!("shut down by {}", self.author()),
+            Some(warning) => format!("{} began a shutdown; {warning}", self.author()),
+        }
+    }
+
     /// Who ran the command.
     pub fn author(&self) -> Author {
         Author::new(&self.by, None)
@@ -175,7 +232,8 @@ impl Shutdown {
 
     /// The halt that the shutdown implies.
     pub fn halt(&self) -> Halt {
-        let reason = "the cluster is shut down".to_owned();
+        let is_finished = self.result() == ShutdownResult::Finished;
+        let reason = if is_finished { "the cluster is shut down" } else { "a shutdown has begun" }.to_owned();
         Halt { by: self.by.clone(), username: None, reason, since: self.since, until: None }
     }
 }

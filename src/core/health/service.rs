@@ -2,7 +2,7 @@
 
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
 use crate::api::v1alpha1::Maintenance;
-use crate::api::{CheckStatus, NextStep, ReportKind, names};
+use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, names};
 use crate::command::Command;
 use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
@@ -41,41 +41,42 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 
 fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let Restriction::Active(shutdown) = input.facts.shutdown(input.settings) else { return None };
-    let state = if shutdown.is_starting { "applications are starting again" } else { "applications may not start" };
-    let summary = format!("SHUT DOWN by {}: {state}", shutdown.author());
 
     // The service stores a deadline when no node runs in its old boot any longer.
     let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
     let mut statuses = reports.filter_map(|report| report.status.as_ref());
     let has_booted = |check: &CheckStatus| check.deadline.is_some() || !check.boots.is_empty();
     let booted = statuses.find(|status| status.check.as_ref().is_some_and(has_booted));
-    let starting = booted.and_then(|status| status.check.as_ref()?.deadline.as_ref());
+    let is_powered_on = booted.and_then(|status| status.check.as_ref()).is_some_and(|check| check.deadline.is_some());
 
-    let next = match starting {
-        _ if shutdown.is_starting => NextStep::optional(
-            "To finish the start, which also starts a pod whose disk is missing",
-            command!("maint start"),
+    let (author, result, start) = (shutdown.author(), shutdown.result(), command!("maint start"));
+    let mut alternative = String::new();
+    let (summary, next) = match result.warning() {
+        _ if shutdown.is_starting => (
+            format!("SHUT DOWN by {author}: applications are starting again"),
+            NextStep::optional("To finish the start, which also starts a pod whose disk is missing", start),
         ),
-        Some(_) => {
-            NextStep::optional("To start them before the nodes and the storage are back", command!("maint start"))
+        _ if is_powered_on => (
+            format!("SHUT DOWN by {author}: applications start when the nodes and the storage are back"),
+            NextStep::optional("To start them before that", start),
+        ),
+        None => (
+            format!("SHUT DOWN by {author}: applications are stopped until all nodes were switched off and on"),
+            NextStep::required("Unless you switch the nodes off and on, start the applications", start),
+        ),
+        Some(warning) => {
+            alternative = format!("{} ends the shutdown, and starts what it has stopped", start.code());
+            let advice = match result {
+                ShutdownResult::Unfinished => "Unless the command still runs, repeat it before you switch a node off",
+                ShutdownResult::Unknown => "If in doubt, repeat the shutdown before you switch a node off",
+                _ => "Repeat the shutdown before you switch a node off",
+            };
+            (format!("SHUTDOWN BEGUN by {author}: {warning}"), NextStep::required(advice, command!("maint shutdown")))
         }
-        None if shutdown.failure.is_some() => NextStep::required(
-            "Repeat the shutdown before you switch a node off, or else start the applications",
-            command!("maint start"),
-        ),
-        None => NextStep::required(
-            "Unless you switch the nodes off and on, start the applications",
-            command!("maint start"),
-        ),
     };
 
     let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
-    let problem = problem.detail(booted.map(|status| status.message.clone()).unwrap_or_default());
-    let failure = shutdown.failure.iter().filter(|_| starting.is_none() && !shutdown.is_starting);
-    let problem = failure.fold(problem, |problem, failure| {
-        problem.detail(format!("the shutdown has failed: {}; a power-off now may lose data", failure.cause))
-    });
-    Some(problem.detail(crate::shutdown::policy::lift_advice()))
+    Some(problem.detail(booted.map(|status| status.message.clone()).unwrap_or_default()).detail(alternative))
 }
 
 /// Why the halt cannot be read, if so. maint then acts as if it were halted.

@@ -153,6 +153,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     let is_new = update.1.check.is_none();
     let check = update.1.check.get_or_insert_default();
     let phase = phase(input, shutdown, memory, check);
+    let failure = memory.watch.failure(shutdown, check);
     let deadline = check.deadline.as_ref().and_then(Time::instant);
 
     let is_starting = matches!(phase, Phase::Starting { .. });
@@ -164,16 +165,25 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     update.1.message = format!("shut down by {}", shutdown.author());
     let has_booted = !matches!(phase, Phase::AwaitingPowerOff { .. } | Phase::AwaitingOtherNodes { is_long: true });
     match phase {
-        Phase::AwaitingPowerOff { seconds } => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+        Phase::AwaitingPowerOff { seconds } => {
+            update.1.message = shutdown.describe();
+            match failure {
+                Some(failure) => notices::of_failure(input, shutdown, &failure, &mut update),
+                None => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+            }
+        }
         Phase::AwaitingOtherNodes { is_long } => {
             let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
-            update.1.message.extend(["; waiting for a new boot of ", &nodes]);
+            update.1.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());
             if is_long {
                 let cause = format!(
                     "applications start when all nodes were switched off and on, and {nodes} never went off \
                      after the latest shutdown"
                 );
-                alert(input, &mut update, "the cluster is still shut down", cause);
+                notices::remind(input, shutdown, cause, &mut update);
+            } else if let Some(failure) = failure {
+                // The node of a run can reboot while the command runs.
+                notices::of_failure(input, shutdown, &failure, &mut update);
             }
         }
         Phase::AwaitingCluster { awaited } => {

@@ -38,8 +38,7 @@ pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input:
 
     match input.facts.shutdown(input.settings) {
         Restriction::Active(shutdown) => {
-            let message =
-                format!("{} has shut the cluster down; {start} lets its applications start now", shutdown.author());
+            let message = format!("{}; {start} lets the applications start now", shutdown.describe());
             draft.push(Problem::block(Reason::ClusterShutDown, message, evidence("active")).since(shutdown.since));
         }
         Restriction::Unreadable { error, .. } => {

@@ -14,25 +14,12 @@ use crate::api::names::{
     STATE_SHUTDOWN_WAITING_KEY,
 };
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Namespace, Pod};
 
 pub(super) const API_VERSION: &str = "admissionregistration.k8s.io/v1";
 /// `NAMESPACE/NAME` of the pod that a Binding is for.
 pub(super) const POD: &str = "(request.namespace + '/' + object.metadata.name)";
-/// What [`lift_command`] does, with its risk. It precedes the command, so that the end of a line can be pasted.
-const LIFT_PURPOSE: &str = "to start the applications without maint, on any node and even away from their host paths";
-
-/// The command that lets pods start without maint.
-pub fn lift_command() -> Command {
-    command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}")
-}
-
-/// That command, with its risk.
-pub fn lift_advice() -> String {
-    format!("{LIFT_PURPOSE}: {}", lift_command())
-}
 
 /// Which pods the scheduler may bind during a shutdown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,9 +129,10 @@ impl Rules {
              ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
         );
         let message = format!(
-            "the cluster is shut down since {}; to end that, run maint start; {LIFT_PURPOSE}: {}",
+            "the cluster is shut down since {}; to end that, run maint start; to start the applications without maint, \
+             on any node and even away from their host paths: {}",
             self.since,
-            lift_command().line()
+            command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}").line()
         );
 
         let mut policy = policy_for_bindings(metadata(SHUTDOWN_POLICY, owner), &variables, &expression, &message);

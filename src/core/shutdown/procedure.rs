@@ -57,7 +57,7 @@ pub enum Step {
     Grant(Grant, Option<Grant>),
     /// Reads again after a pause.
     Wait,
-    /// Ends the command.
+    /// Ends the command. A success is stored first.
     End(Ending),
 }
 
@@ -99,6 +99,8 @@ pub struct Procedure {
     runs_deadline: Timestamp,
     deadline: Timestamp,
     phase: CommandPhase,
+    /// When it last tried to store its heartbeat.
+    heartbeat: Timestamp,
     /// The rules of the policy, once they have been sent.
     rules: Option<Rules>,
     waves: Waves,
@@ -133,6 +135,7 @@ impl Procedure {
             runs_deadline: after(now, seconds / RUN_SHARE),
             deadline: after(now, seconds),
             phase: CommandPhase::Reading,
+            heartbeat: now,
             rules: None,
             waves: Waves::default(),
             replacements: None,
@@ -172,6 +175,11 @@ impl Procedure {
             Step::Grant(grant, _) => (self.granted, self.lacks_grant) = (Some(grant.clone()), false),
             _ => {}
         }
+    }
+
+    /// The document with the success of this command. `None` if a start or another command has come in between.
+    pub fn finished(&self, shutdown: Shutdown) -> Option<Shutdown> {
+        (self.owns(&shutdown) && !shutdown.is_starting).then_some(Shutdown { has_finished: true, ..shutdown })
     }
 
     /// What the receivers are told if the command ends for this cause. `remaining` replaces the names of what is unfinished.
@@ -245,6 +253,12 @@ impl Procedure {
         now: Timestamp,
     ) -> Result<(Shutdown, StoppedPods), Box<Step>> {
         let shutdown = self.own_document(facts, settings, now)?;
+        if now.duration_since(self.heartbeat).as_secs().abs() >= Shutdown::HEARTBEAT_SECONDS {
+            self.heartbeat = now;
+            let alive = Shutdown { heartbeat: Some(now), has_finished: false, ..shutdown };
+            return Err(Box::new(Step::Record(alive, None, control_version(facts, settings))));
+        }
+
         let stored = facts.stopped_pods(settings).unwrap_or_else(|| record::empty(shutdown.since));
         let rules = Rules::of(shutdown.since, &plan.spared, &stored, facts, settings);
         let step = self.end_runs(facts, shutdown.has_policy, now);

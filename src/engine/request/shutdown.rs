@@ -137,12 +137,21 @@ impl Shutdowns<'_> {
             Step::Confirm(namespace, since) if !self.is_blocked(namespace, *since).await? => return Ok(()),
             Step::Delete(pods) => self.delete(pods).await?,
             Step::Grant(grant, earlier) => self.grant(grant, earlier.as_ref()).await?,
+            Step::End(Ending::Stopped) => self.store_success(procedure).await?,
             // This command may have created the policy just after the shutdown was ended.
             Step::End(Ending::Lifted) => drop(self.lift().await?),
             Step::Confirm(..) | Step::Wait | Step::End(_) => {}
         }
         procedure.on_success(step);
         Ok(())
+    }
+
+    /// After an error, the next step decides the result again.
+    async fn store_success(&self, procedure: &Procedure) -> Result<(), WriteError> {
+        if self.change(&|shutdown| procedure.finished(shutdown)).await? {
+            return Ok(());
+        }
+        Err(WriteError::Conflict("the shutdown was ended or taken over".to_owned()))
     }
 
     /// Stores why the command has not succeeded, so that the service tells the receivers, and gives the service the right for

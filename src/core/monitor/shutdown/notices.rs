@@ -8,7 +8,7 @@ use crate::facts::Observation;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
 use crate::notification::{self, Notification};
-use crate::shutdown::{NO_LONGER_SAFE, Waiting, policy, release};
+use crate::shutdown::{NO_LONGER_SAFE, Waiting, release};
 use crate::text::{duration, list};
 
 /// How long after the shutdown the user is told that no node has rebooted.
@@ -18,19 +18,15 @@ pub(super) const MAX_NAMES: usize = 10;
 /// The entry in `told` for a start without a node or its storage.
 const FORCED: &str = "forced";
 
-/// Announces the shutdown, its failure, or that no power-off has followed. `observed` are the seconds for which this leader has
+/// Announces the shutdown, or that no power-off has followed. `observed` are the seconds for which this leader has
 /// waited for one.
 pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i64, is_new: bool, update: &mut Update) {
-    if let Some(failure) = &shutdown.failure {
-        return of_failure(input, shutdown, failure, update);
-    }
-
     // The start time is that of the user's clock, which can be ahead.
     let age = input.now.duration_since(shutdown.since).as_secs().max(observed);
     if age >= REMINDER_SECONDS {
         let (author, age) = (shutdown.author(), duration(age));
         let cause = format!("{author} began a shutdown {age} ago, and no node has reported a new boot");
-        return alert(input, update, "the cluster is still shut down", cause);
+        return remind(input, shutdown, cause, update);
     }
 
     // A repeated command resolves what the user was told of the one before.
@@ -44,11 +40,27 @@ pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i6
     }
 }
 
+/// Says that the applications stay stopped, because a node has not been switched off.
+pub(super) fn remind(input: &Input<'_>, shutdown: &Shutdown, mut cause: String, update: &mut Update) {
+    cause.extend(shutdown.result().warning().map(|warning| format!("; {warning}")));
+    alert(input, update, "the cluster is still shut down", cause);
+}
+
+/// The entry in `told` for a failure. That of a repeated command is news, even if no poll has seen the time between the
+/// two. A command that was only silent ends its failure with its next heartbeat.
+pub(super) fn failure_subject(shutdown: &Shutdown) -> String {
+    match (&shutdown.failure, shutdown.heartbeat) {
+        (None, Some(heartbeat)) => format!("silent {heartbeat}"),
+        _ => format!("failed {}", shutdown.since),
+    }
+}
+
 fn told(update: &mut Update) -> &mut Vec<String> {
     &mut update.1.check.get_or_insert_default().told
 }
 
-fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure, update: &mut Update) {
+/// Says that the command has failed or vanished.
+pub(super) fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure, update: &mut Update) {
     let headline = match input.facts.shutdown_policy {
         Observation::Absent { .. } => "the shutdown has failed before it stopped anything",
         _ => "the shutdown has failed, and applications may be off",
@@ -59,8 +71,7 @@ fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure,
         .lines(failure.remaining.iter().map(|one| format!("not stopped: {one}")).chain(omitted))
         .line(format!("to try again: {}", command!("maint shutdown")));
 
-    // The failure of a repeated command is news, even if no poll has seen the time between the two.
-    send_alert(input, update, format!("failed {}", shutdown.since), with_start(failed));
+    send_alert(input, update, failure_subject(shutdown), with_start(failed));
 }
 
 /// Tells the user why the applications do not start.
@@ -71,7 +82,6 @@ pub(super) fn alert(input: &Input<'_>, update: &mut Update, headline: &str, caus
 
 fn with_start(alert: Notification) -> Notification {
     alert
-        .line(policy::lift_advice())
         .reason(Reason::ClusterShutDown.as_str())
         .next_step(NextStep::required("To start the applications", command!("maint start")))
 }

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
 use super::Phase;
-use crate::api::{CheckStatus, Shutdown, Time, after};
+use super::notices::failure_subject;
+use crate::api::{CheckStatus, Shutdown, ShutdownFailure, ShutdownResult, Time, after};
 use crate::monitor::Input;
 use crate::monitor::boots::{Boots, MAX_BOOTS, digest};
 use crate::shutdown::{ObservedTime, release};
+use crate::text::duration;
 
 /// How long a leader waits for a node that is away, or for the storage.
 pub(super) const RELEASE_SECONDS: i64 = 600;
@@ -18,6 +20,8 @@ const MAX_RESTARTS: i64 = 3;
 const LATE_NODE_SECONDS: i64 = 180;
 /// For how long the statuses of a node are not trusted if it may have booted twice. No record has the containers of its first boot.
 const STATUS_SECONDS: i64 = 60;
+/// For how long a command may store no heartbeat before it counts as gone.
+const SILENCE_SECONDS: i64 = 3 * Shutdown::HEARTBEAT_SECONDS;
 /// How often the time is stored for the next leader.
 const STORE_SECONDS: i64 = 30;
 
@@ -25,6 +29,9 @@ const STORE_SECONDS: i64 = 30;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Watch {
     time: ObservedTime,
+    /// The last heartbeat of the command, and for how long it has not changed. It is from another clock.
+    heartbeat: Option<Timestamp>,
+    silence: SignedDuration,
     /// For how long no node has booted, and for how long some have not.
     unchanged: SignedDuration,
     partly_booted: SignedDuration,
@@ -41,6 +48,10 @@ impl Watch {
     pub(super) fn observe(&mut self, input: &Input<'_>, shutdown: &Shutdown, check: &mut CheckStatus) -> Phase {
         let Input { facts, settings, now, .. } = *input;
         let observed = self.time.advance(now);
+        self.silence =
+            if self.heartbeat == shutdown.heartbeat { self.silence + observed } else { SignedDuration::ZERO };
+        self.heartbeat = shutdown.heartbeat;
+
         let waited = self.waited.unwrap_or(SignedDuration::from_secs(check.waited_seconds.clamp(0, RELEASE_SECONDS)));
         self.untrusted = (self.untrusted - observed).max(SignedDuration::ZERO);
 
@@ -90,6 +101,20 @@ impl Watch {
             }
             None => Phase::Starting { without: None },
         }
+    }
+
+    /// The failure that the command has stored, or that it has vanished.
+    pub(super) fn failure(&self, shutdown: &Shutdown, check: &CheckStatus) -> Option<ShutdownFailure> {
+        // A new leader has observed no silence yet, and must not take back what the last one has reported.
+        let is_silent = self.silence.as_secs() >= SILENCE_SECONDS || check.told.contains(&failure_subject(shutdown));
+        if shutdown.result() == ShutdownResult::Unfinished && shutdown.heartbeat.is_some() && is_silent {
+            let cause = format!(
+                "the command has not finished, and has not reached the cluster for at least {}",
+                duration(SILENCE_SECONDS)
+            );
+            return Some(ShutdownFailure { cause, ..ShutdownFailure::default() });
+        }
+        shutdown.failure.clone()
     }
 
     fn before_power_on(&mut self, observed: SignedDuration, is_unchanged: bool) -> Phase {

@@ -170,13 +170,74 @@ fn status_of(leader: &mut Leader) -> crate::health::Problem {
     assess(&input).problems.into_iter().find(|one| one.kind == ProblemKind::ShutDown).unwrap()
 }
 
+fn change_document(leader: &mut Leader, change: &Value) {
+    let stored = &mut leader.world.named(SourceId::ConfigMaps, "maint-control")["data"]["shutdown"];
+    let mut shutdown: Value = serde_json::from_str(stored.as_str().unwrap()).unwrap();
+    json_patch::merge(&mut shutdown, change);
+    *stored = json!(shutdown.to_string());
+}
+
 #[test]
-fn the_status_advises_no_power_off_after_a_failed_shutdown() {
-    let failure = json!({"cause": "its deadline has passed", "remaining": [], "omitted": 0});
-    for (failure, advice) in [(failure, "Repeat the shutdown before"), (Value::Null, "Unless you switch the nodes off")]
-    {
-        let problem = status_of(&mut shut_down(&failure));
-        assert!(problem.next.advice.starts_with(advice), "{problem:?}");
+fn only_a_stored_success_is_called_shut_down() {
+    let unfinished = Some("has not finished, so it is not safe to power off");
+    let rows = [
+        (json!({"heartbeat": now(), "hasFinished": true}), None),
+        (json!({"heartbeat": now()}), unfinished),
+        (json!({"hasFinished": true, "failure": {"cause": "late"}}), Some("has failed: late; it is not safe")),
+        // The records of earlier releases.
+        (json!({}), Some("power off only if the command exited with 0")),
+        (json!({"hasPolicy": false}), unfinished),
+    ];
+    for (change, warning) in rows {
+        let mut leader = shut_down(&Value::Null);
+        change_document(&mut leader, &change);
+        leader.poll();
+
+        let problem = status_of(&mut leader);
+        for text in [problem.summary.to_lowercase(), json!(leader.reports).to_string()] {
+            assert_eq!(text.contains("shut down by"), warning.is_none(), "{text}");
+            assert!(text.contains(warning.unwrap_or_default()) && !text.contains("kubectl"), "{text}");
+        }
+        assert_eq!(problem.next.to_string().contains("maint shutdown"), warning.is_some(), "{problem:?}");
+        assert!(!problem.details.concat().contains("kubectl"), "{problem:?}");
+    }
+}
+
+#[test]
+fn a_command_is_reported_once_and_only_while_it_is_silent() {
+    let mut leader = shut_down(&Value::Null);
+    for seconds in [9_000, 8_940, 8_880] {
+        change_document(&mut leader, &json!({"heartbeat": ago(seconds)}));
+        lifts_after(&mut leader, 60);
+    }
+    assert!(!leader.open().contains(&"critical"));
+
+    lifts_after(&mut leader, 60);
+    leader.memory = MonitorState::default();
+    lifts_after(&mut leader, 200);
+    let sent = leader.notifications();
+    assert!(matches!(sent[..], [_, last] if last.contains("has not reached the cluster")), "{sent:?}");
+    assert_eq!(leader.open(), ["critical"]);
+
+    change_document(&mut leader, &json!({"heartbeat": now()}));
+    leader.poll();
+    assert!(!leader.open().contains(&"critical"));
+}
+
+#[test]
+fn silence_is_no_failure_after_a_success_or_for_an_earlier_release() {
+    let rows = [
+        (json!({"heartbeat": now()}), true),
+        (json!({"heartbeat": now(), "hasFinished": true}), false),
+        (json!({}), false),
+        (json!({"hasPolicy": false}), false),
+    ];
+    for (change, is_failure) in rows {
+        let mut leader = shut_down(&Value::Null);
+        change_document(&mut leader, &change);
+        leader.boots("worker1");
+        lifts_after(&mut leader, 200);
+        assert_eq!(leader.open().contains(&"critical"), is_failure, "{change}");
     }
 }
 

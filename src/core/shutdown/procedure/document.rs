@@ -49,6 +49,8 @@ pub(super) fn new(
         containers: running_containers(facts),
         pinned_databases,
         has_policy: false,
+        heartbeat: Some(now),
+        has_finished: false,
         failure: None,
         is_starting: false,
         has_ended: false,

@@ -340,3 +340,26 @@ fn a_success_waits_for_the_report_of_this_shutdown_unless_the_deadline_is_near()
         assert_eq!([command.step(), command.step()], [Step::Wait, expected], "{row}");
     }
 }
+
+#[test]
+fn a_heartbeat_that_cannot_be_stored_delays_nothing() {
+    let mut command = Command::blocking(&[pod("web")]);
+    assert_eq!(command.deleted(), ["web"]);
+
+    command.seconds = 30;
+    let Step::Record(alive, None, _) = command.decide(|_| {}) else { panic!("no heartbeat") };
+    assert_eq!(alive.heartbeat, Some(after(now(), 30)));
+    assert!(matches!(command.decide(|_| {}), Step::Delete(_)));
+}
+
+#[test]
+fn no_success_is_stored_after_a_start_or_for_another_command() {
+    use crate::api::Shutdown;
+
+    let mut command = Command::blocking(&[]);
+    let case = command.world.case();
+    let own = case.facts.shutdown(&case.settings).active().unwrap().clone();
+    assert_eq!(command.procedure.finished(Shutdown { is_starting: true, ..own.clone() }), None);
+    assert_eq!(command.procedure.finished(Shutdown { since: after(now(), 1), ..own.clone() }), None);
+    assert!(command.procedure.finished(own).unwrap().has_finished);
+}

@@ -45,6 +45,19 @@ impl Person<'_> {
         outcome
     }
 
+    /// Whether the active shutdown, if any, is stored as finished. That is judged like the exit code 0.
+    #[cfg(test)]
+    pub(crate) async fn has_finished_shutdown(&self) -> Option<bool> {
+        use maint_core::api::{ShutdownResult, SourceId};
+
+        let (observer, settings) = (self.observer(), &self.sim.settings);
+        let facts =
+            Shutdowns { stops: self.stops(), observe: &observer, settings }.facts(&[SourceId::ConfigMaps]).await;
+        let is_finished = facts.shutdown(settings).active()?.result() == ShutdownResult::Finished;
+        self.record(self.last_step(), is_finished.then_some(Statement::Stopped));
+        Some(is_finished)
+    }
+
     /// Whether the policy of a shutdown exists.
     pub(crate) fn is_shut_down(&self) -> bool {
         let (group, resource) = ("admissionregistration.k8s.io", "validatingadmissionpolicybindings");

@@ -227,3 +227,34 @@ fn both_commands_succeed_after_a_kill_at_any_request() {
     assert!(kills > 0);
     println!("figure shutdown.kill_points {kills} points");
 }
+
+/// A kill before a write leaves what a kill after the previous one does.
+#[test]
+#[ignore = "long"]
+fn a_killed_shutdown_is_unfinished_and_reported_until_its_last_write() {
+    let mut writes = 0;
+    run_script(Transport::Typed, async |sim| {
+        let person = Person::new(sim, "killed");
+        assert_eq!(person.shut_down(DEADLINE).await, STOPPED);
+        writes = sim.cluster.lock().faults.writes("killed");
+        assert!(person.start().await.is_ok());
+        sleep(3 * MINUTE).await;
+    });
+
+    for k in (1..=writes).filter(|k| sample::is_full() || k + 1 >= writes) {
+        run_script(Transport::Typed, async |sim| {
+            let (person, before) = (Person::new(sim, "person"), serving(sim));
+            assert!(kill_at(sim, k, Fault::HangAfter, Box::pin(Person::new(sim, "killed").shut_down(DEADLINE))).await);
+            assert_eq!(person.has_finished_shutdown().await, Some(k == writes), "write {k} of {writes}");
+
+            sleep(2 * MINUTE).await;
+            let alerts = headlines(sim).iter().filter(|line| line.starts_with("the shutdown has failed")).count();
+            assert_eq!(alerts, usize::from(k < writes), "write {k} of {writes}: {:?}", headlines(sim));
+
+            assert!(person.start().await.is_ok());
+            wait_until_serving(sim, before).await;
+            sleep(3 * MINUTE).await;
+        });
+    }
+    println!("killed at up to {writes} writes");
+}
