@@ -277,7 +277,17 @@ pub async fn run() -> Exit {
         logging::LogProfile::Command => terminal::with_progress(Box::pin(dispatch(&cli))).await,
         _ => Box::pin(dispatch(&cli)).await,
     };
-    done.unwrap_or_else(|error| exit::report_error(&error))
+
+    // A closed pipe, as in `maint history | head`, is no failure, unless a script would take that for finished work.
+    let reports_work = matches!(
+        cli.verb,
+        Command::Reboot(_) | Command::Run(_) | Command::Resume(_) | Command::Shutdown(_) | Command::PostCheck(_)
+    );
+    match done {
+        Ok(exit) => exit,
+        Err(error) if exit::is_closed_pipe(&error) && !reports_work => Exit::Success,
+        Err(error) => exit::report_error(&error),
+    }
 }
 
 async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {

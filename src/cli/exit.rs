@@ -76,12 +76,13 @@ impl Failure {
     }
 }
 
+/// Whether the reader of the output has gone.
+pub fn is_closed_pipe(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe)
+}
+
 /// Prints an error to stderr and returns its exit code.
 pub fn report_error(error: &anyhow::Error) -> Exit {
-    // A closed pipe, as in `maint check | head`, is not a failure.
-    if error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe) {
-        return Exit::Success;
-    }
     let text = format!("{error:#}");
     // Rendered configuration errors already have the prefix.
     let _ = if text.starts_with("error: ") || text.starts_with("\u{1b}[") {

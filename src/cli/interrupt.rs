@@ -75,3 +75,10 @@ impl Interrupts {
         self.was_terminated = was_terminated;
     }
 }
+
+/// Lets the process continue when its terminal closes.
+/// Fails if the signal handler cannot be installed.
+pub fn ignore_hangup() -> std::io::Result<()> {
+    // The handler stays installed without a receiver.
+    signal(SignalKind::hangup()).map(drop)
+}

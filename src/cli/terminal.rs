@@ -118,7 +118,11 @@ impl Stream {
                 stdout.write_all(text.as_bytes())?;
                 stdout.flush()
             }
-            Self::Stderr => io::stderr().lock().write_all(text.as_bytes()),
+            // A command must not end between two steps because nobody reads its progress.
+            Self::Stderr => match io::stderr().lock().write_all(text.as_bytes()) {
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+                result => result,
+            },
         }
     }
 }

@@ -114,6 +114,22 @@ fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run
     );
 }
 
+fn a_shutdown_outlasts_its_terminal(kubeconfig: &str) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
+    command.env_clear().args(["shutdown", "--yes", "--deadline", "5m", "--kubeconfig", kubeconfig]);
+    let mut stopping = Served(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs"));
+    drop(stopping.0.stdout.take());
+    let progress = BufReader::new(stopping.0.stderr.take().expect("its progress"));
+    assert!(progress.lines().any(|line| line.expect("text").contains("keeping new pods from being scheduled")));
+
+    let id = i32::try_from(stopping.0.id()).expect("a process id");
+    nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGHUP).expect("a hangup");
+    assert_eq!(stopping.0.wait().expect("it ends").code(), Some(0));
+
+    let status = maint(&["status", "--kubeconfig", kubeconfig]);
+    assert!(status.stdout.contains("SHUT DOWN by"), "{status}");
+}
+
 fn stops_and_starts_its_applications(run_maint: impl Fn(&[&str]) -> Run) {
     let stopped = run_maint(&["shutdown", "--yes", "--deadline", "5m"]);
     for part in ["STOPPED: the nodes can be switched off", "the service lets the applications start"] {
@@ -201,6 +217,7 @@ fn subcommands_work_on_the_served_cluster() {
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
     crate::reboot::assert_requests_are_queued(&kubeconfig);
+    a_shutdown_outlasts_its_terminal(&kubeconfig);
     stops_and_starts_its_applications(run_maint);
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");

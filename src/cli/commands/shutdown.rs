@@ -19,7 +19,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::confirmation::leader;
 use crate::cli::input::Input;
-use crate::cli::interrupt::Interrupts;
+use crate::cli::interrupt::{Interrupts, ignore_hangup};
 use crate::cli::output::{self, ShutdownPlanReport};
 use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
@@ -37,7 +37,8 @@ disruption budgets. It needs an administrator's rights, and switches nothing off
 each pod on the node on which it ran; `maint start` does that without waiting for the nodes or their disks.
 
 Exits with 0 only if the nodes can be switched off in any order, with 3 if something that holds data cannot be stopped,
-with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.";
+with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.
+It continues if its terminal closes, and `maint status` then shows whether it has finished.";
 
 /// The word that confirms a shutdown.
 const CONFIRMATION: &str = "shutdown";
@@ -91,12 +92,12 @@ impl Shutdown {
             began = clock.instant();
         }
 
+        ignore_hangup()?;
         let elapsed = || clock.instant().duration_since(began);
         let (shutdowns, author) = (session.shutdowns(), session.author(given).await);
         let limit = self.deadline.unsigned_abs().saturating_sub(elapsed());
         let mut procedure = Procedure::new(author.by.clone(), own_pod(), session.now(), limit.as_secs().try_into()?);
 
-        // A closed terminal must not end the stop.
         let mut show = |shown: Shown<'_>| {
             let lines = match shown {
                 Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
@@ -130,9 +131,9 @@ impl Shutdown {
             "unfinished": unfinished, "startsAutomatically": service != ServiceStart::None,
             "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
-        // A closed pipe would count as a success.
-        let printed = common.print_result(&text_of(&lines), "Shutdown", fields);
-        if exit == Exit::Success { printed.map(|()| exit) } else { Ok(exit) }
+        // The exit code says whether a power-off is safe, also if nobody reads the text.
+        drop(common.print_result(&text_of(&lines), "Shutdown", fields));
+        Ok(exit)
     }
 
     async fn plan(&self, common: &Common) -> anyhow::Result<ShutdownPlanReport> {
@@ -168,6 +169,7 @@ async fn service_start(session: &Session, limit: Duration) -> ServiceStart {
 /// Runs `maint start`.
 /// Fails if the API server rejects a request.
 pub async fn start(common: &Common) -> anyhow::Result<Exit> {
+    ignore_hangup()?;
     let session = Session::open_for_writes(common).await?;
     let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
     let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {

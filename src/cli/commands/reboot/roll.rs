@@ -72,7 +72,6 @@ pub(super) async fn run(
 ) -> anyhow::Result<Exit> {
     let rows = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
     let mut progress = Progress { session, common, targets, rows, stored: Vec::new(), cancelled: Vec::new() };
-    // A closed pipe counts as success elsewhere, but here nodes may be left out.
     let result =
         Box::pin(progress.run(mode, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
             Ok(error) if mode == Mode::Local => anyhow::anyhow!("the rolling reboot stopped: {error}"),
