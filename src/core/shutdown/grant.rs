@@ -1,7 +1,8 @@
 //! The right to return the stopped pods to their nodes, which `maint shutdown` gives the service.
 //!
-//! A Role in each namespace names the pods, and belongs to the binding of the shutdown's policy. A second policy confines
-//! the service to the recorded nodes. The service cannot delete that one, so it also holds if the Roles are orphaned.
+//! A role for each namespace names the pods, and belongs to the binding of the shutdown's policy. A second policy
+//! confines the service to the recorded nodes. The service cannot delete that one, so it also holds if the roles are
+//! orphaned.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +72,8 @@ impl Grant {
         [policy, binding_of(metadata)]
     }
 
-    /// The Role and the RoleBinding of each namespace in which `earlier` has other pods. `namespace` is the service's.
+    /// The ClusterRole and the RoleBinding for each namespace in which `earlier` has other pods. `namespace` is the
+    /// service's. With a Role, a tenant could bind itself to an empty one of that name, which maint would then fill.
     pub fn roles<'a>(&'a self, earlier: Option<&Self>, namespace: &str) -> Vec<(&'a str, [Value; 2])> {
         let is_changed = |(name, pods): &(&String, &BTreeSet<String>)| {
             earlier.is_none_or(|earlier| earlier.owner != self.owner || earlier.pods.get(*name) != Some(pods))
@@ -80,13 +82,16 @@ impl Grant {
             "name": SHUTDOWN_POLICY, "uid": self.owner});
 
         let objects = |(name, pods): (&'a String, &BTreeSet<String>)| {
-            let metadata = json!({"name": SHUTDOWN_POLICY, "namespace": name, "ownerReferences": [owner]});
+            let role_name = format!("{SHUTDOWN_POLICY}-{name}");
+            let mut metadata = json!({"name": role_name, "ownerReferences": [owner]});
             let rule =
                 json!({"apiGroups": [""], "resources": ["pods/binding"], "verbs": ["create"], "resourceNames": pods});
-            let role =
-                json!({"apiVersion": format!("{RBAC}/v1"), "kind": "Role", "metadata": metadata, "rules": [rule]});
+            let role = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRole", "metadata": metadata,
+                "rules": [rule]});
+
+            metadata["namespace"] = json!(name);
             let binding = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": metadata,
-                "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": SHUTDOWN_POLICY},
+                "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": role_name},
                 "subjects": [{"kind": "ServiceAccount", "namespace": namespace, "name": SERVICE_BINDING}]});
             (name.as_str(), [role, binding])
         };

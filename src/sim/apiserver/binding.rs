@@ -83,8 +83,10 @@ fn is_released(store: &Store, policy: &Value, binding: &Value, pod: &str) -> boo
 
 /// Why the service may not send this Binding, if so. Its own roles allow none.
 pub(super) fn refusal_of_service(store: &Store, namespace: &str, name: &str, binding: &Value) -> Option<StatusError> {
-    let stored = |resource| store.object(&ObjectKey::new(RBAC, resource, namespace, SHUTDOWN_POLICY));
-    let names = stored("rolebindings").and(stored("roles")).and_then(|role| role.at("/rules/0/resourceNames"));
+    let role_name = format!("{SHUTDOWN_POLICY}-{namespace}");
+    let stored = |resource, namespace: &str| store.object(&ObjectKey::new(RBAC, resource, namespace, &role_name));
+    let role = stored("rolebindings", namespace).and(stored("clusterroles", ""));
+    let names = role.and_then(|role| role.at("/rules/0/resourceNames"));
     if !names.and_then(Value::as_array).is_some_and(|names| names.contains(&json!(name))) {
         return Some(StatusError::new(403, "Forbidden", format!("pods \"{name}\" is forbidden: no role allows it")));
     }

@@ -38,7 +38,7 @@ fn orphaned_roles(store: &Store) -> impl Iterator<Item = ObjectKey> {
         !owner.is_empty() && !bindings.any(|binding| object::uid(binding) == owner)
     };
 
-    ["roles", "rolebindings"].into_iter().flat_map(move |resource| {
+    ["clusterroles", "rolebindings"].into_iter().flat_map(move |resource| {
         let orphaned = store.all(RBAC, resource).filter(move |role| is_orphaned(role));
         orphaned.map(move |role| ObjectKey::new(RBAC, resource, object::namespace(role), object::name(role)))
     })

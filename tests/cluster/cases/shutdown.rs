@@ -31,7 +31,8 @@ pub fn cases() -> Vec<Case> {
 
 const APPS: &str = "case-shutdown";
 const PODS: &str = "/api/v1/namespaces/case-shutdown/pods";
-const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/case-shutdown/roles";
+const ROLE: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles/maint-shutdown-case-shutdown";
+const ROLE_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/case-shutdown/rolebindings";
 const POLICY_BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
 const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 /// The node on which the applications run. The scheduler would put their replacements on `PREFERRED`.
@@ -131,7 +132,8 @@ impl Home {
     async fn wait_policy_and_role_gone(&self) -> Result<()> {
         wait::until(wait::CONTROLLERS, "the policy and the role to go", || async {
             let policy = self.client.find(&format!("{POLICY_BINDINGS}/{SHUTDOWN_POLICY}")).await?;
-            Ok((policy.is_none() && self.client.list(ROLES).await?.is_empty()).then_some(()))
+            let (role, bindings) = (self.client.find(ROLE).await?, self.client.list(ROLE_BINDINGS).await?);
+            Ok((policy.is_none() && role.is_none() && bindings.is_empty()).then_some(()))
         })
         .await
     }

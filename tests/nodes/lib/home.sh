@@ -132,8 +132,9 @@ is_back() {
 # are_gone KINDS: no namespace has such an object of the shutdown.
 are_gone() {
   local found
-  found=$(kubectl get "$1" -A --field-selector metadata.name=maint-shutdown --request-timeout=10s) || return
-  assert_equal "$found" ""
+  found=$(kubectl get "$1" -A -o name --request-timeout=10s) || return
+  # The policy that confines the service stays.
+  assert_equal "$(awk '/\/maint-shutdown/ && !/\/maint-shutdown-service$/' <<<"$found")" ""
 }
 
 registry_is_off() { ! in_hub curl -sS --max-time 5 "http://$HUB_ADDRESS:$REGISTRY_PORT/v2/"; }
@@ -200,7 +201,7 @@ judge_home() {
   check_limits
 
   switch_registry_on
-  wait_until 120 are_gone roles,rolebindings
+  wait_until 120 are_gone clusterroles,roles,rolebindings
   wait_until 300 notified "post-check passed; the shutdown has ended"
 }
 

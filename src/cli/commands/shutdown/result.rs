@@ -98,7 +98,7 @@ fn after_power_on(service: ServiceStart, procedure: &Procedure) -> String {
 fn missing_right() -> String {
     format!(
         "warning: the service could not be given the right to return all pods to their nodes, so some can start on another; \
-         run {} again as a user who may create Roles",
+         run {} again as a user who may create ClusterRoles and RoleBindings",
         code!("maint shutdown")
     )
 }

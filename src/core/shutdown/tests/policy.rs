@@ -75,7 +75,9 @@ fn the_service_may_bind_only_the_replacements_and_only_to_their_nodes() {
     let grant = Grant::of(&record, &policy_of(now()), &case.facts);
 
     let roles = grant.roles(None, "maint");
-    let [("shop", [role, _])] = &roles[..] else { panic!("{roles:?}") };
+    let [("shop", [role, binding])] = &roles[..] else { panic!("{roles:?}") };
+    assert!(role["kind"] == "ClusterRole" && binding["roleRef"]["kind"] == "ClusterRole", "a tenant can write a Role");
+    assert!(binding["kind"] == "RoleBinding" && binding["metadata"]["namespace"] == "shop", "{binding}");
     assert_eq!(role["rules"][0]["resourceNames"], json!(["cache-1", "web-5d8f7c9b6-bbbbb"]));
     assert_eq!(role["metadata"]["ownerReferences"][0]["uid"], "uid-policy");
 

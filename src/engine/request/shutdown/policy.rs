@@ -3,7 +3,7 @@
 use k8s_openapi::api::admissionregistration::v1::{ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding};
 use k8s_openapi::api::authorization::v1::SubjectAccessReview;
 use k8s_openapi::api::core::v1::Pod;
-use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, Role, RoleBinding};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, RoleBinding};
 use kube::api::{GetParams, PostParams};
 use kube::core::Request;
 use maint_core::api::names::{self, SHUTDOWN_POLICY};
@@ -79,7 +79,7 @@ impl Shutdowns<'_> {
 
         let mut result = Ok(());
         for (namespace, objects) in grant.roles(earlier, own) {
-            let resources = [api::namespaced::<Role>(namespace), api::namespaced::<RoleBinding>(namespace)];
+            let resources = [api::all::<ClusterRole>(), api::namespaced::<RoleBinding>(namespace)];
             result = self.apply(resources, objects).await.and(result);
         }
         result
