@@ -41,6 +41,10 @@ pub use warnings::Warning;
 /// What a user must know once pods may start.
 pub const NO_LONGER_SAFE: &str = "it is no longer safe to switch a node off without another shutdown";
 
+/// What a user must know of a policy that had to do without its parameter.
+pub const WITHOUT_PARAMETER: &str = "the API server finds no new parameter of a policy until it restarts \
+    (kubernetes#130887); while a pod waits for its node or disk after the power-on, new pods may stay Pending too";
+
 /// The sources that a plan and each step read. The target's pods are all pods, because there is no target.
 pub const SOURCES: [SourceId; 22] = [
     SourceId::Nodes,

@@ -94,7 +94,15 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
     };
     let (observed, kubernetes, crds, (denied, is_probe_unconfined)) =
         tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), access);
+    let is_action_unconfined = match facts.nodes.valid().next() {
+        Some(node) if stage == Stage::Installed && settings.action.pod.enabled => {
+            requests.is_action_unconfined(settings, &node.metadata.name).await
+        }
+        _ => Observation::NotQueried,
+    };
+
     Live {
+        is_action_unconfined,
         is_probe_unconfined,
         health: observed.health(session),
         stored: observed.stored_runs + observed.stored_reports,

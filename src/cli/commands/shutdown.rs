@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use maint_core::command;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, Warning};
+use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, WITHOUT_PARAMETER, Warning};
 use maint_core::text::duration;
 use maint_engine::request::{Outcome, ServiceStart, Shown, StartError};
 use maint_engine::runtime::Clock;
@@ -122,6 +122,9 @@ impl Shutdown {
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
         let stored = shutdowns.store_failure(&mut procedure, outcome.as_ref()).await;
         let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
+        if procedure.lacks_parameter {
+            lines.push(format!("warning: {WITHOUT_PARAMETER}"));
+        }
         if let Err(error) = stored {
             lines.push(format!("the receivers may not be told of this result: {error}"));
         }

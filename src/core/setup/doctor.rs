@@ -91,6 +91,8 @@ pub struct Live {
     pub denied: Observation<Vec<Access>>,
     /// Whether the API server lets the probe's account request any path of a kubelet.
     pub is_probe_unconfined: Observation<bool>,
+    /// Whether the API server admits an action pod of the service with a command that is not configured.
+    pub is_action_unconfined: Observation<bool>,
     /// The number of stored Maintenances and reports.
     pub stored: usize,
     /// Whether the checks run in a pod, and so can reach the cluster's Services.

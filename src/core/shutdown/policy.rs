@@ -95,6 +95,11 @@ impl Rules {
         (extended != *self).then_some(extended)
     }
 
+    /// The same rules for an API server that does not find the service's ConfigMap.
+    pub(super) fn without_parameter(self) -> Self {
+        Self { service: None, ..self }
+    }
+
     /// Whether the scheduler may bind most pods of the namespace.
     pub(super) fn spares(&self, namespace: &str) -> bool {
         self.spared.contains(namespace)

@@ -101,7 +101,7 @@ pub struct Procedure {
     phase: CommandPhase,
     /// When it last tried to store its heartbeat.
     heartbeat: Timestamp,
-    /// The rules of the policy, once they have been sent.
+    /// The rules of the policy, once they have been stored.
     rules: Option<Rules>,
     waves: Waves,
     replacements: Option<Replacements>,
@@ -124,6 +124,8 @@ pub struct Procedure {
     pub unfinished: Vec<String>,
     /// Whether the service lacks the right to return a stopped pod to its node.
     pub lacks_grant: bool,
+    /// Whether an API server has not found the parameter of the policy.
+    pub lacks_parameter: bool,
 }
 
 impl Procedure {
@@ -149,6 +151,7 @@ impl Procedure {
             progress: "reading the cluster".to_owned(),
             unfinished: Vec::new(),
             lacks_grant: false,
+            lacks_parameter: false,
         }
     }
 
@@ -171,9 +174,18 @@ impl Procedure {
     pub fn on_success(&mut self, step: &Step) {
         match step {
             Step::Confirm(_, since) => self.phase = CommandPhase::Stopping(*since),
-            Step::Extend(rules) => self.rules = Some(rules.clone()),
+            Step::Block(rules) | Step::Extend(rules) => self.rules = Some(rules.clone()),
             Step::Grant(grant, _) => (self.granted, self.lacks_grant) = (Some(grant.clone()), false),
             _ => {}
+        }
+    }
+
+    /// Records that the policy denies every pod for a lack of its parameter. The next step sends one that needs none.
+    pub fn on_missing_parameter(&mut self) {
+        if !self.lacks_parameter {
+            self.lacks_parameter = true;
+            self.rules = None;
+            self.warnings.get_or_insert_default().push(Warning::new(super::WITHOUT_PARAMETER.to_owned()));
         }
     }
 
@@ -331,7 +343,7 @@ impl Procedure {
         let has_own_policy = facts.shutdown_policy.known().is_some_and(|policy| policy.since == Some(shutdown.since));
         let step = match self.rules.as_ref().filter(|_| has_own_policy) {
             None => {
-                self.rules = Some(rules.clone());
+                let rules = if self.lacks_parameter { rules.without_parameter() } else { rules };
                 Step::Block(rules)
             }
             // The node of a run has rebooted by now.

@@ -5,13 +5,14 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ListParams, PostParams};
 use maint_core::api::names::LABEL_OWN_PODS;
 use maint_core::config::Settings;
+use maint_core::facts::Observation;
 use maint_core::run::Preflight;
 use maint_core::setup::doctor::DryRun;
 use serde_json::{Value, json};
 
 use super::Requests;
 use super::inspect::impersonating;
-use crate::client::api;
+use crate::client::api::{self, ApiRequest};
 use crate::execute::{WriteError, preflight_pod};
 use crate::serve::own_image::image_of;
 
@@ -31,18 +32,46 @@ impl Requests {
         }
     }
 
-    async fn try_dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> Result<DryRun, WriteError> {
-        let namespace = pod.namespace(settings);
+    /// Whether the service could run a command on the node that is not configured. It is only a dry run.
+    pub async fn is_action_unconfined(&self, settings: &Settings, node: &str) -> Observation<bool> {
+        let mut settings = settings.clone();
+        settings.action.pod.command = vec!["maint-doctor-not-configured".to_owned()];
+
+        // Family `actions` reports a service that cannot be read.
+        let Ok((request, Some(service))) = self.dry_run_request(&settings, &Preflight::ActionPod, node).await else {
+            return Observation::NotQueried;
+        };
+        let response = async { self.calls.call(impersonating(request, &service)?).await };
+        self.observation(match response.await {
+            Ok(_) => Ok(true),
+            Err(error) if error.rejection().is_some_and(|why| !why.contains(DENIED_IMPERSONATION)) => Ok(false),
+            Err(error) => Err(error),
+        })
+    }
+
+    /// The request, and the user name of the service if that runs in the cluster.
+    async fn dry_run_request(
+        &self,
+        settings: &Settings,
+        pod: &Preflight,
+        node: &str,
+    ) -> Result<(ApiRequest, Option<String>), WriteError> {
         let service_pod = self.service_pod().await?;
         let account = service_pod["spec"]["serviceAccountName"].as_str();
         let service = account.map(|account| format!("system:serviceaccount:{}:{account}", self.namespace));
+
         let mut settings = settings.clone();
         settings.image.get_or_insert_with(|| image_of(&service_pod).unwrap_or("maint").to_owned());
-        let is_about_service =
-            |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         let manifest = api::body(&preflight_pod::manifest(&settings, pod, "maint-doctor", node))?;
         let dry_run = PostParams { dry_run: true, field_manager: None };
-        let request = api::namespaced::<Pod>(namespace).create(&dry_run, manifest)?;
+        Ok((api::namespaced::<Pod>(pod.namespace(&settings)).create(&dry_run, manifest)?, service))
+    }
+
+    async fn try_dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> Result<DryRun, WriteError> {
+        let namespace = pod.namespace(settings);
+        let (request, service) = self.dry_run_request(settings, pod, node).await?;
+        let is_about_service =
+            |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         if let Some(user) = &service {
             match self.calls.call(impersonating(request.clone(), user)?).await {
                 Ok(_) => return Ok(DryRun::Accepted),

@@ -133,7 +133,7 @@ impl Requests {
         Ok(self.calls.call(request).await?["status"]["allowed"] == true)
     }
 
-    fn observation<T>(&self, result: Result<T, WriteError>) -> Observation<T> {
+    pub(super) fn observation<T>(&self, result: Result<T, WriteError>) -> Observation<T> {
         let at = self.clock.now();
         match result {
             Ok(value) => Observation::Known { value, at },

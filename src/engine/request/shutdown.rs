@@ -16,6 +16,7 @@ use maint_core::facts::{Facts, Metadata, Observation, Restriction};
 use maint_core::shutdown::{Ending, Plan, Procedure, SOURCES, Step};
 use serde_json::{Value, json};
 
+use self::policy::PolicyEffect;
 use super::{Requests, Stops, USER_MANAGER};
 use crate::client::api::{self, ApiRequest, post_as};
 use crate::execute::{WriteError, shutdown_policy};
@@ -134,13 +135,20 @@ impl Shutdowns<'_> {
             }
             Step::Block(rules) => self.block(rules).await?,
             Step::Extend(rules) => self.extend(rules).await?,
-            Step::Confirm(namespace, since) if !self.is_blocked(namespace, *since).await? => return Ok(()),
+            Step::Confirm(namespace, since) => match self.try_policy(namespace, *since).await? {
+                PolicyEffect::Blocks => {}
+                PolicyEffect::None => return Ok(()),
+                PolicyEffect::LacksParameter => {
+                    procedure.on_missing_parameter();
+                    return Ok(());
+                }
+            },
             Step::Delete(pods) => self.delete(pods).await?,
             Step::Grant(grant, earlier) => self.grant(grant, earlier.as_ref()).await?,
             Step::End(Ending::Stopped) => self.store_success(procedure).await?,
             // This command may have created the policy just after the shutdown was ended.
             Step::End(Ending::Lifted) => drop(self.lift().await?),
-            Step::Confirm(..) | Step::Wait | Step::End(_) => {}
+            Step::Wait | Step::End(_) => {}
         }
         procedure.on_success(step);
         Ok(())

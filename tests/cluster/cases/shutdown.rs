@@ -22,6 +22,7 @@ pub fn cases() -> Vec<Case> {
     vec![
         case("shutdown::pods_return_to_their_nodes", pods_return_to_their_nodes),
         case("shutdown::the_command_starts_without_a_service", the_command_starts_without_a_service),
+        case("shutdown::it_works_without_the_cache_of_parameters", it_works_without_the_cache_of_parameters),
         case("shutdown::the_policy_keeps_only_the_waiting_pods", the_policy_keeps_only_the_waiting_pods),
         case("shutdown::a_failure_is_notified_at_once", a_failure_is_notified_at_once),
         case("shutdown::pods_return_after_a_missed_deadline", pods_return_after_a_missed_deadline),
@@ -120,6 +121,11 @@ impl Home {
         Ok(text)
     }
 
+    /// Whether `maint doctor` warns that `maint-configured` has no effect. It fails, because no service runs.
+    async fn is_unconfined(&self) -> Result<bool> {
+        Ok(self.maint.cli(1, &["doctor"], 3).await?.contains("maint-configured does not confine"))
+    }
+
     /// The API servers stay up, which saves the time of their start.
     async fn reboot_kubelets(&self) -> Result<()> {
         self.cluster.servers_follow(false);
@@ -204,6 +210,29 @@ async fn the_command_starts_without_a_service(cluster: Arc<Cluster>) -> Result<(
     home.wait_policy_and_role_gone().await
 }
 
+/// An API server stops that cache when the last binding that needs it goes (kubernetes#130887). The case also passes on a
+/// release without that fault.
+async fn it_works_without_the_cache_of_parameters(cluster: Arc<Cluster>) -> Result<()> {
+    let home = Home::prepare(cluster).await?;
+    home.client.delete(&format!("{POLICY_BINDINGS}/maint-configured"), None).await?;
+    wait::until(wait::CONTROLLERS, "the warning of the doctor", || async {
+        Ok(home.is_unconfined().await?.then_some(()))
+    })
+    .await?;
+
+    let data = json!({ "hosts": json!({ HOME: {} }).to_string() });
+    let state = json!({ "metadata": { "name": "maint-state" }, "data": data });
+    home.client.create(&format!("/api/v1/namespaces/{NAMESPACE}/configmaps"), &state).await?;
+
+    let text = home.shut_down().await?;
+    let policy = home.client.get(&format!("{POLICY_BINDINGS}/{SHUTDOWN_POLICY}")).await?;
+    ensure!(text.contains("kubernetes#130887") == policy["spec"]["paramRef"].is_null(), "{text}");
+    eprintln!("TEMP {text}");
+
+    home.maint.cli(1, &["start"], 0).await?;
+    home.wait_all_at_home().await
+}
+
 /// The test writes the service's keys, so it shows what the real admission makes of them.
 async fn the_policy_keeps_only_the_waiting_pods(cluster: Arc<Cluster>) -> Result<()> {
     // The reset after an earlier case removes every policy, which stops an API server's cache of their parameters until its
@@ -215,6 +244,7 @@ async fn the_policy_keeps_only_the_waiting_pods(cluster: Arc<Cluster>) -> Result
     }
 
     let home = Home::prepare(cluster).await?;
+    ensure!(!home.is_unconfined().await?, "the doctor warns of a policy that works");
     let config_maps = format!("/api/v1/namespaces/{NAMESPACE}/configmaps");
     let earlier = json!({ "hosts": json!({ HOME: {} }).to_string(), "shutdown-released": "2026-01-01T00:00:00Z",
         "shutdown-waiting": "^()$" });

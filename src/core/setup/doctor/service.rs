@@ -46,22 +46,41 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results.push(check_crds(input, live, severity));
     results.push(check_access(input, live, severity));
     results.extend(check_probe(live));
+    results.extend(check_action(live));
     results.extend(check_history(input, live));
     results
 }
 
 fn check_probe(live: &Live) -> Option<CheckResult> {
-    let policy = format!("admission policy {}", names::PROBE_ACCOUNT);
-    let (message, help) = match &live.is_probe_unconfined {
-        Observation::Known { value: true, .. } => (
-            format!("{policy} does not confine the probe, so the service's token can run a command in any pod"),
-            "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled"
-                .to_owned(),
-        ),
+    let risk = "the service's token can run a command in any pod";
+    let remedy = "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled";
+    check_policy(names::PROBE_ACCOUNT, "the probe", &live.is_probe_unconfined, risk, remedy)
+}
+
+fn check_action(live: &Live) -> Option<CheckResult> {
+    let risk = "its token can run any command as root on a node";
+    let remedy = "if the policy is installed, restart each API server, which may not find its ConfigMap \
+                  (kubernetes#130887); see deploy/base/README.md";
+    check_policy("maint-configured", "the service", &live.is_action_unconfined, risk, remedy)
+}
+
+/// Warns if the admission policy of this name has let a request of `account` pass that it should deny.
+fn check_policy(
+    name: &str,
+    account: &str,
+    is_unconfined: &Observation<bool>,
+    risk: &str,
+    remedy: &str,
+) -> Option<CheckResult> {
+    let policy = format!("admission policy {name}");
+    let (message, help) = match is_unconfined {
+        Observation::Known { value: true, .. } => {
+            (format!("{policy} does not confine {account}, so {risk}"), remedy.to_owned())
+        }
         // A rejected credential has the same kind.
         Observation::Failed { kind: FailureKind::Forbidden, detail, .. } if detail.contains("cannot impersonate") => {
             return Some(CheckResult::not_applicable(format!(
-                "{policy} was not checked: you may not impersonate the probe"
+                "{policy} was not checked: you may not impersonate {account}"
             )));
         }
         Observation::Failed { detail, .. } => {

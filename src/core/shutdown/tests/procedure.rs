@@ -363,3 +363,22 @@ fn no_success_is_stored_after_a_start_or_for_another_command() {
     assert_eq!(command.procedure.finished(Shutdown { since: after(now(), 1), ..own.clone() }), None);
     assert!(command.procedure.finished(own).unwrap().has_finished);
 }
+
+#[test]
+fn a_policy_whose_parameter_is_not_found_is_sent_again_without_it() {
+    let mut world = world(&[pod("web")]);
+    let data = json!({"hosts": json!({"worker2": {}}).to_string()});
+    for (name, data) in [("maint-state", data), ("maint-control", json!({}))] {
+        world.of(ConfigMaps).push(json!({"metadata": {"name": name, "namespace": "maint"}, "data": data}));
+    }
+    let procedure = Procedure::new("anna".to_owned(), None, now(), 300);
+    let mut command = Command { world, procedure, policy: Observation::Absent { at: now() }, seconds: 0 };
+
+    for has_parameter in [true, false] {
+        let Step::Block(rules) = command.step() else { panic!("no policy") };
+        assert_eq!(rules.binding(None)["spec"]["paramRef"].is_object(), has_parameter);
+        command.procedure.on_missing_parameter();
+    }
+    assert!(matches!(command.step(), Step::Confirm(..)));
+    assert_eq!(command.deleted(), ["web"]);
+}

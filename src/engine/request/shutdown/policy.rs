@@ -16,6 +16,19 @@ use super::Shutdowns;
 use crate::client::api;
 use crate::execute::{WriteError, shutdown_policy};
 
+/// A part of the denial by a policy whose parameter the API server does not find.
+const NO_PARAMETER: &str = "no params found";
+
+/// What a dry run shows of the shutdown's policy.
+pub(super) enum PolicyEffect {
+    /// The API server does not have it yet.
+    None,
+    /// It keeps pods from being scheduled.
+    Blocks,
+    /// It denies all Bindings, also those of the start.
+    LacksParameter,
+}
+
 /// What the service does after the power-on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServiceStart {
@@ -85,9 +98,9 @@ impl Shutdowns<'_> {
         result
     }
 
-    /// Whether the policy of the shutdown with this start time denies a dry run. Admission comes before the lookup of the
+    /// Tries the policy of the shutdown with this start time by a dry run. Admission comes before the lookup of the
     /// pod, so this needs none.
-    pub(super) async fn is_blocked(&self, namespace: &str, since: Timestamp) -> Result<bool, WriteError> {
+    pub(super) async fn try_policy(&self, namespace: &str, since: Timestamp) -> Result<PolicyEffect, WriteError> {
         let name = "maint-dry-run";
         let binding =
             json!({"apiVersion": "v1", "kind": "Binding", "metadata": {"name": name}, "target": {"name": name}});
@@ -96,12 +109,16 @@ impl Shutdowns<'_> {
             api::namespaced::<Pod>(namespace).create_subresource("binding", name, &dry_run, api::body(&binding)?)?;
 
         let error = match self.requests().calls.call(request).await {
-            Ok(_) | Err(WriteError::NotFound(_)) => return Ok(false),
+            Ok(_) | Err(WriteError::NotFound(_)) => return Ok(PolicyEffect::None),
             Err(error) => error,
         };
-        // An API server can still have the policy of an earlier command.
-        let denial = error.rejection().filter(|message| message.contains(SHUTDOWN_POLICY));
-        denial.map(|message| message.contains(&since.to_string())).ok_or(error)
+        match error.rejection().filter(|message| message.contains(SHUTDOWN_POLICY)) {
+            Some(denial) if denial.contains(&since.to_string()) => Ok(PolicyEffect::Blocks),
+            Some(denial) if denial.contains(NO_PARAMETER) => Ok(PolicyEffect::LacksParameter),
+            // An API server can still have the policy of an earlier command, so this is tried again.
+            Some(denial) => Err(WriteError::Server(denial.to_owned())),
+            None => Err(error),
+        }
     }
 
     /// Deletes the policy's binding. Returns whether it existed.

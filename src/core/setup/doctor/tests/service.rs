@@ -47,6 +47,7 @@ impl Setup {
             leader_version: Some(VERSION.to_owned()),
             denied: read(Vec::new()),
             is_probe_unconfined: read(false),
+            is_action_unconfined: read(false),
             is_in_cluster: false,
         };
         Self { facts, settings: settings(&format!("mode = 'auto'\nwindows = [{NIGHT}]")), live }
@@ -230,4 +231,12 @@ fn only_a_refused_impersonation_is_called_one() {
         let says = |text: &str| results.iter().any(|result| result.message.contains(text));
         assert_eq!((says("you may not impersonate"), says(detail)), (expected, !expected), "{results:?}");
     }
+}
+
+#[test]
+fn an_action_that_is_admitted_with_any_command_is_a_warning() {
+    let mut setup = Setup::healthy();
+    setup.live.is_action_unconfined = Observation::Known { value: true, at: now() };
+    let mut results = setup.examine(Stage::Installed).into_iter().flat_map(|(_, all)| all);
+    assert!(results.any(|one| one.status == Status::Warn && one.message.contains("maint-configured does not confine")));
 }
