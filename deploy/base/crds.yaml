@@ -2138,7 +2138,7 @@ spec:
                         failures:
                           default: 0
                           description: The number of failures in a row.
-                          format: uint32
+                          format: int64
                           minimum: 0.0
                           type: integer
                         image:

@@ -44,6 +44,7 @@ pub struct PullStatus {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub node_was_full: bool,
     /// The number of failures in a row.
+    #[schemars(extend("format" = "int64"))]
     pub failures: u32,
     /// The earliest time for the next attempt after a failure.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -18,8 +18,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 /// The message for a cluster without kured.
-pub(super) const NOT_INSTALLED: &str =
-    "kured is not installed: reboots need action pod or a user, and none is requested automatically";
+pub(super) const NOT_INSTALLED: &str = "kured is not installed: reboots need action pod or a user";
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
