@@ -31,12 +31,21 @@ spec:
         old=$("$installed" --version | awk '/^k3s/ {print $3}')
         new=$("$release" --version | awk '/^k3s/ {print $3}')
         [ -n "$old" ] && [ -n "$new" ] || refuse "cannot read both versions: '$old' and '$new'"
+
+        # A node can join with a newer release, and a failed Job would block all runs.
+        if [ "$(printf '%s\n' "$old" "$new" | sort -V | tail -n 1)" = "$old" ]; then
+          echo "$old stays installed, because $new is not newer"
+          exit 0
+        fi
         [ "$(echo "$old" | cut -d. -f1,2)" = "$(echo "$new" | cut -d. -f1,2)" ] || refuse "$new is not a patch release of $old"
-        [ "$(printf '%s\n' "$old" "$new" | sort -V | tail -n 1)" = "$new" ] || refuse "$new is older than $old"
 
         # A power cut must leave one complete program.
         cp "$release" "$installed.new"
         chmod 755 "$installed.new"
+        if label=$(getfilecon "$installed" 2>/dev/null); then
+          setfilecon "$(echo "$label" | awk '{print $NF}')" "$installed.new"
+        fi
         sync "$installed.new"
+        ln -f "$installed" "$installed.previous"
         mv "$installed.new" "$installed"
         echo "installed $new in place of $old; it starts with the next reboot"

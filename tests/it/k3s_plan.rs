@@ -23,18 +23,19 @@ fn program(version: &str) -> String {
 #[test]
 fn only_a_patch_release_is_installed() {
     let rows = [
-        ("v1.34.4+k3s1", "v1.34.5+k3s1", None),
-        ("v1.34.9+k3s1", "v1.34.10+k3s1", None),
-        ("v1.34.5+k3s1", "v1.34.5+k3s2", None),
-        ("v1.34.5+k3s1", "v1.34.5+k3s1", None),
-        ("v1.34.10+k3s1", "v1.34.9+k3s1", Some("is older than")),
-        ("v1.34.5+k3s1", "v1.35.0+k3s1", Some("is not a patch release")),
-        ("v1.34.5+k3s1", "v1.33.9+k3s1", Some("is not a patch release")),
-        ("v1.34.5+k3s1", "", Some("cannot read both versions")),
-        ("", "v1.34.5+k3s1", Some("cannot read both versions")),
+        ("v1.34.4+k3s1", "v1.34.5+k3s1", Ok(true)),
+        ("v1.34.9+k3s1", "v1.34.10+k3s1", Ok(true)),
+        ("v1.34.5+k3s1", "v1.34.5+k3s2", Ok(true)),
+        ("v1.34.5+k3s1", "v1.34.5+k3s1", Ok(false)),
+        ("v1.34.10+k3s1", "v1.34.9+k3s1", Ok(false)),
+        ("v1.34.5+k3s1", "v1.35.0+k3s1", Err("is not a patch release")),
+        ("v1.34.5+k3s1", "v1.33.9+k3s1", Ok(false)),
+        ("v1.34.5+k3s1", "", Err("cannot read both versions")),
+        ("", "v1.34.5+k3s1", Err("cannot read both versions")),
     ];
     let plan = plan();
-    for (old, new, refusal) in rows {
+    for (old, new, installs) in rows {
+        let (is_installed, refusal) = (installs == Ok(true), installs.err());
         let (_folder, path) = folder(&[("installed", &program(old)), ("release", &program(new))]);
         let [installed, release] = ["installed", "release"].map(|name| format!("{path}/{name}"));
         for file in [&installed, &release] {
@@ -50,7 +51,8 @@ fn only_a_patch_release_is_installed() {
             output.status.success() == refusal.is_none() && errors.contains(refusal.unwrap_or("")),
             "{old} to {new}: {errors}"
         );
-        assert_eq!(fs::read_to_string(&installed).expect("read"), program(if refusal.is_none() { new } else { old }));
+        assert_eq!(fs::read_to_string(&installed).expect("read"), program(if is_installed { new } else { old }));
+        assert_eq!(fs::read_to_string(format!("{installed}.previous")).ok(), is_installed.then(|| program(old)));
     }
 }
 
