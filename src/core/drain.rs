@@ -87,7 +87,7 @@ pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};
 pub use servers::remote_clients;
 pub(crate) use servers::{precedes, volume_clients};
-pub use staying::{CannotStay, StayInput};
+pub use staying::{CannotStay, StayInput, stays_for_its_state};
 pub use surge::{SURGE_READS, surge_candidates, surge_timeout, surging_workloads};
 pub use surge_state::{NoSurge, Risk, Surge};
 pub use triggers::DrainTriggers;

@@ -89,15 +89,22 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
         losses.push(Loss::Dependencies(dependencies));
     }
 
-    let volumes = lost_volumes(pod);
-    if is_single && keeps_state(pod) && !volumes.is_empty() {
-        losses.push(Loss::State(volumes.into_iter().map(str::to_owned).collect()));
-    }
+    losses.extend(of_state(pod, view.facts));
 
     if is_single && can_move {
         losses.extend(node_address(view, pod).map(Loss::Address));
     }
     losses
+}
+
+/// The loss of the volumes that hold the only copy of an application's state.
+pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
+    if !keeps_state(pod) || facts.stateful_sets.controlling(pod)?.replicas != 1 {
+        return None;
+    }
+
+    let volumes: Vec<String> = lost_volumes(pod).into_iter().map(str::to_owned).collect();
+    (!volumes.is_empty()).then_some(Loss::State(volumes))
 }
 
 fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {

@@ -14,11 +14,13 @@ use super::eviction::EvictionQueue;
 use super::guard::is_same_workload;
 use super::guarded::serves_dns;
 use super::loss::{self, Loss, NodeDependencies};
+use super::operator::Operator;
+use super::rules::Treatment;
 use super::servers::volume_clients;
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::api::v1alpha1::HostStatus;
 use crate::api::{Action, POWER_OFF_SCOPE, Time};
-use crate::config::Scope;
+use crate::config::{Scope, Settings};
 use crate::facts::{Distribution, Facts, Pod, Storage, cnpg, components};
 
 /// A pod that tolerates an unreachable node for less than this is replaced during an ordinary reboot. The default of
@@ -100,6 +102,16 @@ pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
     }
 }
 
+/// Whether the pod would lose its state with its deletion, and keeps it if it stays for a power cycle. Budgets and
+/// the action of a run do not matter when all nodes go off.
+pub fn stays_for_its_state(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    loss::of_state(pod, facts).is_some()
+        && !Treatment::of(pod, &settings.drain).accepts_move
+        && Operator::of_pod(pod).is_none()
+        && obstacle_of_restart(pod).is_none()
+        && pod.node_name.as_deref().is_some_and(|node| !has_graceful_shutdown(node, None, facts, settings))
+}
+
 enum Decision {
     Moves,
     Stays(Vec<Loss>),
@@ -154,14 +166,15 @@ fn obstacle_of_maintenance(view: &DrainView<'_>, input: &DrainInput<'_, '_>) -> 
     } else if input.action == Some(Action::Kured) {
         Some(CannotStay::Kured)
     } else {
-        has_graceful_shutdown(view, input.stay.host).then_some(CannotStay::GracefulShutdown)
+        has_graceful_shutdown(view.node, input.stay.host, view.facts, view.settings)
+            .then_some(CannotStay::GracefulShutdown)
     }
 }
 
 /// The latest examination decides. Without one, the default applies, which is off except on Talos.
-fn has_graceful_shutdown(view: &DrainView<'_>, of_run: Option<&HostStatus>) -> bool {
-    let Some(node) = view.facts.nodes.named(view.node) else { return false };
-    let records = view.facts.host_records(view.settings);
+fn has_graceful_shutdown(node: &str, of_run: Option<&HostStatus>, facts: &Facts, settings: &Settings) -> bool {
+    let Some(node) = facts.nodes.named(node) else { return false };
+    let records = facts.host_records(settings);
 
     let examinations = records.of(node).map(|record| &record.status).into_iter().chain(of_run);
     let reports = examinations
@@ -178,16 +191,23 @@ fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotS
         Some(CannotStay::Volume)
     } else if is_client_of_neighbor(view, pod) {
         Some(CannotStay::VolumeClient)
-    } else if pod.devices.iter().any(|name| !name.starts_with("hugepages-")) || pod.node_content.has_resource_claims {
-        Some(CannotStay::Device)
-    } else if let Some(seconds) = pod.placement.unreachable_seconds.filter(|limit| *limit < MIN_TOLERATION_SECONDS) {
-        Some(CannotStay::Toleration(seconds))
+    } else if let Some(obstacle) = obstacle_of_restart(pod) {
+        Some(obstacle)
     } else if entry.operator.is_some() || cnpg::is_part_of_operator(pod, view.facts) {
         Some(CannotStay::Operator)
     } else if serves_dns(pod, view.settings) {
         Some(CannotStay::NeededByRun)
     } else {
         stops_too_many_replicas(view, entry).then_some(CannotStay::Replicas)
+    }
+}
+
+/// Why Kubernetes would replace the pod, and not restart it in place.
+fn obstacle_of_restart(pod: &Pod) -> Option<CannotStay> {
+    if pod.devices.iter().any(|name| !name.starts_with("hugepages-")) || pod.node_content.has_resource_claims {
+        Some(CannotStay::Device)
+    } else {
+        pod.placement.unreachable_seconds.filter(|limit| *limit < MIN_TOLERATION_SECONDS).map(CannotStay::Toleration)
     }
 }
 

@@ -9,7 +9,7 @@ use super::order::is_controller;
 use super::remaining::{has_data, has_volume};
 use crate::api::{WorkloadName, names};
 use crate::config::Settings;
-use crate::drain::Operator;
+use crate::drain::{Operator, stays_for_its_state};
 use crate::facts::components::{announces_addresses, is_storage_controller};
 use crate::facts::{DaemonSet, Facts, Pod, ServiceName, Webhook, network, services_of_receivers};
 use crate::gates::{is_instance_manager, resembles_node_service};
@@ -37,6 +37,8 @@ crate::api::names! {
         KubeVirt = "KubeVirt",
         /// It receives maint's notifications, and holds no data.
         Receiver = "receives notifications",
+        /// Its only state is in an `emptyDir`, which a power cycle keeps and a deletion erases.
+        State = "keeps its emptyDir",
         /// The settings list it.
         Configured = "spare_namespaces",
     }
@@ -47,7 +49,8 @@ crate::api::names! {
 pub struct Spared {
     /// The namespaces in which the pods without data keep running. In one that the settings list, all pods do.
     pub namespaces: BTreeMap<String, SparedFor>,
-    /// The workloads that keep running wherever they are, because the stop or the start needs them.
+    /// The workloads that keep running wherever they are, because the stop or the start needs them, or because a
+    /// deletion would erase them.
     pub workloads: BTreeMap<WorkloadName, SparedFor>,
 }
 
@@ -94,6 +97,12 @@ impl Spared {
             }
         }
 
+        for pod in facts.target_pods.valid() {
+            if stays_for_its_state(pod, facts, settings) && !has_data(pod) && !is_controller(pod) {
+                spared.add_workload(pod, SparedFor::State);
+            }
+        }
+
         let configured = settings.shutdown.spare_namespaces.iter();
         spared.namespaces.extend(configured.map(|namespace| (namespace.clone(), SparedFor::Configured)));
         spared
@@ -136,7 +145,7 @@ impl Spared {
         }
     }
 
-    /// Why the stop or the start needs the pod, if it does.
+    /// Why the pod keeps running in any namespace, if it does.
     pub(super) fn need_of(&self, pod: &Pod, settings: &Settings) -> Option<SparedFor> {
         let namespace = pod.metadata.namespace.as_str();
         let as_part = self.namespaces.get(namespace).filter(|_| {

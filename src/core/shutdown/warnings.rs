@@ -159,10 +159,7 @@ fn of_databases(stopped: &[&Pod], facts: &Facts) -> impl Iterator<Item = Warning
     let longest =
         facts.cnpg_clusters.valid().map(|cluster| cluster.smart_shutdown_seconds).max().filter(|seconds| *seconds > 0);
     let connections = longest.map(|seconds| {
-        format!(
-            "a connection from outside or from a spared namespace keeps PostgreSQL up for up to {}",
-            duration(seconds)
-        )
+        format!("a connection from outside or from a spared pod keeps PostgreSQL up for up to {}", duration(seconds))
     });
 
     let keeps_running = |pod: &&Pod| {

@@ -270,3 +270,29 @@ fn a_pod_stays_if_its_claims_cannot_be_read() {
     let plan = plan(&case);
     assert_eq!((waves(&plan), plan.verdict()), (vec!["applications: web".to_owned()], Verdict::Blocked));
 }
+
+#[test]
+fn a_pod_whose_only_state_is_an_empty_dir_keeps_running() {
+    let own = json!({"name": "db", "emptyDir": {}});
+    let brief = json!([{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute",
+        "tolerationSeconds": 30}]);
+    let argo = json!({"app.kubernetes.io/name": "argocd-application-controller"});
+    let rows = [
+        (json!({}), 1, true),
+        (json!({}), 2, false),
+        (json!({"metadata": {"labels": argo}}), 1, false),
+        (json!({"spec": {"tolerations": brief}}), 1, false),
+        (json!({"spec": {"volumes": [own, {"name": "a", "nfs": {"server": "nas"}}]}}), 1, false),
+        (json!({"spec": {"volumes": [own, {"name": "a", "ephemeral": {}}]}}), 1, false),
+        (json!({"spec": {"volumes": [{"name": "db", "emptyDir": {"medium": "Memory"}}]}}), 1, false),
+    ];
+    for (change, replicas, keeps_running) in rows {
+        let history = with(member("history", 0), json!({"spec": {"volumes": [own]}}));
+        let mut world = world(&[with(history, change.clone())]);
+        world.of(StatefulSets).push(stateful_set("history", replicas, "Parallel"));
+
+        let case = world.case();
+        let plan = plan(&case);
+        assert_eq!((plan.waves.is_empty(), plan.verdict()), (keeps_running, Verdict::Clear), "{change} {replicas}");
+    }
+}
