@@ -217,6 +217,8 @@ fn subcommands_work_on_the_served_cluster() {
     crate::custom::assert_evaluated_live(&kubeconfig, &config);
     fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
     crate::reboot::assert_requests_are_queued(&kubeconfig);
+    let plan = run_maint(&["shutdown", "--dry-run"]);
+    assert!(plan.code == 0 && plan.stdout.contains("applications: default ("), "{plan}");
     a_shutdown_outlasts_its_terminal(&kubeconfig);
     stops_and_starts_its_applications(run_maint);
     let id = i32::try_from(served.0.id()).expect("a process id");

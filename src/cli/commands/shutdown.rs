@@ -101,10 +101,11 @@ impl Shutdown {
         let mut show = |shown: Shown<'_>| {
             let lines = match shown {
                 Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
-                Shown::Warnings(warnings) => {
-                    let unseen = warnings.iter().filter(|_| self.yes);
-                    unseen.map(|warning| format!("warning: {}", warning.text(Warning::MAX_NAMES))).collect()
+                Shown::Warnings(warnings) if self.yes => {
+                    Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
                 }
+                // The plan has shown them.
+                Shown::Warnings(_) => Vec::new(),
             };
             drop(terminal::stderr(&lines.iter().map(|line| terminal::line(line)).collect::<String>()));
         };

@@ -1,5 +1,7 @@
 //! The plan of a shutdown.
 
+use std::collections::BTreeMap;
+
 use maint_core::api::{Status, Verdict, WorkloadName};
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
@@ -14,8 +16,8 @@ use super::text::push;
 use crate::cli::terminal::Style;
 use crate::cli::time::machine_clock;
 
-/// The most pods of a wave that the text names.
-const MAX_NAMES: usize = 8;
+/// The most namespaces of a wave that the text names.
+const MAX_NAMES: usize = 40;
 
 /// What `maint shutdown` would do. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -33,7 +35,7 @@ pub struct ShutdownPlanReport {
     spared: Vec<Spared>,
     spared_workloads: Vec<SparedWorkload>,
     remaining: Vec<Remaining>,
-    /// JSON has all names of each, and the text only the first.
+    /// JSON has each in full.
     pub warnings: Vec<Warning>,
     unread: Vec<String>,
 }
@@ -42,6 +44,17 @@ pub struct ShutdownPlanReport {
 struct Wave {
     name: String,
     pods: Vec<String>,
+}
+
+impl Wave {
+    /// Each namespace with the number of its pods, as in `media (4), shop (2)`.
+    fn namespaces(&self) -> String {
+        let mut counts = BTreeMap::<&str, usize>::new();
+        for (namespace, _) in self.pods.iter().filter_map(|pod| pod.split_once('/')) {
+            *counts.entry(namespace).or_default() += 1;
+        }
+        list(counts.iter().map(|(namespace, pods)| format!("{namespace} ({pods})")), MAX_NAMES)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -117,22 +130,19 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
     };
     let remaining =
         |holds_data| report.remaining.iter().filter(move |one| one.holds_data == holds_data).map(ToString::to_string);
-    let waves = report
-        .waves
-        .iter()
-        .zip(1..)
-        .map(|(wave, number)| format!("{number}. {}: {}", wave.name, list(&wave.pods, MAX_NAMES)));
+    let waves =
+        report.waves.iter().zip(1..).map(|(wave, number)| format!("{number}. {}: {}", wave.name, wave.namespaces()));
     let spared = report.spared.iter().map(|one| format!("{} ({})", one.namespace, one.reason));
     let is_elsewhere =
         |one: &&SparedWorkload| report.spared.iter().all(|other| other.namespace != one.workload.namespace);
     let workloads = report.spared_workloads.iter().filter(is_elsewhere);
 
-    section("Deleted in this order, also despite disruption budgets:", waves.collect());
+    section("Not stopped, and holds data:", remaining(true).collect());
+    section("Not read:", report.unread.clone());
+    section("Warnings:", Warning::lines(&report.warnings));
+    section("Pods deleted in this order, also despite disruption budgets:", waves.collect());
     section("Spared namespaces, apart from the pods above:", vec![list(spared, usize::MAX)]);
     section("Spared workloads:", workloads.map(|one| format!("{} ({})", one.workload, one.reason)).collect());
-    section("Not stopped, and holds data:", remaining(true).collect());
     section("Not stopped:", remaining(false).collect());
-    section("Not read:", report.unread.clone());
-    section("Warnings:", report.warnings.iter().map(|warning| warning.text(Warning::MAX_NAMES)).collect());
     text
 }

@@ -22,15 +22,24 @@ pub struct Warning {
     before: String,
     names: Vec<String>,
     after: String,
+    /// What the text has in place of the sentence. JSON always has the sentence.
+    summary: Option<Summary>,
+}
+
+/// A list, which the text joins with its neighbors of the same heading. It is left out if it is empty.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Summary {
+    heading: &'static str,
+    names: BTreeSet<String>,
 }
 
 impl Warning {
     /// The most names that the text of a plan has in one warning.
-    pub const MAX_NAMES: usize = 10;
+    const MAX_NAMES: usize = 10;
 
     /// A sentence without a list.
     pub const fn new(sentence: String) -> Self {
-        Self { before: sentence, names: Vec::new(), after: String::new() }
+        Self { before: sentence, names: Vec::new(), after: String::new(), summary: None }
     }
 
     pub(super) fn of_remaining(remaining: &Remaining) -> Self {
@@ -42,11 +51,35 @@ impl Warning {
     fn listing(before: &str, names: impl IntoIterator<Item = String>, after: &str) -> Option<Self> {
         let mut seen = BTreeSet::new();
         let names: Vec<String> = names.into_iter().filter(|name| seen.insert(name.clone())).collect();
-        (!names.is_empty()).then(|| Self { before: before.to_owned(), names, after: after.to_owned() })
+        (!names.is_empty()).then(|| Self { before: before.to_owned(), names, after: after.to_owned(), summary: None })
+    }
+
+    fn summarized(self, heading: &'static str, names: impl IntoIterator<Item = String>) -> Self {
+        Self { summary: Some(Summary { heading, names: names.into_iter().collect() }), ..self }
+    }
+
+    /// The warnings as lines for a user to read.
+    pub fn lines(warnings: &[Self]) -> Vec<String> {
+        let heading = |warning: &Self| warning.summary.as_ref().map(|summary| summary.heading);
+        let mut lines = Vec::new();
+
+        for group in warnings.chunk_by(|first, second| heading(first) == heading(second)) {
+            let names: BTreeSet<&String> = group
+                .iter()
+                .filter_map(|warning| warning.summary.as_ref())
+                .flat_map(|summary| &summary.names)
+                .collect();
+            match group.first().and_then(heading) {
+                None => lines.extend(group.iter().map(|warning| warning.text(Self::MAX_NAMES))),
+                Some(_) if names.is_empty() => {}
+                Some(heading) => lines.push(format!("{heading}: {}", list(names, Self::MAX_NAMES))),
+            }
+        }
+        lines
     }
 
     /// The sentence with at most `limit` names.
-    pub fn text(&self, limit: usize) -> String {
+    fn text(&self, limit: usize) -> String {
         format!("{}{}{}", self.before, list(&self.names, limit), self.after)
     }
 }
@@ -102,7 +135,6 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i
     }
 
     warnings.extend(of_unexamined_hosts(&stopped, facts, settings));
-    warnings.extend(losses::of_scratch_volumes(&stopped));
     warnings
 }
 

@@ -183,8 +183,7 @@ async fn pods_return_to_their_nodes(cluster: Arc<Cluster>) -> Result<()> {
     home.start_service().await?;
 
     let text = home.shut_down().await?;
-    let parts =
-        ["warning: case-shutdown/photos needs host path /srv/photos on worker2", "start on their recorded nodes"];
+    let parts = ["maint returns them: case-shutdown/cache, case-shutdown/photos", "start on their recorded nodes"];
     ensure!(parts.iter().all(|part| text.contains(part)), "{text}");
     home.ensure_service_is_confined().await?;
 

@@ -6,7 +6,7 @@ is_explained() { kubectl -n shop get pods -o json | jq -e '[.items[].status.cond
 has_policy() { kubectl get validatingadmissionpolicybinding maint-shutdown; }
 before=$(specs)
 
-expect 0 "a shutdown would stop .*applications: shop/" maint shutdown --dry-run
+expect 0 "a shutdown would stop .*applications: .*shop \([0-9]+\)" maint shutdown --dry-run
 expect 2 "pass --yes" maint shutdown </dev/null
 expect 0 "STOPPED: the nodes can be switched off.*the service lets the applications start" maint shutdown --yes
 assert_equal "$(running_pods)" ""

@@ -31,7 +31,9 @@ fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
         (with_host_path(photos(), "/var/log"), None),
     ];
     for (pod, expected) in rows {
-        let found = warnings(&mut world(&[pod]));
+        let is_imported = pod["spec"]["containers"][0]["imagePullPolicy"] == "Never";
+        let mut found = warnings(&mut world(&[pod]));
+        assert!(!is_imported || found.remove(0).contains("cannot pull again: mine:1; k3s keeps"));
         let is_right = match expected {
             Some(start) => matches!(&found[..], [only] if only.starts_with(start)),
             None => found.is_empty(),
@@ -50,9 +52,21 @@ fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
     let found = plan(&case).warnings(&case.facts, &case.settings, 900);
     let [state, others] = &found[..] else { panic!("{found:?}") };
     assert!(state.to_string().starts_with("StatefulSet shop/mongo loses the data"), "{state}");
-    let text = others.text(Warning::MAX_NAMES);
-    assert!(text.contains("volumes of shop/wiki (uploads), shop/a0 (tmp)") && text.contains("3 more"), "{text}");
+    assert_eq!(Warning::lines(&found)[1], "these lose their emptyDir or ephemeral volumes: shop/wiki (uploads)");
     assert_eq!(json!(others).to_string().matches("(tmp)").count(), 12);
+}
+
+#[test]
+fn the_text_has_one_line_for_the_pods_that_return_and_none_for_scratch_space() {
+    let [notes, photos] = ["notes", "photos"].map(|name| with_host_path(app(name, "aaaaa"), "/srv"));
+    let case = world(&[notes, photos, with_empty_dir(app("web", "aaaaa"), "tmp")]).case();
+
+    let found = plan(&case).warnings(&case.facts, &case.settings, 900);
+    assert_eq!(found.len(), 3);
+    assert_eq!(
+        Warning::lines(&found),
+        ["these need their nodes, to which maint returns them: shop/notes, shop/photos"]
+    );
 }
 
 #[test]
@@ -69,7 +83,8 @@ fn an_ordered_set_with_several_members_is_named() {
 #[test]
 fn a_tunnel_and_an_identity_provider_are_named_before_the_confirmation() {
     let pods = [
-        (with_image(pod("a"), "registry.example:5000/cloudflare/cloudflared:1"), true),
+        (with_image(pod("a"), "registry.example:5000/tailscale/tailscale:1"), true),
+        (with_image(pod("a"), "cloudflare/cloudflared:1"), false),
         (labeled("a", json!({"app.kubernetes.io/name": "dex"})), true),
         (with_image(pod("a"), "binwiederhier/ntfy:v2"), true),
         (with_image(pod("a"), "registry:5000/web:1"), false),

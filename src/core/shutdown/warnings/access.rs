@@ -10,9 +10,9 @@ const DNS_PORT: i64 = 53;
 const EFFECT: &str = " may cut off this command, notifications or image pulls";
 
 /// The last parts of the names of images that can be on the way to the API, to a receiver or to other images: tunnels,
-/// the DNS server of a LAN, receivers, and registries.
-const ON_THE_WAY: [&str; 19] = [
-    "cloudflared",
+/// the DNS server of a LAN, receivers, and registries. cloudflared is left out, because it usually only publishes
+/// applications.
+const ON_THE_WAY: [&str; 18] = [
     "tailscale",
     "headscale",
     "netbird",

@@ -27,14 +27,16 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
 
     let (unreturned, returned) = dependencies(stopped, facts);
     let mut seen = BTreeSet::new();
-    let sentences = away.chain(rejected).chain(lost).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
+    let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
 
+    warnings.extend(of_other_volumes(stopped));
     warnings.extend(of_unavailable_webhooks(stopped, facts));
+    warnings.extend(of_imported_images(stopped));
     let jobs = stopped.iter().filter(|pod| pod.is_controlled_by("Job")).map(|pod| name_of(pod));
     warnings.extend(Warning::listing("the interruption counts as a failure of Job ", jobs, ""));
     warnings.extend(of_ordered_sets(stopped, facts));
-    warnings.extend(returned.into_iter().map(Warning::new));
+    warnings.extend(returned);
     warnings
 }
 
@@ -56,7 +58,7 @@ fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl It
 }
 
 /// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
-fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<String>) {
+fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<Warning>) {
     let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
     let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
 
@@ -86,7 +88,11 @@ fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<String>) {
             list(nodes, usize::MAX)
         )
     };
-    (unreturned, returned.into_iter().map(sentence).collect())
+    let returned = returned.into_iter().map(|((name, dependencies), nodes)| {
+        Warning::new(sentence(((name.clone(), dependencies), nodes)))
+            .summarized("these need their nodes, to which maint returns them", [name])
+    });
+    (unreturned, returned.collect())
 }
 
 /// Kubernetes creates a member of such a set only while those before it are Ready.
@@ -100,19 +106,24 @@ fn of_ordered_sets(stopped: &[&Pod], facts: &Facts) -> Option<Warning> {
     )
 }
 
-/// The other volumes that are deleted with their pods. Those whose names show scratch space come last.
-pub(super) fn of_scratch_volumes(stopped: &[&Pod]) -> Option<Warning> {
-    let mut found: Vec<(bool, String)> = Vec::new();
-    for pod in stopped.iter().filter(|pod| !keeps_state(pod)) {
-        let volumes = lost_volumes(pod);
-        if !volumes.is_empty() {
-            found.push((
-                volumes.iter().all(|name| is_scratch(name)),
-                format!("{} ({})", name_of(pod), list(volumes, usize::MAX)),
-            ));
-        }
-    }
+/// In a plain power cycle, the exited containers keep the kubelet from collecting their images.
+fn of_imported_images(stopped: &[&Pod]) -> Option<Warning> {
+    Warning::listing(
+        "if a disk is over 85% full, the kubelet can delete these images, which it cannot pull again: ",
+        stopped.iter().flat_map(|pod| pod.node_content.images.iter().cloned()),
+        "; k3s keeps an image whose archive is in /var/lib/rancher/k3s/agent/images",
+    )
+}
 
-    found.sort();
-    Warning::listing("the emptyDir and ephemeral volumes of ", found.into_iter().map(|(_, name)| name), " are lost")
+/// The other volumes that are deleted with their pods. The text leaves out those whose names show scratch space.
+fn of_other_volumes(stopped: &[&Pod]) -> Option<Warning> {
+    let described = |is_listed: fn(&str) -> bool| {
+        stopped.iter().filter(|pod| !keeps_state(pod)).filter_map(move |pod| {
+            let volumes = list(lost_volumes(pod).into_iter().filter(|name| is_listed(name)), usize::MAX);
+            (!volumes.is_empty()).then(|| format!("{} ({volumes})", name_of(pod)))
+        })
+    };
+
+    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(|_| true), " are lost")?;
+    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(|name| !is_scratch(name))))
 }
