@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{Plan, Procedure, SOURCES, Warning};
+use maint_core::shutdown::{Plan, Procedure, SOURCES, WITHOUT_PARAMETER, Warning};
 use maint_core::text::duration;
 use maint_engine::request::{Outcome, ServiceStart, Shown};
 use maint_engine::runtime::Clock;
@@ -19,7 +19,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::Session;
 use crate::cli::confirmation::leader;
 use crate::cli::input::Input;
-use crate::cli::interrupt::Interrupts;
+use crate::cli::interrupt::{Interrupts, ignore_hangup};
 use crate::cli::output::{self, ShutdownPlanReport};
 use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
@@ -39,7 +39,8 @@ disruption budgets. It needs an administrator's rights, and switches nothing off
 each pod on the node on which it ran; `maint start` does that without waiting for new boots.
 
 Exits with 0 only if the nodes can be switched off in any order, with 3 if something that holds data cannot be stopped,
-with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.";
+with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.
+It continues if its terminal closes, and `maint status` then shows whether it has finished.";
 
 /// The word that confirms a shutdown.
 const CONFIRMATION: &str = "shutdown";
@@ -93,19 +94,20 @@ impl Shutdown {
             began = clock.instant();
         }
 
+        ignore_hangup()?;
         let elapsed = || clock.instant().duration_since(began);
         let (shutdowns, author) = (session.shutdowns(), session.author(given).await);
         let limit = self.deadline.unsigned_abs().saturating_sub(elapsed());
         let mut procedure = Procedure::new(author.by.clone(), own_pod(), session.now(), limit.as_secs().try_into()?);
 
-        // A closed terminal must not end the stop.
         let mut show = |shown: Shown<'_>| {
             let lines = match shown {
                 Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
-                Shown::Warnings(warnings) => {
-                    let unseen = warnings.iter().filter(|_| self.yes);
-                    unseen.map(|warning| format!("warning: {}", warning.text(Warning::MAX_NAMES))).collect()
+                Shown::Warnings(warnings) if self.yes => {
+                    Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
                 }
+                // The plan has shown them.
+                Shown::Warnings(_) => Vec::new(),
             };
             drop(terminal::stderr(&lines.iter().map(|line| terminal::line(line)).collect::<String>()));
         };
@@ -123,6 +125,9 @@ impl Shutdown {
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
         let stored = shutdowns.store_failure(&mut procedure, outcome.as_ref()).await;
         let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
+        if procedure.lacks_parameter {
+            lines.push(format!("warning: {WITHOUT_PARAMETER}"));
+        }
         if let Err(error) = stored {
             lines.push(format!("the receivers may not be told of this result: {error}"));
         }
@@ -132,9 +137,9 @@ impl Shutdown {
             "unfinished": unfinished, "startsAutomatically": service != ServiceStart::None,
             "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
-        // A closed pipe would count as a success.
-        let printed = common.print_result(&text_of(&lines), "Shutdown", fields);
-        if exit == Exit::Success { printed.map(|()| exit) } else { Ok(exit) }
+        // The exit code says whether a power-off is safe, also if nobody reads the text.
+        drop(common.print_result(&text_of(&lines), "Shutdown", fields));
+        Ok(exit)
     }
 
     async fn plan(&self, common: &Common) -> anyhow::Result<ShutdownPlanReport> {

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::text_of;
 use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::interrupt::ignore_hangup;
 use crate::cli::request::confirm;
 use crate::cli::{Common, Exit, Failure, terminal};
 
@@ -37,6 +38,7 @@ impl Start {
     /// Runs the subcommand.
     /// Fails if the API server rejects a request.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
+        ignore_hangup()?;
         let session = Session::open_for_writes(common).await?;
         let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
         let mut releases = |waiting: &Waiting| self.releases(waiting);
