@@ -267,6 +267,12 @@ async fn the_policy_keeps_only_the_waiting_pods(cluster: Arc<Cluster>) -> Result
     let pending: Vec<&str> = pods.iter().filter(|pod| pod["spec"]["nodeName"].is_null()).map(name).collect();
     ensure!(matches!(pending[..], [only] if only.starts_with("photos-")), "{pending:?} have no node");
 
+    let node = format!("/api/v1/nodes/{HOME}");
+    home.client.merge(&node, &json!({ "spec": { "taints": [{ "key": "repair", "effect": "NoSchedule" }] } })).await?;
+    let text = home.maint.cli(1, &["start"], 3).await?;
+    ensure!(text.contains("worker2 has the taint repair; waiting: case-shutdown/photos"), "{text}");
+    home.client.merge(&node, &json!({ "spec": { "taints": null } })).await?;
+
     home.maint.cli(1, &["start"], 0).await?;
     let photos = home.client.list(&format!("{PODS}?labelSelector=app%3Dphotos")).await?;
     ensure!(photos.iter().all(|pod| pod["spec"]["nodeName"] == HOME), "{photos:?}");
