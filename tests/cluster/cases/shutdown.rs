@@ -209,8 +209,8 @@ async fn the_command_starts_without_a_service(cluster: Arc<Cluster>) -> Result<(
     home.wait_policy_and_role_gone().await
 }
 
-/// An API server stops that cache when the last binding that needs it goes (kubernetes#130887). The case also passes on a
-/// release without that fault.
+/// An API server stops that cache when the last binding that needs it goes (kubernetes#130887). The case also passes
+/// on a release without that fault.
 async fn it_works_without_the_cache_of_parameters(cluster: Arc<Cluster>) -> Result<()> {
     let home = Home::prepare(cluster).await?;
     home.client.delete(&format!("{POLICY_BINDINGS}/maint-configured"), None).await?;
