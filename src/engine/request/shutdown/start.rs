@@ -50,7 +50,6 @@ impl Shutdowns<'_> {
         &self,
         show: &mut (dyn FnMut(&str) + Send),
         releases: &mut (dyn FnMut(&Waiting) -> bool + Send),
-        releases: &mut (dyn FnMut(&Waiting) -> bool + Send),
     ) -> Result<Started, StartError> {
         let started = Box::pin(self.return_pods(show, releases)).await?;
 
@@ -67,7 +66,11 @@ impl Shutdowns<'_> {
     }
 
     /// Binds the replacements until the policy may be removed.
-    async fn return_pods(&self, show: &mut (dyn FnMut(&str) + Send)) -> Result<Started, StartError> {
+    async fn return_pods(
+        &self,
+        show: &mut (dyn FnMut(&str) + Send),
+        releases: &mut (dyn FnMut(&Waiting) -> bool + Send),
+    ) -> Result<Started, StartError> {
         let Some(since) = self.begin_start().await? else { return Ok(Started::default()) };
 
         // The time limits of the start end this loop.
