@@ -226,7 +226,6 @@ async fn it_works_without_the_cache_of_parameters(cluster: Arc<Cluster>) -> Resu
     let text = home.shut_down().await?;
     let policy = home.client.get(&format!("{POLICY_BINDINGS}/{SHUTDOWN_POLICY}")).await?;
     ensure!(text.contains("kubernetes#130887") == policy["spec"]["paramRef"].is_null(), "{text}");
-    eprintln!("TEMP {text}");
 
     home.maint.cli(1, &["start"], 0).await?;
     home.wait_all_at_home().await

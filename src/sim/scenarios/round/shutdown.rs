@@ -245,7 +245,12 @@ fn a_killed_shutdown_is_unfinished_and_reported_until_its_last_write() {
         run_script(Transport::Typed, async |sim| {
             let (person, before) = (Person::new(sim, "person"), serving(sim));
             assert!(kill_at(sim, k, Fault::HangAfter, Box::pin(Person::new(sim, "killed").shut_down(DEADLINE))).await);
-            assert_eq!(person.has_finished_shutdown().await, Some(k == writes), "write {k} of {writes}");
+            let Some(is_finished) = person.has_finished_shutdown().await else {
+                // The first requests are dry runs.
+                assert!(!person.is_shut_down() && serving(sim) == before, "write {k} of {writes}");
+                return;
+            };
+            assert_eq!(is_finished, k == writes, "write {k} of {writes}");
 
             sleep(2 * MINUTE).await;
             let alerts = headlines(sim).iter().filter(|line| line.starts_with("the shutdown has failed")).count();
