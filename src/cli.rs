@@ -213,7 +213,7 @@ enum Command {
     /// Stop all applications and databases, so that the nodes can be switched off
     Shutdown(commands::shutdown::Shutdown),
     /// End a shutdown now, so that the applications start
-    Start,
+    Start(commands::shutdown::Start),
     /// Show or reset the circuit breaker, which stops unattended runs after failures
     #[command(subcommand)]
     Breaker(commands::breaker::Breaker),
@@ -277,7 +277,17 @@ pub async fn run() -> Exit {
         logging::LogProfile::Command => terminal::with_progress(Box::pin(dispatch(&cli))).await,
         _ => Box::pin(dispatch(&cli)).await,
     };
-    done.unwrap_or_else(|error| exit::report_error(&error))
+
+    // A closed pipe, as in `maint history | head`, is no failure, unless a script would take that for finished work.
+    let reports_work = matches!(
+        cli.verb,
+        Command::Reboot(_) | Command::Run(_) | Command::Resume(_) | Command::Shutdown(_) | Command::PostCheck(_)
+    );
+    match done {
+        Ok(exit) => exit,
+        Err(error) if exit::is_closed_pipe(&error) && !reports_work => Exit::Success,
+        Err(error) => exit::report_error(&error),
+    }
 }
 
 async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
@@ -304,7 +314,7 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Halt(halt) => Box::pin(halt.run(&cli.common)).await,
         Command::Unhalt(who) => Box::pin(halt::unhalt(who, &cli.common)).await,
         Command::Shutdown(shutdown) => Box::pin(shutdown.run(&cli.common)).await,
-        Command::Start => Box::pin(commands::shutdown::start(&cli.common)).await,
+        Command::Start(start) => Box::pin(start.run(&cli.common)).await,
         Command::Breaker(breaker) => Box::pin(breaker.run(&cli.common)).await,
         Command::Skip(skip) => Box::pin(skip.run(&cli.common)).await,
         Command::Hold(hold) => Box::pin(hold.run(&cli.common)).await,
@@ -337,7 +347,7 @@ impl Cli {
             self.verb,
             Command::Halt(_)
                 | Command::Unhalt(_)
-                | Command::Start
+                | Command::Start(_)
                 | Command::Breaker(commands::breaker::Breaker::Reset(_))
                 | Command::Notify(_)
                 | Command::PreDelete(_)

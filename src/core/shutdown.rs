@@ -3,7 +3,7 @@
 //!
 //! [`Plan`] classifies the pods. [`Procedure`] decides each step of `maint shutdown` from fresh facts, so the command can
 //! be repeated after any interruption. [`release`] says what the service waits for after the power-on, and [`Start`] then
-//! returns each pod to its node, except those that are [`Waiting`] for a disk.
+//! returns each pod to its node, or keeps it [`Waiting`].
 
 pub mod admission;
 mod disks;
@@ -22,11 +22,11 @@ mod start;
 #[cfg(test)]
 mod tests;
 mod unread;
+mod waiting;
 mod warnings;
 
 use crate::api::SourceId;
 
-pub use disks::Waiting;
 pub use grant::Grant;
 pub use observed_time::ObservedTime;
 pub use order::Stage;
@@ -36,10 +36,15 @@ pub use remaining::{Remaining, Stays};
 pub use spared::{Spared, SparedFor};
 pub use start::{Binding, Start, StartStep};
 pub use unread::Unread;
+pub use waiting::{Remedy, Waiting};
 pub use warnings::Warning;
 
 /// What a user must know once pods may start.
 pub const NO_LONGER_SAFE: &str = "it is no longer safe to switch a node off without another shutdown";
+
+/// What a user must know of a policy that had to do without its parameter.
+pub const WITHOUT_PARAMETER: &str = "the API server finds no new parameter of a policy until it restarts \
+    (kubernetes#130887); while a pod waits for its node or disk after the power-on, new pods may stay Pending too";
 
 /// The sources that a plan and each step read. The target's pods are all pods, because there is no target.
 pub const SOURCES: [SourceId; 22] = [

@@ -1,29 +1,31 @@
 //! `maint shutdown` and `maint start`: stop all applications before a power-off, and let them start.
 
 mod result;
+mod start;
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Args;
-use maint_core::command;
 use maint_core::jiff::SignedDuration;
-use maint_core::shutdown::{NO_LONGER_SAFE, Plan, Procedure, SOURCES, Warning, policy};
+use maint_core::shutdown::{Plan, Procedure, SOURCES, WITHOUT_PARAMETER, Warning};
 use maint_core::text::duration;
-use maint_engine::request::{Outcome, ServiceStart, Shown, StartError};
+use maint_engine::request::{Outcome, ServiceStart, Shown};
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
 use self::result::{OLD_SERVICE, describe};
 use crate::cli::author::Requester;
-use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::cluster::Session;
 use crate::cli::confirmation::leader;
 use crate::cli::input::Input;
-use crate::cli::interrupt::Interrupts;
+use crate::cli::interrupt::{Interrupts, ignore_hangup};
 use crate::cli::output::{self, ShutdownPlanReport};
 use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
 use crate::cli::{Common, Exit, Failure, terminal, time};
+
+pub use start::Start;
 
 /// Shown below `maint shutdown --help`.
 const HELP: &str = "\
@@ -34,10 +36,11 @@ Examples:
 
 Keeps new pods from being scheduled, and deletes the pods of applications and then of databases, also despite their
 disruption budgets. It needs an administrator's rights, and switches nothing off. After the power-on, the service starts
-each pod on the node on which it ran; `maint start` does that without waiting for the nodes or their disks.
+each pod on the node on which it ran; `maint start` does that without waiting for new boots.
 
 Exits with 0 only if the nodes can be switched off in any order, with 3 if something that holds data cannot be stopped,
-with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.";
+with 4 if something cannot be read, and with 7 at the deadline. What it has stopped stays stopped in each case.
+It continues if its terminal closes, and `maint status` then shows whether it has finished.";
 
 /// The word that confirms a shutdown.
 const CONFIRMATION: &str = "shutdown";
@@ -91,19 +94,20 @@ impl Shutdown {
             began = clock.instant();
         }
 
+        ignore_hangup()?;
         let elapsed = || clock.instant().duration_since(began);
         let (shutdowns, author) = (session.shutdowns(), session.author(given).await);
         let limit = self.deadline.unsigned_abs().saturating_sub(elapsed());
         let mut procedure = Procedure::new(author.by.clone(), own_pod(), session.now(), limit.as_secs().try_into()?);
 
-        // A closed terminal must not end the stop.
         let mut show = |shown: Shown<'_>| {
             let lines = match shown {
                 Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
-                Shown::Warnings(warnings) => {
-                    let unseen = warnings.iter().filter(|_| self.yes);
-                    unseen.map(|warning| format!("warning: {}", warning.text(Warning::MAX_NAMES))).collect()
+                Shown::Warnings(warnings) if self.yes => {
+                    Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
                 }
+                // The plan has shown them.
+                Shown::Warnings(_) => Vec::new(),
             };
             drop(terminal::stderr(&lines.iter().map(|line| terminal::line(line)).collect::<String>()));
         };
@@ -121,6 +125,9 @@ impl Shutdown {
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
         let stored = shutdowns.store_failure(&mut procedure, outcome.as_ref()).await;
         let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
+        if procedure.lacks_parameter {
+            lines.push(format!("warning: {WITHOUT_PARAMETER}"));
+        }
         if let Err(error) = stored {
             lines.push(format!("the receivers may not be told of this result: {error}"));
         }
@@ -130,9 +137,9 @@ impl Shutdown {
             "unfinished": unfinished, "startsAutomatically": service != ServiceStart::None,
             "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
-        // A closed pipe would count as a success.
-        let printed = common.print_result(&text_of(&lines), "Shutdown", fields);
-        if exit == Exit::Success { printed.map(|()| exit) } else { Ok(exit) }
+        // The exit code says whether a power-off is safe, also if nobody reads the text.
+        drop(common.print_result(&text_of(&lines), "Shutdown", fields));
+        Ok(exit)
     }
 
     async fn plan(&self, common: &Common) -> anyhow::Result<ShutdownPlanReport> {
@@ -163,36 +170,6 @@ async fn service_start(session: &Session, limit: Duration) -> ServiceStart {
         if is_running { session.shutdowns().service_start().await } else { ServiceStart::None }
     };
     session.clock.timeout(SERVICE_TIMEOUT.min(limit), check).await.unwrap_or(ServiceStart::None)
-}
-
-/// Runs `maint start`.
-/// Fails if the API server rejects a request.
-pub async fn start(common: &Common) -> anyhow::Result<Exit> {
-    let session = Session::open_for_writes(common).await?;
-    let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
-    let started = session.shutdowns().start(&mut show).await.map_err(|error| match error {
-        StartError::Request(error) => explain(error, Permission::START),
-        StartError::Forbidden(_) => {
-            anyhow::anyhow!("{error}\n  help: use an administrator's kubeconfig; {}", policy::lift_advice())
-        }
-        StartError::Replaced => Failure { exit: Exit::Conflict, text: error.to_string() }.into(),
-    })?;
-
-    let warning = |pod: &maint_core::api::StoppedPod| {
-        format!("{} needs node {}, but could not return there, and can start on another", pod.display_name(), pod.node)
-    };
-    let without_disks = started.without_disks.map(|loss| format!("at the last examination of the hosts, {loss}"));
-    let warnings: Vec<String> = without_disks.into_iter().chain(started.not_returned.iter().map(warning)).collect();
-    let mut lines = vec!["the cluster is not shut down".to_owned()];
-    if started.was_shut_down {
-        lines = vec!["the shutdown has ended, and the applications may start".to_owned(), NO_LONGER_SAFE.to_owned()];
-        lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
-        lines.push(format!("to wait for them: {}", command!("maint post-check")));
-    }
-
-    let fields = json!({"wasShutDown": started.was_shut_down, "warnings": warnings});
-    common.print_result(&text_of(&lines), "Start", fields)?;
-    Ok(Exit::Success)
 }
 
 /// The first line, with the others indented below it.

@@ -89,19 +89,23 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
         losses.push(Loss::Dependencies(dependencies));
     }
 
-    let volumes = lost_volumes(pod);
-    // The hand-over reads no StatefulSets.
-    if view.workloads.replicas(pod).is_none_or(|replicas| replicas == 1)
-        && keeps_state(pod)
-        && volumes.iter().any(|name| !SCRATCH_WORDS.contains(name))
-    {
-        losses.push(Loss::State(volumes.into_iter().map(str::to_owned).collect()));
-    }
+    losses.extend(of_state(pod, view.facts));
 
     if is_single && can_move {
         losses.extend(node_address(view, pod).map(Loss::Address));
     }
     losses
+}
+
+/// The loss of the volumes that hold the only copy of an application's state.
+pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
+    // The hand-over reads no StatefulSets.
+    if !keeps_state(pod) || facts.stateful_sets.controlling(pod).is_some_and(|set| set.replicas != 1) {
+        return None;
+    }
+
+    let volumes: Vec<String> = lost_volumes(pod).into_iter().map(str::to_owned).collect();
+    volumes.iter().any(|name| !SCRATCH_WORDS.contains(&name.as_str())).then_some(Loss::State(volumes))
 }
 
 fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {

@@ -7,23 +7,19 @@
 mod notices;
 mod watch;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use self::notices::{MAX_NAMES, alert};
 use self::watch::Watch;
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::{CheckStatus, ReportKind, Shutdown, StoppedPod, Time, Verdict, after};
+use crate::api::{CheckStatus, ReportKind, Shutdown, Time, Verdict, after};
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
-use crate::shutdown::{Binding, ObservedTime, Start, StartStep, Waiting, release};
+use crate::shutdown::{Binding, Start, StartStep, release};
 use crate::text::list;
 
 /// For how long the service tries to remove the policy before it tells the user.
 const LIFT_SECONDS: i64 = 60;
-/// For how long pods wait for the first report of their host.
-const REPORT_SECONDS: i64 = 300;
-/// For how long the pods that are left to the scheduler wait for the node of another pod.
-const ABSENCE_SECONDS: i64 = 180;
 
 /// Where an active shutdown stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +31,7 @@ enum Phase {
     AwaitingOtherNodes { is_long: bool },
     /// No node runs as before, and this is not back yet.
     AwaitingCluster { awaited: String },
-    /// Pods are returned to their nodes, and those without their disks wait. `without` is what the deadline has ended the
+    /// Pods are returned to their nodes, and those that cannot return wait. `without` is what the deadline has ended the
     /// wait for.
     Starting { without: Option<String> },
 }
@@ -78,27 +74,8 @@ impl Memory {
 #[derive(Debug, Clone, Default)]
 struct Starting {
     start: Start,
-    time: ObservedTime,
-    /// For how long the nodes of all waiting pods have been Ready, and for how long one has not.
-    present: SignedDuration,
-    absent: SignedDuration,
     /// When it first tried to remove the policy.
     lifting_since: Option<Timestamp>,
-}
-
-impl Starting {
-    /// Finds the pods that must not start yet, and leaves them out of the start.
-    fn observe_waiting(&mut self, input: &Input<'_>) -> Waiting {
-        let observed = self.time.advance(input.now);
-        let waiting = Waiting::of(input.facts, input.settings, self.present.as_secs() < REPORT_SECONDS);
-        (self.present, self.absent) = match waiting.absent.is_empty() {
-            true => (self.present + observed, SignedDuration::ZERO),
-            false => (SignedDuration::ZERO, self.absent + observed),
-        };
-
-        self.start.leave_out(&waiting.pods);
-        waiting
-    }
 }
 
 /// Whether a shutdown has ended that no post-check has followed yet.
@@ -153,6 +130,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     let is_new = update.1.check.is_none();
     let check = update.1.check.get_or_insert_default();
     let phase = phase(input, shutdown, memory, check);
+    let failure = memory.watch.failure(shutdown, check);
     let deadline = check.deadline.as_ref().and_then(Time::instant);
 
     let is_starting = matches!(phase, Phase::Starting { .. });
@@ -164,16 +142,25 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     update.1.message = format!("shut down by {}", shutdown.author());
     let has_booted = !matches!(phase, Phase::AwaitingPowerOff { .. } | Phase::AwaitingOtherNodes { is_long: true });
     match phase {
-        Phase::AwaitingPowerOff { seconds } => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+        Phase::AwaitingPowerOff { seconds } => {
+            update.1.message = shutdown.describe();
+            match failure {
+                Some(failure) => notices::of_failure(input, shutdown, &failure, &mut update),
+                None => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+            }
+        }
         Phase::AwaitingOtherNodes { is_long } => {
             let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
-            update.1.message.extend(["; waiting for a new boot of ", &nodes]);
+            update.1.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());
             if is_long {
                 let cause = format!(
                     "applications start when all nodes were switched off and on, and {nodes} never went off \
                      after the latest shutdown"
                 );
-                alert(input, &mut update, "the cluster is still shut down", cause);
+                notices::remind(input, shutdown, cause, &mut update);
+            } else if let Some(failure) = failure {
+                // The node of a run can reboot while the command runs.
+                notices::of_failure(input, shutdown, &failure, &mut update);
             }
         }
         Phase::AwaitingCluster { awaited } => {
@@ -187,7 +174,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     Effects { report: Some(update), has_booted, ..Effects::default() }
 }
 
-/// Returns the pods to their nodes, and then removes the policy. It stays for the pods that wait for a disk.
+/// Returns the pods to their nodes, and then removes the policy. It stays for the pods that wait.
 fn start(
     input: &Input<'_>,
     shutdown: &Shutdown,
@@ -196,11 +183,11 @@ fn start(
     mut update: Update,
 ) -> Effects {
     let Input { facts, settings, now, .. } = *input;
-    let waiting = starting.observe_waiting(input);
     let step = starting.start.step(facts, settings, now);
+    let waiting = &starting.start.waiting;
 
     let lack = Some(waiting.describe().join("; ")).filter(|lack| !lack.is_empty());
-    let state = lack.map(|lack| format!(", except those that wait for a disk ({lack})")).unwrap_or_default();
+    let state = lack.map(|lack| format!(", except those that wait for their nodes ({lack})")).unwrap_or_default();
     update.1.message.extend(["; letting the applications start", &state]);
     if let Some(awaited) = without.filter(|_| step != StartStep::Wait) {
         notices::of_forced_start(input, shutdown, awaited, &mut update);
@@ -208,16 +195,15 @@ fn start(
 
     let mut effects = Effects { has_booted: true, ..Effects::default() };
     match step {
-        StartStep::Bind(bindings) => {
-            notify_of_refusals(input, &starting.start.refused, &mut update);
-            effects.bindings = bindings;
-        }
+        StartStep::Bind(bindings) => effects.bindings = bindings,
         StartStep::Wait => {}
-        StartStep::Lift if !waiting.pods.is_empty() => {
-            if waiting.is_lasting || starting.absent.as_secs() >= ABSENCE_SECONDS {
-                notices::of_waiting_pods(input, &waiting, &mut update);
-                (effects.release, effects.has_booted) = (Some((shutdown.since, waiting.pattern())), false);
-            }
+        StartStep::Hold => {
+            notices::of_waiting_pods(input, waiting, &mut update);
+            (effects.release, effects.has_booted) = (Some((shutdown.since, waiting.pattern())), false);
+        }
+        StartStep::Unreadable(source) => {
+            alert(input, &mut update, "applications cannot start", format!("the service cannot read {source}"));
+            effects.has_booted = false;
         }
         StartStep::Lift => {
             if now >= after(*starting.lifting_since.get_or_insert(now), LIFT_SECONDS) {
@@ -231,14 +217,6 @@ fn start(
 
     effects.starting = (!shutdown.is_starting && effects.lift.is_none()).then_some(shutdown.since);
     Effects { report: Some(update), ..effects }
-}
-
-fn notify_of_refusals(input: &Input<'_>, refused: &[StoppedPod], update: &mut Update) {
-    if !refused.is_empty() {
-        let names = list(refused.iter().map(StoppedPod::display_name), MAX_NAMES);
-        let cause = format!("unless you return them within a few minutes, these can start on another node: {names}");
-        alert(input, update, "the service cannot return pods to their nodes", cause);
-    }
 }
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {

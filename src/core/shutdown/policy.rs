@@ -14,25 +14,12 @@ use crate::api::names::{
     STATE_SHUTDOWN_WAITING_KEY,
 };
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Namespace, Pod};
 
 pub(super) const API_VERSION: &str = "admissionregistration.k8s.io/v1";
 /// `NAMESPACE/NAME` of the pod that a Binding is for.
 pub(super) const POD: &str = "(request.namespace + '/' + object.metadata.name)";
-/// What [`lift_command`] does, with its risk. It precedes the command, so that the end of a line can be pasted.
-const LIFT_PURPOSE: &str = "to start the applications without maint, on any node and even away from their host paths";
-
-/// The command that lets pods start without maint.
-pub fn lift_command() -> Command {
-    command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}")
-}
-
-/// That command, with its risk.
-pub fn lift_advice() -> String {
-    format!("{LIFT_PURPOSE}: {}", lift_command())
-}
 
 /// Which pods the scheduler may bind during a shutdown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,8 +36,7 @@ pub struct Rules {
     needed: BTreeSet<String>,
     /// Patterns for single pods that it may not bind in any case, because they would take the room of stopped pods.
     waiting: BTreeSet<String>,
-    /// The service's namespace, if the service examines hosts. It can then release all pods but those that lack a disk, with
-    /// two keys of its ConfigMap.
+    /// The service's namespace, if its ConfigMap exists. Two keys of that release all pods but those that wait.
     service: Option<String>,
 }
 
@@ -96,7 +82,7 @@ impl Rules {
             }
         }
 
-        let service = (!facts.host_records(settings).0.is_empty()).then(|| settings.namespace.clone());
+        let service = facts.config_map(settings, STATE_CONFIG_MAP).is_some().then(|| settings.namespace.clone());
         Self { since, spared: spared.namespaces.keys().cloned().collect(), mixed, stopped, needed, waiting, service }
     }
 
@@ -106,6 +92,11 @@ impl Rules {
         let (mixed, stopped) = (&self.mixed | &current.mixed, &self.stopped | &current.stopped);
         let extended = Self { spared, mixed, stopped, ..self.clone() };
         (extended != *self).then_some(extended)
+    }
+
+    /// The same rules for an API server that does not find the service's ConfigMap.
+    pub(super) fn without_parameter(self) -> Self {
+        Self { service: None, ..self }
     }
 
     /// Whether the scheduler may bind most pods of the namespace.
@@ -142,9 +133,10 @@ impl Rules {
              ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
         );
         let message = format!(
-            "the cluster is shut down since {}; to end that, run maint start; {LIFT_PURPOSE}: {}",
+            "the cluster is shut down since {}; to end that, run maint start; to start the applications without maint, \
+             on any node and even away from their host paths: {}",
             self.since,
-            lift_command().line()
+            command!("kubectl delete validatingadmissionpolicybinding {SHUTDOWN_POLICY}").line()
         );
 
         let mut policy = policy_for_bindings(metadata(SHUTDOWN_POLICY, owner), &variables, &expression, &message);
@@ -171,7 +163,8 @@ impl Rules {
 /// Whether the pod was pending for a lack of room before the shutdown. Once there is room, it is pending because the policy of
 /// an earlier command denies it, although it replaces no stopped pod.
 fn waits_for_room(pod: &Pod, record: &StoppedPods) -> bool {
-    let lacks_room = |message: &str| message.contains("Insufficient ") || message.contains("Too many pods");
+    let lacks_room =
+        |message: &str| ["Insufficient ", "Too many pods", "free ports"].iter().any(|lack| message.contains(lack));
     let is_denied = pod.node_name.is_none() && pod.conditions.iter().any(|one| one.message.contains(SHUTDOWN_POLICY));
     (pod.unschedulable().is_some_and(lacks_room) || is_denied)
         && !record.pods.iter().any(|stopped| stopped.is_succeeded_by(pod))

@@ -57,7 +57,7 @@ pub enum Step {
     Grant(Grant, Option<Grant>),
     /// Reads again after a pause.
     Wait,
-    /// Ends the command.
+    /// Ends the command. A success is stored first.
     End(Ending),
 }
 
@@ -99,7 +99,9 @@ pub struct Procedure {
     runs_deadline: Timestamp,
     deadline: Timestamp,
     phase: CommandPhase,
-    /// The rules of the policy, once they have been sent.
+    /// When it last tried to store its heartbeat.
+    heartbeat: Timestamp,
+    /// The rules of the policy, once they have been stored.
     rules: Option<Rules>,
     waves: Waves,
     replacements: Option<Replacements>,
@@ -122,6 +124,8 @@ pub struct Procedure {
     pub unfinished: Vec<String>,
     /// Whether the service lacks the right to return a stopped pod to its node.
     pub lacks_grant: bool,
+    /// Whether an API server has not found the parameter of the policy.
+    pub lacks_parameter: bool,
 }
 
 impl Procedure {
@@ -133,6 +137,7 @@ impl Procedure {
             runs_deadline: after(now, seconds / RUN_SHARE),
             deadline: after(now, seconds),
             phase: CommandPhase::Reading,
+            heartbeat: now,
             rules: None,
             waves: Waves::default(),
             replacements: None,
@@ -146,6 +151,7 @@ impl Procedure {
             progress: "reading the cluster".to_owned(),
             unfinished: Vec::new(),
             lacks_grant: false,
+            lacks_parameter: false,
         }
     }
 
@@ -168,10 +174,24 @@ impl Procedure {
     pub fn on_success(&mut self, step: &Step) {
         match step {
             Step::Confirm(_, since) => self.phase = CommandPhase::Stopping(*since),
-            Step::Extend(rules) => self.rules = Some(rules.clone()),
+            Step::Block(rules) | Step::Extend(rules) => self.rules = Some(rules.clone()),
             Step::Grant(grant, _) => (self.granted, self.lacks_grant) = (Some(grant.clone()), false),
             _ => {}
         }
+    }
+
+    /// Records that the policy denies every pod for a lack of its parameter. The next step sends one that needs none.
+    pub fn on_missing_parameter(&mut self) {
+        if !self.lacks_parameter {
+            self.lacks_parameter = true;
+            self.rules = None;
+            self.warnings.get_or_insert_default().push(Warning::new(super::WITHOUT_PARAMETER.to_owned()));
+        }
+    }
+
+    /// The document with the success of this command. `None` if a start or another command has come in between.
+    pub fn finished(&self, shutdown: Shutdown) -> Option<Shutdown> {
+        (self.owns(&shutdown) && !shutdown.is_starting).then_some(Shutdown { has_finished: true, ..shutdown })
     }
 
     /// What the receivers are told if the command ends for this cause. `remaining` replaces the names of what is unfinished.
@@ -245,6 +265,12 @@ impl Procedure {
         now: Timestamp,
     ) -> Result<(Shutdown, StoppedPods), Box<Step>> {
         let shutdown = self.own_document(facts, settings, now)?;
+        if now.duration_since(self.heartbeat).as_secs().abs() >= Shutdown::HEARTBEAT_SECONDS {
+            self.heartbeat = now;
+            let alive = Shutdown { heartbeat: Some(now), has_finished: false, ..shutdown };
+            return Err(Box::new(Step::Record(alive, None, control_version(facts, settings))));
+        }
+
         let stored = facts.stopped_pods(settings).unwrap_or_else(|| record::empty(shutdown.since));
         let rules = Rules::of(shutdown.since, &plan.spared, &stored, facts, settings);
         let step = self.end_runs(facts, shutdown.has_policy, now);
@@ -317,7 +343,7 @@ impl Procedure {
         let has_own_policy = facts.shutdown_policy.known().is_some_and(|policy| policy.since == Some(shutdown.since));
         let step = match self.rules.as_ref().filter(|_| has_own_policy) {
             None => {
-                self.rules = Some(rules.clone());
+                let rules = if self.lacks_parameter { rules.without_parameter() } else { rules };
                 Step::Block(rules)
             }
             // The node of a run has rebooted by now.

@@ -8,7 +8,7 @@ use crate::facts::Observation;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
 use crate::notification::{self, Notification};
-use crate::shutdown::{NO_LONGER_SAFE, Waiting, policy, release};
+use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, release};
 use crate::text::{duration, list};
 
 /// How long after the shutdown the user is told that no node has rebooted.
@@ -18,19 +18,15 @@ pub(super) const MAX_NAMES: usize = 10;
 /// The entry in `told` for a start without a node or its storage.
 const FORCED: &str = "forced";
 
-/// Announces the shutdown, its failure, or that no power-off has followed. `observed` are the seconds for which this leader has
+/// Announces the shutdown, or that no power-off has followed. `observed` are the seconds for which this leader has
 /// waited for one.
 pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i64, is_new: bool, update: &mut Update) {
-    if let Some(failure) = &shutdown.failure {
-        return of_failure(input, shutdown, failure, update);
-    }
-
     // The start time is that of the user's clock, which can be ahead.
     let age = input.now.duration_since(shutdown.since).as_secs().max(observed);
     if age >= REMINDER_SECONDS {
         let (author, age) = (shutdown.author(), duration(age));
         let cause = format!("{author} began a shutdown {age} ago, and no node has reported a new boot");
-        return alert(input, update, "the cluster is still shut down", cause);
+        return remind(input, shutdown, cause, update);
     }
 
     // A repeated command resolves what the user was told of the one before.
@@ -44,11 +40,27 @@ pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i6
     }
 }
 
+/// Says that the applications stay stopped, because a node has not been switched off.
+pub(super) fn remind(input: &Input<'_>, shutdown: &Shutdown, mut cause: String, update: &mut Update) {
+    cause.extend(shutdown.result().warning().map(|warning| format!("; {warning}")));
+    alert(input, update, "the cluster is still shut down", cause);
+}
+
+/// The entry in `told` for a failure. That of a repeated command is news, even if no poll has seen the time between the
+/// two. A command that was only silent ends its failure with its next heartbeat.
+pub(super) fn failure_subject(shutdown: &Shutdown) -> String {
+    match (&shutdown.failure, shutdown.heartbeat) {
+        (None, Some(heartbeat)) => format!("silent {heartbeat}"),
+        _ => format!("failed {}", shutdown.since),
+    }
+}
+
 fn told(update: &mut Update) -> &mut Vec<String> {
     &mut update.1.check.get_or_insert_default().told
 }
 
-fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure, update: &mut Update) {
+/// Says that the command has failed or vanished.
+pub(super) fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure, update: &mut Update) {
     let headline = match input.facts.shutdown_policy {
         Observation::Absent { .. } => "the shutdown has failed before it stopped anything",
         _ => "the shutdown has failed, and applications may be off",
@@ -59,8 +71,7 @@ fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &ShutdownFailure,
         .lines(failure.remaining.iter().map(|one| format!("not stopped: {one}")).chain(omitted))
         .line(format!("to try again: {}", command!("maint shutdown")));
 
-    // The failure of a repeated command is news, even if no poll has seen the time between the two.
-    send_alert(input, update, format!("failed {}", shutdown.since), with_start(failed));
+    send_alert(input, update, failure_subject(shutdown), with_start(failed));
 }
 
 /// Tells the user why the applications do not start.
@@ -71,28 +82,51 @@ pub(super) fn alert(input: &Input<'_>, update: &mut Update, headline: &str, caus
 
 fn with_start(alert: Notification) -> Notification {
     alert
-        .line(policy::lift_advice())
         .reason(Reason::ClusterShutDown.as_str())
         .next_step(NextStep::required("To start the applications", command!("maint start")))
 }
 
 /// Tells the user of the pods that stay stopped, while the others start.
 pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut Update) {
-    let (headline, reason, remedy) = match waiting.lacks_mount() {
-        true => ("a disk is missing, and its applications stay stopped", Reason::HostMountMissing, "mount the disk"),
-        false => (
-            "a node is away, and the applications with data on it stay stopped",
-            Reason::NodeNotReady,
-            "bring the node back",
+    const HELD: &str = "applications cannot return to their nodes, and stay stopped";
+    const AWAY: &str = "a node is away, and the applications with data on it stay stopped";
+
+    let remedy = waiting.remedy();
+    let (headline, reason, advice) = match remedy {
+        Remedy::Bind => (
+            "the service cannot return applications to their nodes, so they stay stopped",
+            Reason::ClusterShutDown,
+            "the service may bind only the pods that existed at the shutdown, not those of a later rollout",
         ),
+        Remedy::MountDisk => (
+            "a disk is missing, and its applications stay stopped",
+            Reason::HostMountMissing,
+            "mount the disk, and its applications start within five minutes",
+        ),
+        Remedy::ReturnNode => {
+            (AWAY, Reason::NodeNotReady, "bring the node back, and its applications start within five minutes")
+        }
+        Remedy::Other => (HELD, Reason::ClusterShutDown, "remove the cause, and they start on their nodes"),
     };
+    let next = match remedy {
+        Remedy::Bind => NextStep::required("To start them on their nodes", command!("maint start")),
+        _ => NextStep::optional("To release them, also without their data", command!("maint start")),
+    };
+    let others = match input.facts.shutdown_policy.known() {
+        Some(policy) if !policy.has_parameter => "only the pods that return to their nodes start meanwhile",
+        _ => "the other applications may start",
+    };
+
     let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
         .lines(waiting.describe())
-        .line(format!("{remedy}, and its applications start within five minutes"))
-        .line(format!("the other applications may start, so {NO_LONGER_SAFE}"))
+        .line(advice)
+        .line(format!("{others}, so {NO_LONGER_SAFE}"))
         .reason(reason.as_str())
-        .next_step(NextStep::optional("To start them now, also without their data", command!("maint start")));
-    send_alert(input, update, headline.to_owned(), alert);
+        .next_step(next);
+
+    // A node that returns has taints for a while, which is no news.
+    let subject = if remedy == Remedy::Other { AWAY } else { headline };
+    send_alert(input, update, subject.to_owned(), alert);
 }
 
 /// Tells the user of a subject once, and then reminds.

@@ -31,7 +31,12 @@ impl Site {
         leader.mutate = |case| {
             (case.settings.image, case.settings.action.pod.enabled) = (Some("maint:1".to_owned()), true);
             (case.settings.mode, case.settings.monitor.post_check_timeout_seconds) = (crate::config::Mode::Auto, 6);
-            let value = ShutdownPolicy { uid: "uid".to_owned(), resource_version: "1".to_owned(), since: None };
+            let value = ShutdownPolicy {
+                uid: "uid".to_owned(),
+                resource_version: "1".to_owned(),
+                since: None,
+                has_parameter: true,
+            };
             case.facts.shutdown_policy = Observation::Known { value, at: now() };
         };
         let map = |name| json!({"metadata": {"name": name, "namespace": "maint"}, "data": {}});
@@ -374,7 +379,7 @@ fn a_pod_waits_for_a_node_that_returns_after_a_forced_start_and_then_for_its_dis
     site.leader.boots("worker3");
     site.wait(1_200);
     assert!(!site.is_lifted && site.told().contains("not Ready: worker2; waiting: shop/photos"), "{}", site.told());
-    assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5})$");
+    assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5}|shop/web-[a-z0-9]{5})$");
 
     site.leader.node("worker2")["status"]["conditions"][0] = ready;
     site.mounts = Some(&["/"]);
@@ -429,4 +434,20 @@ fn a_post_check_names_a_host_that_it_leaves_out() {
     site.leader.boots("worker2");
     site.wait(26);
     assert!(site.told().contains("hosts not examined (not part of this check): worker3"), "{}", site.told());
+}
+
+#[test]
+fn a_pod_on_a_network_share_does_not_wait_for_a_node_that_is_away() {
+    for is_on_share in [false, true] {
+        let mut site = Site::new();
+        site.shut_down();
+        let stored = &mut site.leader.world.named(ConfigMaps, "maint-control")["data"]["shutdown-pods"];
+        let share = format!("\"isOnShare\":{is_on_share}");
+        *stored = json!(stored.as_str().unwrap().replace("\"needsNode\":true", &share));
+
+        site.leader.node("worker2")["status"]["conditions"][0]["status"] = json!("Unknown");
+        site.state()["shutdown-starting"] = json!(ago(100));
+        site.wait(200);
+        assert_eq!(site.is_lifted, is_on_share);
+    }
 }

@@ -53,6 +53,11 @@ fn a_spared_pod_that_lacked_room_does_not_get_that_of_the_stopped_ones() {
     let rows = [
         (within("kube-system", pod("a")), ("Unschedulable", "0/3 nodes are available: 3 Insufficient memory."), true),
         (daemon("a", "exporter"), ("Unschedulable", "0/3 nodes are available: 1 Too many pods"), true),
+        (
+            daemon("a", "exporter"),
+            ("Unschedulable", "1 node(s) didn't have free ports for the requested pod ports"),
+            true,
+        ),
         (within("kube-system", pod("a")), denied, true),
         (within("kube-system", pod("a")), ("Unschedulable", "3 node(s) were unschedulable"), false),
         (with_image(pod("a"), "kube-vip"), ("Unschedulable", "3 Insufficient cpu"), false),
@@ -75,7 +80,9 @@ fn the_service_may_bind_only_the_replacements_and_only_to_their_nodes() {
     let grant = Grant::of(&record, &policy_of(now()), &case.facts);
 
     let roles = grant.roles(None, "maint");
-    let [("shop", [role, _])] = &roles[..] else { panic!("{roles:?}") };
+    let [("shop", [role, binding])] = &roles[..] else { panic!("{roles:?}") };
+    assert!(role["kind"] == "ClusterRole" && binding["roleRef"]["kind"] == "ClusterRole", "a tenant can write a Role");
+    assert!(binding["kind"] == "RoleBinding" && binding["metadata"]["namespace"] == "shop", "{binding}");
     assert_eq!(role["rules"][0]["resourceNames"], json!(["cache-1", "web-5d8f7c9b6-bbbbb"]));
     assert_eq!(role["metadata"]["ownerReferences"][0]["uid"], "uid-policy");
 

@@ -340,3 +340,45 @@ fn a_success_waits_for_the_report_of_this_shutdown_unless_the_deadline_is_near()
         assert_eq!([command.step(), command.step()], [Step::Wait, expected], "{row}");
     }
 }
+
+#[test]
+fn a_heartbeat_that_cannot_be_stored_delays_nothing() {
+    let mut command = Command::blocking(&[pod("web")]);
+    assert_eq!(command.deleted(), ["web"]);
+
+    command.seconds = 30;
+    let Step::Record(alive, None, _) = command.decide(|_| {}) else { panic!("no heartbeat") };
+    assert_eq!(alive.heartbeat, Some(after(now(), 30)));
+    assert!(matches!(command.decide(|_| {}), Step::Delete(_)));
+}
+
+#[test]
+fn no_success_is_stored_after_a_start_or_for_another_command() {
+    use crate::api::Shutdown;
+
+    let mut command = Command::blocking(&[]);
+    let case = command.world.case();
+    let own = case.facts.shutdown(&case.settings).active().unwrap().clone();
+    assert_eq!(command.procedure.finished(Shutdown { is_starting: true, ..own.clone() }), None);
+    assert_eq!(command.procedure.finished(Shutdown { since: after(now(), 1), ..own.clone() }), None);
+    assert!(command.procedure.finished(own).unwrap().has_finished);
+}
+
+#[test]
+fn a_policy_whose_parameter_is_not_found_is_sent_again_without_it() {
+    let mut world = world(&[pod("web")]);
+    let data = json!({"hosts": json!({"worker2": {}}).to_string()});
+    for (name, data) in [("maint-state", data), ("maint-control", json!({}))] {
+        world.of(ConfigMaps).push(json!({"metadata": {"name": name, "namespace": "maint"}, "data": data}));
+    }
+    let procedure = Procedure::new("anna".to_owned(), None, now(), 300);
+    let mut command = Command { world, procedure, policy: Observation::Absent { at: now() }, seconds: 0 };
+
+    for has_parameter in [true, false] {
+        let Step::Block(rules) = command.step() else { panic!("no policy") };
+        assert_eq!(rules.binding(None)["spec"]["paramRef"].is_object(), has_parameter);
+        command.procedure.on_missing_parameter();
+    }
+    assert!(matches!(command.step(), Step::Confirm(..)));
+    assert_eq!(command.deleted(), ["web"]);
+}

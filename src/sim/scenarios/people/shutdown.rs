@@ -45,15 +45,38 @@ impl Person<'_> {
         outcome
     }
 
+    /// Whether the active shutdown, if any, is stored as finished. That is judged like the exit code 0.
+    #[cfg(test)]
+    pub(crate) async fn has_finished_shutdown(&self) -> Option<bool> {
+        use maint_core::api::{ShutdownResult, SourceId};
+
+        let (observer, settings) = (self.observer(), &self.sim.settings);
+        let facts =
+            Shutdowns { stops: self.stops(), observe: &observer, settings }.facts(&[SourceId::ConfigMaps]).await;
+        let is_finished = facts.shutdown(settings).active()?.result() == ShutdownResult::Finished;
+        self.record(self.last_step(), is_finished.then_some(Statement::Stopped));
+        Some(is_finished)
+    }
+
     /// Whether the policy of a shutdown exists.
     pub(crate) fn is_shut_down(&self) -> bool {
         let (group, resource) = ("admissionregistration.k8s.io", "validatingadmissionpolicybindings");
         self.sim.object(&ObjectKey::new(group, resource, "", SHUTDOWN_POLICY)).is_some()
     }
 
-    /// `maint start`
+    /// `maint start --yes`
     pub(crate) async fn start(&self) -> Result<bool, StartError> {
+        self.start_and_answer(true).await
+    }
+
+    /// `maint start`, with this answer to whether the pods that cannot return are released.
+    pub(crate) async fn start_and_answer(&self, releases: bool) -> Result<bool, StartError> {
         let shutdowns = Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings };
-        Ok(shutdowns.start(&mut |_| {}).await?.was_shut_down)
+        Ok(shutdowns.start(&mut |_| {}, &mut |_| releases).await?.was_shut_down)
+    }
+
+    /// Whether a notification has had this text.
+    pub(crate) fn was_told(&self, part: &str) -> bool {
+        self.sim.mail.notifications().iter().any(|(_, text)| text.contains(part))
     }
 }

@@ -124,6 +124,10 @@ impl Site {
         let policy =
             ObjectKey::new("admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", "maint-shutdown");
         while sim.object(&policy).is_some() {
+            let person = Person::new(sim, "person");
+            if person.was_told("maint cannot bind a pod with an ephemeral volume") {
+                assert_eq!(person.start().await, Ok(true), "{self:?}");
+            }
             sleep(POLL).await;
         }
         sleep(5 * POLL).await;
@@ -199,7 +203,7 @@ fn check(site: &Site) -> Vec<String> {
 
         // That a pod depends on its node is no excuse, unless the plan also says that maint cannot return it.
         let is_worse = has_survived(application, before, &plain[index]) && !has_survived(application, before, after);
-        if is_worse && !says("can start on another node") {
+        if is_worse && !says("will wait for you at the start") {
             wrong.push(format!("{name} survives only a plain cycle: {before:?} became {after:?}"));
         }
 
