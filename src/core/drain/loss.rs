@@ -133,7 +133,10 @@ pub fn is_scratch(volume: &str) -> bool {
 /// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
 pub fn keeps_state(pod: &Pod) -> bool {
     let has_claim = pod.placement.lasting_claims().next().is_some();
-    pod.is_controlled_by("StatefulSet") && !has_claim && pod.node_content.data_paths.is_empty()
+    pod.is_controlled_by("StatefulSet")
+        && !has_claim
+        && pod.volume_servers.is_empty()
+        && pod.node_content.data_paths.is_empty()
 }
 
 /// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
@@ -162,7 +165,7 @@ impl NodeDependencies {
     /// There are none if the replacement cannot go to another node.
     pub fn of(pod: &Pod, facts: &Facts) -> Self {
         let images = pod.node_content.images.iter().cloned().collect();
-        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod), images };
+        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
 
         let can_move = |node| pod.would_move() && !is_pinned(pod, node, facts);
         if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }

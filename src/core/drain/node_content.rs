@@ -102,8 +102,12 @@ pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Ite
 }
 
 /// The paths of the pod's serial and USB devices. One that runs to completion has none either.
-pub(super) fn device_paths(pod: &Pod) -> Vec<String> {
-    pod.node_content.plugged_devices.iter().filter(|_| workload_of(pod).is_some()).cloned().collect()
+pub(super) fn device_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
+    let claimed = facts
+        .volumes_of(pod)
+        .filter(|volume| volume.nodes.is_empty())
+        .filter_map(|volume| volume.plugged_device.as_ref());
+    pod.node_content.plugged_devices.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
 }
 
 pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
@@ -114,7 +118,7 @@ pub(super) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Optio
 
 /// The API does not show which nodes have a device, and few clusters have two of a kind.
 pub(super) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
-    let paths = device_paths(entry.pod);
+    let paths = device_paths(entry.pod, view.facts);
     let is_left = !paths.is_empty() && !entry.treatment.accepts_move && other_nodes(view, entry).next().is_some();
     is_left.then(|| Obstacle::HostDevice { paths, selector: node_selector(view.node, view.facts) })
 }

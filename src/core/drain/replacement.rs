@@ -132,7 +132,12 @@ pub(super) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obst
 /// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.
 fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<Obstacle> {
     let pod = entry.pod;
-    let follows = |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
+    let requires =
+        |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
+    // Of two pods that require each other, the scheduler places the first only if it matches its own term.
+    let follows = |pod: &Pod, other: &Pod| {
+        requires(pod, other) && (!requires(other, pod) || requires(pod, pod) || requires(other, other))
+    };
     let volumes = view
         .facts
         .volumes_of(pod)

@@ -23,6 +23,8 @@ pub struct PersistentVolume {
     pub is_mounted_read_only: bool,
     /// `spec.local.path`, or `spec.hostPath.path` if that can hold an application's data.
     pub data_path: Option<String>,
+    /// `spec.hostPath.path` if that is a serial or USB device.
+    pub plugged_device: Option<String>,
     /// The servers of a network volume.
     pub servers: Vec<VolumeServer>,
     /// Whether `spec.accessModes` lets only one node mount it at a time.
@@ -114,6 +116,7 @@ impl Source for PersistentVolume {
                 Some(local) => local.optional_str("path")?.map(str::to_owned),
                 None => super::pod::host_path(&spec, None)?,
             },
+            plugged_device: super::pod::plugged_device(&spec)?.map(str::to_owned),
             servers,
             exclusive,
             is_for_many_nodes,

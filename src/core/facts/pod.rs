@@ -20,7 +20,7 @@ use crate::api::{Lenient, SourceId, names};
 pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use node_content::NodeContent;
-pub(super) use node_content::host_path;
+pub(super) use node_content::{host_path, plugged_device};
 pub use placement::HOST_NAME;
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};

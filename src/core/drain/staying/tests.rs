@@ -57,7 +57,11 @@ fn read_only(world: &mut World) {
 }
 
 fn follows_worker(world: &mut World) {
-    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "worker"}}});
+    follow(world, "worker");
+}
+
+fn follow(world: &mut World, app: &str) {
+    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}});
     spec(world)["affinity"] = json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
 }
 
@@ -211,6 +215,7 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[host_path, |w| shares(w, &["a", "a"])],
             &[host_path, receiver],
             &[stick],
+            &[|w| claim(w, json!({"hostPath": {"path": "/dev/ttyACM0", "type": "CharDevice"}}))],
             &[host_path, read_only],
             &[host_volume, read_only],
             &[imported],
@@ -236,6 +241,7 @@ fn what_moves_harmlessly_leaves() {
             &[host_volume, kured, |w| shares(w, &["a", "a", "a"])],
             &[imported, |w| list_images(w, "worker3", "docker.io/library/web:1", 1)],
             &[empty_dir],
+            &[member, empty_dir, |w| mount(w, "nas", json!({"nfs": {"server": "nas", "path": "/x"}}))],
             &[host_path, read_only, critical],
             &[member, |w| mount(w, "tmp", json!({"emptyDir": {}}))],
             &[member, empty_dir, attached],
@@ -263,14 +269,20 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
             &[host_path, member, second_replica],
             &[host_path, |w| examined(w, &[json!({}), json!({"gracefulShutdown": true})])],
             &[host_path, |w| {
-                spec(w)["tolerations"] = json!([{"key": "node.kubernetes.io/unreachable", "tolerationSeconds": 10}])
+                spec(w)["tolerations"] = json!([{"key": "node.kubernetes.io/unreachable", "tolerationSeconds": 10}]);
             }],
             &[host_path, |w| spec(w)["resourceClaims"] = json!([{"name": "gpu"}])],
         ],
     );
     assert_outcomes("leaves, block HostDeviceLeftBehind", &[&[stick, kured]]);
     assert_outcomes("leaves, block ImageMissingElsewhere", &[&[imported, kured]]);
-    assert_outcomes("leaves, block ClaimShared", &[&[attached, |w| neighbor(w, "worker")]]);
+    assert_outcomes(
+        "leaves, block ClaimShared",
+        &[
+            &[attached, |w| neighbor(w, "worker")],
+            &[attached, |w| follow(w, "web"), |w| neighbor(w, "worker"), follows_worker],
+        ],
+    );
 
     assert_outcomes("leaves, warn EmptyDirDataLost", &[&[member, empty_dir, kured], &[member, empty_dir, receiver]]);
     assert_outcomes(

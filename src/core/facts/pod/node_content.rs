@@ -117,7 +117,8 @@ impl NodeContent {
     }
 }
 
-fn plugged_device<'a>(volume: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
+/// The path of a `hostPath` volume, if it is a serial or USB device.
+pub(in crate::facts) fn plugged_device<'a>(volume: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
     let Some(host) = volume.optional_object("hostPath")? else { return Ok(None) };
     let is_plugged =
         |path: &&str| PLUGGED_DEVICES.iter().any(|prefix| format!("{path}/").starts_with(&format!("/dev/{prefix}")));
