@@ -71,7 +71,7 @@ pub use loss::{Loss, NodeAddress, NodeDependencies, is_scratch, keeps_state, los
 pub use moves::{pods_with_outage, primaries};
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use node_content::node_selector;
-pub(crate) use node_content::{claimed_data_paths, data_paths};
+pub(crate) use node_content::{claimed_data_paths, data_paths, device_paths};
 pub use notes::downtime::{ExpectedDowntime, expected_downtime, ready_daemon_pods};
 pub use notes::{Note, NoteKind};
 pub use obstacle::Obstacle;
@@ -88,7 +88,7 @@ pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};
 pub use servers::{clients_of_node, remote_clients};
 pub(crate) use servers::{precedes, volume_clients};
-pub use staying::{CannotStay, StayInput, stays_for_its_state};
+pub use staying::{CannotStay, StayInput, loss_by_replacement, stays_for_its_state};
 pub use surge::{SURGE_READS, surge_candidates, surge_timeout, surging_workloads};
 pub use surge_state::{NoSurge, Risk, Surge};
 pub use triggers::DrainTriggers;

@@ -126,7 +126,8 @@ pub(crate) struct AwayFromData {
 impl std::fmt::Display for AwayFromData {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (pod, paths) = (self.pod.metadata.full_name(), list(&self.paths, MAX_NAMED));
-        write!(f, "pod {pod} has started on {}, but its data is in {paths} on {}", self.node(), self.data_node)
+        let what = if self.paths.iter().all(|path| path.starts_with("/dev/")) { "device is" } else { "data is in" };
+        write!(f, "pod {pod} has started on {}, but its {what} {paths} on {}", self.node(), self.data_node)
     }
 }
 

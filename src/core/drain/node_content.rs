@@ -102,7 +102,7 @@ pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Ite
 }
 
 /// The paths of the pod's serial and USB devices. One that runs to completion has none either.
-pub(super) fn device_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
+pub(crate) fn device_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     let claimed = facts
         .volumes_of(pod)
         .filter(|volume| volume.nodes.is_empty())

@@ -65,10 +65,14 @@ impl Note {
 }
 
 impl NoteKind {
-    fn message(self, node: &str) -> String {
+    fn message(self, view: &DrainView<'_>) -> String {
+        let node = view.node;
         match self {
             Self::BrieflyDown => "has one replica, and is briefly down".to_owned(),
             Self::WaitsForNode => format!("runs only on {node}, and waits for it"),
+            Self::Stays if !is_examined(view) => {
+                format!("stays on {node} because a move would harm it, unless the kubelet's graceful shutdown is on")
+            }
             Self::Stays => format!("stays on {node} for the reboot, because a move would harm it"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
             Self::PulledFirst => "has its images pulled before the cordon".to_owned(),
@@ -84,6 +88,12 @@ impl NoteKind {
             Self::EmptyDir => "loses its emptyDir data".to_owned(),
         }
     }
+}
+
+/// Without a report of the host, only the run learns whether pods can stay.
+fn is_examined(view: &DrainView<'_>) -> bool {
+    let records = view.facts.host_records(view.settings);
+    view.facts.nodes.named(view.node).and_then(|node| records.of(node)?.status.latest_report()).is_some()
 }
 
 /// Returns the notes for a node, sorted by kind.
@@ -130,7 +140,7 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     }
     let note = |(kind, objects): (NoteKind, BTreeSet<String>)| Note {
         kind,
-        message: kind.message(view.node),
+        message: kind.message(view),
         objects: objects.into_iter().collect(),
     };
     found.into_iter().map(note).collect()

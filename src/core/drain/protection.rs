@@ -86,6 +86,11 @@ fn pin_volume(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
         return None;
     }
 
+    // Several pinned members would block the node, and the affinity cannot be removed.
+    if view.entries.iter().filter(|other| other.pod.is_live() && is_same_workload(pod, other.pod)).count() > 1 {
+        return None;
+    }
+
     let (claim, _) = claimed_data_paths(pod, view.facts).find(|(claim, _)| claim.ends_with(&pod.metadata.name))?;
     let mut volumes = view.facts.volumes_of(pod);
     let name = &volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim))?.name;

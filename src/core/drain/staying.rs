@@ -153,6 +153,22 @@ fn key(pod: &Pod) -> String {
     }
 }
 
+/// Says what a new pod lacks, if its predecessor was to stay on `node` only for its state or its address.
+pub fn loss_by_replacement(pod: &Pod, node: &str, decisions: &BTreeMap<String, bool>, facts: &Facts) -> Option<String> {
+    if decisions.get(&key(pod)) != Some(&true) {
+        return None;
+    }
+
+    let replaced = format!("pod {} has replaced the one that was to stay on {node}", pod.metadata.full_name());
+    if let Some(state) = loss::of_state(pod, facts) {
+        return Some(format!("{replaced}, and has lost the data in its {state}"));
+    }
+    let other = pod.node_name.as_deref().filter(|other| *other != node)?;
+    let has_other_cause = !NodeDependencies::of(pod, facts).is_empty();
+    (!has_other_cause)
+        .then(|| format!("{replaced}, and runs on {other}; clients that use the address of {node} do not reach it"))
+}
+
 impl DrainView<'_> {
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {

@@ -436,3 +436,15 @@ fn pods_that_their_budget_lets_move_only_in_turn_give_up_their_addresses() {
     assert_eq!(outcome(&case), "leaves, warn PodAddressChanges");
     assert_eq!(finding(&case, GateId::DisruptionBudgets).status, Pass);
 }
+
+#[test]
+fn two_members_on_one_node_stay_with_the_advised_rule() {
+    let mut case = cluster(&[host_volume, member, second_replica]).case();
+    let message = finding(&case, GateId::Workloads).message;
+    assert!(message.contains("force = true") && !message.contains("kubectl"), "{message}");
+
+    let rule = "[[drain.rules]]\nname = \"web\"\npods = \"app=web\"\nforce = true";
+    case.settings.drain = Settings::parse(rule, "file").unwrap().drain;
+    assert_eq!(outcome(&case), "stays");
+    assert_eq!(next_step(&view(&case), &EvictionHistory::default(), now()).waiting, []);
+}

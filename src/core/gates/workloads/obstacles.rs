@@ -5,7 +5,7 @@ pub(super) mod tests;
 
 use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger};
 use crate::command;
-use crate::drain::{Disposition, DrainView, Obstacle, PodEntry, ReplacementCheck, protection};
+use crate::drain::{CannotStay, Disposition, DrainView, Obstacle, PodEntry, ReplacementCheck, protection};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
@@ -66,6 +66,9 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
         Some(Fix { purpose, command, at_source }) => {
             let at_source = at_source.as_ref().map(|change| format!("{change}; ")).unwrap_or_default();
             format!("{at_source}{purpose}, run: {command}")
+        }
+        None if entry.cannot_stay == Some(CannotStay::Replicas) && entry.pod.is_controlled_by("StatefulSet") => {
+            "to let them stay and go down together, give them a drain rule with force = true".to_owned()
         }
         None => format!(
             "{}; if the move is harmless, give the pod a drain rule with then = \"evict\"; to accept it once, run: {}",

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::v1alpha1::{MaintenanceStatus, OutboxEntry, Regression, Remedy, WorkloadStatus};
 use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Time, WorkloadName};
 use crate::config::Severity;
-use crate::drain::{claimed_data_paths, data_paths};
+use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
 use crate::gates::recovery::{self, Workload};
 use crate::host_data::{self, AwayFromData, Comparison, Place};
@@ -36,22 +36,23 @@ pub fn expected(run: &Run<'_>) -> Vec<String> {
     lines
 }
 
-/// At the cordon: stores where the pods are of each workload that has data on the node.
+/// At the cordon: stores where the pods are of each workload that has data or a device on the node.
 pub fn record_nodes(run: &mut Run<'_>) {
     let facts = run.input.facts;
     for pod in facts.target_pods.valid().filter(|pod| pod.is_live()) {
         let has_data = !data_paths(pod, facts).is_empty();
-        if !has_data && pod.node_content.data_paths.is_empty() {
+        let has_device = !device_paths(pod, facts).is_empty();
+        if !has_data && !has_device && pod.node_content.host_paths.is_empty() {
             continue;
         }
         let workload = run.status.workloads.iter_mut().find(|one| recovery::belongs_to(pod, one, facts));
         let Some(workload) = workload else { continue };
 
-        if has_data {
+        // This is decided once. A node that joins or boots during the run is not known to mount the share.
+        workload.data_is_shared = !has_data && (workload.data_is_shared || workload.pod_nodes.is_empty());
+        if has_data || has_device {
             workload.pod_nodes = pod_nodes(workload, facts);
         }
-        // This is decided once. A node that joins or boots during the run is not known to mount the share.
-        workload.data_is_shared = !has_data && workload.pod_nodes.is_empty();
     }
 }
 
@@ -120,6 +121,23 @@ pub fn track(run: &mut Run<'_>) {
     } else if has_ended {
         report_end(run);
     }
+    warn_of_replacements(run);
+}
+
+/// Names the pods that were to stay for an `emptyDir` or an address, and were replaced all the same.
+fn warn_of_replacements(run: &mut Run<'_>) {
+    let (facts, started) = (run.input.facts, started_at(&run.status));
+    let Some(node) = &run.status.node else { return };
+    if !run.status.phase.effective().is_in_flight() {
+        return;
+    }
+
+    let new = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.metadata.created > started);
+    let losses: Vec<String> =
+        new.filter_map(|pod| loss_by_replacement(pod, run.node_name(), &node.stays, facts)).collect();
+    for loss in losses {
+        run.warn(loss);
+    }
 }
 
 /// The workloads to examine. A finished run answers only for those that it still waits for.
@@ -172,7 +190,7 @@ fn places<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus, pods: &[&'a Pod]) -> 
 fn paths(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) -> Vec<String> {
     let stored = pod.placement.lasting_claims().filter_map(|claim| recorded.host_paths.get(claim).cloned());
     let current = if recorded.data_is_shared { Vec::new() } else { data_paths(pod, facts) };
-    let all: BTreeSet<String> = current.into_iter().chain(stored).collect();
+    let all: BTreeSet<String> = current.into_iter().chain(stored).chain(device_paths(pod, facts)).collect();
     all.into_iter().collect()
 }
 

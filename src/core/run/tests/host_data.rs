@@ -358,3 +358,38 @@ fn a_pod_on_a_network_share_moves_freely_even_if_the_records_of_the_hosts_change
     new["metadata"]["creationTimestamp"] = json!(sim.scene.now);
     assert_eq!(finish(sim, &[new]).status().data_left_at, None);
 }
+
+#[test]
+fn a_pod_that_has_left_its_device_is_away_too() {
+    let with_stick = |name, node| {
+        let mut pod = pod(name, node);
+        pod["spec"]["volumes"][0]["hostPath"]["path"] = json!("/dev/ttyUSB0");
+        [pod]
+    };
+    let sim = finish(request(&with_stick("web-0", "worker2")), &with_stick("web-1", "worker3"));
+    assert!(problem(&sim).unwrap().details[0].ends_with("its device is /dev/ttyUSB0 on worker2"));
+    assert!(command(&sim).ends_with(RECREATING_PATCH));
+}
+
+#[test]
+fn the_result_names_a_pod_that_was_to_stay_and_was_replaced() {
+    let rows = [
+        (json!({"volumes": [{"name": "db", "emptyDir": {}}]}), "has lost the data in its emptyDir db"),
+        (json!({"hostNetwork": true}), "clients that use the address of worker2 do not reach it"),
+    ];
+    for (spec, expected) in rows {
+        let on = |node| {
+            let mut pod = member("web-0", node);
+            pod["spec"] = spec.clone();
+            pod["spec"]["nodeName"] = json!(node);
+            pod
+        };
+        let mut new = on("worker3");
+        new["metadata"]["creationTimestamp"] = json!(crate::testing::ago(-10));
+
+        for (pod, is_named) in [(new, true), (on("worker2"), false)] {
+            let sim = finish(request(&[on("worker2")]), &[pod]);
+            assert_eq!(sim.status().warnings.concat().contains(expected), is_named, "{}", sim.describe());
+        }
+    }
+}
