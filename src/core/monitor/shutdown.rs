@@ -31,7 +31,7 @@ enum Phase {
     AwaitingOtherNodes { is_long: bool },
     /// No node runs as before, and this is not back yet.
     AwaitingCluster { awaited: String },
-    /// Pods are returned to their nodes, and those that cannot return wait. `without` is what the deadline has ended the
+    /// Pods are returned to their nodes, or wait for them. `without` is what the deadline has ended the
     /// wait for.
     Starting { without: Option<String> },
 }

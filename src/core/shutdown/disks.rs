@@ -1,5 +1,5 @@
-//! Decides whether a stopped pod must wait for a disk of its node. A node is Ready without its data disk, and a pod that
-//! starts there writes to the empty directory beneath it.
+//! Decides whether a stopped pod must wait for a disk of its node. A node is Ready without its data disk, and a pod
+//! that starts there writes to the empty directory beneath it.
 
 use super::waiting::Obstacle;
 use crate::api::{HostRecords, Policy, StoppedPod};

@@ -1,8 +1,8 @@
 //! Returns each pod to the node on which a shutdown stopped it, as a plain power cycle does. The service and `maint start`
 //! do that before they remove the policy.
 //!
-//! A pod that depends on its node starts there, or waits. The time limits only decide when the other pods are left to the
-//! scheduler, and when the user is told.
+//! A pod that depends on its node starts there, or waits. The time limits only decide when the other pods are left to
+//! the scheduler, and when the user is told.
 
 mod kubelets;
 mod placement;
@@ -237,8 +237,8 @@ impl Start {
         Some(StartStep::Bind(bindings))
     }
 
-    /// The pods that are likely to return soon, each with its obstacle. `was_held` if any process has had a hold, so that
-    /// the effects of the boot have had their time.
+    /// The pods that are likely to return soon, each with its obstacle. `was_held` if any process has had a hold, so
+    /// that the effects of the boot have had their time.
     fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> Vec<String> {
         let has_time =
             self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;

@@ -97,8 +97,8 @@ fn after_power_on(service: ServiceStart, procedure: &Procedure) -> String {
 
 fn missing_right() -> String {
     format!(
-        "warning: the service could not be given the right to return all pods to their nodes, so some will wait for you; \
-         run {} again as a user who may create ClusterRoles and RoleBindings",
+        "warning: the service could not be given the right to return all pods to their nodes, so some will wait \
+         for you; run {} again as a user who may create ClusterRoles and RoleBindings",
         code!("maint shutdown")
     )
 }

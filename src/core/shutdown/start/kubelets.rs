@@ -1,4 +1,4 @@
-//! Finds out which nodes run. A node that is off keeps its Ready status for minutes after the control plane has started.
+//! Finds out which nodes run. A node that is off stays Ready for minutes after the control plane has started.
 
 use std::collections::BTreeMap;
 

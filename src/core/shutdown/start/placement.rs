@@ -1,5 +1,5 @@
-//! Decides whether a node would admit a pod. A Binding skips the scheduler's filters, and the kubelet fails a pod that it
-//! cannot admit.
+//! Decides whether a node would admit a pod. A Binding skips the scheduler's filters, and the kubelet fails a pod
+//! that it cannot admit.
 
 use std::collections::BTreeMap;
 

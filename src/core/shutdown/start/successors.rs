@@ -34,7 +34,7 @@ pub(in crate::shutdown) fn unreturned<'r, 'a>(record: &'r StoppedPods, facts: &'
     pairs
 }
 
-/// Adds the further pods of rolling updates. Such a pod takes over from the one that returns, so it needs the same node.
+/// Adds the further pods of rolling updates. Such a pod takes over from the one that returns, so it needs that node.
 pub(super) fn add_rollouts<'r, 'a>(pairs: &mut Vec<Pair<'r, 'a>>, record: &'r StoppedPods, facts: &'a Facts) {
     for pod in pending(facts) {
         if pairs.iter().any(|(_, paired)| paired.is_some_and(|paired| std::ptr::eq(paired, pod))) {

@@ -44,8 +44,8 @@ pub enum StartError {
 }
 
 impl Shutdowns<'_> {
-    /// Lets pods start and ends the shutdown. `show` gets each new line of progress. `releases` decides whether the pods
-    /// that cannot return start all the same.
+    /// Lets pods start and ends the shutdown. `show` gets each new line of progress. `releases` decides whether the
+    /// pods that cannot return start all the same.
     pub async fn start(
         &self,
         show: &mut (dyn FnMut(&str) + Send),

@@ -1,8 +1,8 @@
 //! Power cycles after `maint shutdown`, in the cluster of a round. The replicas run in that cluster, and go off with it.
 //!
 //! A [`Shape`] describes the cluster and what goes wrong, and `user` switches the nodes off and on. Afterward the
-//! applications must return without a command, unless a rollout has replaced one. The cluster must be healthy, and every
-//! boot must be verified.
+//! applications must return without a command, unless a rollout has replaced one. The cluster must be healthy, and
+//! every boot must be verified.
 
 mod user;
 
