@@ -39,7 +39,7 @@ impl std::fmt::Display for Loss {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Dependencies(dependencies) => write!(f, "{dependencies}"),
-            Self::State(volumes) => write!(f, "data in {}", list(volumes, 3)),
+            Self::State(volumes) => write!(f, "emptyDir {}", list(volumes, 3)),
             Self::Address(address) => write!(f, "address through {address}"),
         }
     }
@@ -99,12 +99,13 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
 
 /// The loss of the volumes that hold the only copy of an application's state.
 pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
-    if !keeps_state(pod) || facts.stateful_sets.controlling(pod)?.replicas != 1 {
+    // The hand-over reads no StatefulSets.
+    if !keeps_state(pod) || facts.stateful_sets.controlling(pod).is_some_and(|set| set.replicas != 1) {
         return None;
     }
 
     let volumes: Vec<String> = lost_volumes(pod).into_iter().map(str::to_owned).collect();
-    (!volumes.is_empty()).then_some(Loss::State(volumes))
+    volumes.iter().any(|name| !SCRATCH_WORDS.contains(&name.as_str())).then_some(Loss::State(volumes))
 }
 
 fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
@@ -132,7 +133,10 @@ pub fn is_scratch(volume: &str) -> bool {
 /// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
 pub fn keeps_state(pod: &Pod) -> bool {
     let has_claim = pod.placement.lasting_claims().next().is_some();
-    pod.is_controlled_by("StatefulSet") && !has_claim && pod.node_content.data_paths.is_empty()
+    pod.is_controlled_by("StatefulSet")
+        && !has_claim
+        && pod.volume_servers.is_empty()
+        && pod.node_content.data_paths.is_empty()
 }
 
 /// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
@@ -149,7 +153,7 @@ pub fn lost_volumes(pod: &Pod) -> Vec<&str> {
 /// What a pod has on its node, and its replacement would lack on another. The scheduler considers none of it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeDependencies {
-    /// The host paths in which it writes data.
+    /// The host paths in which it has data.
     pub data_paths: Vec<String>,
     /// The paths of its serial and USB devices.
     pub devices: Vec<String>,
@@ -161,7 +165,7 @@ impl NodeDependencies {
     /// There are none if the replacement cannot go to another node.
     pub fn of(pod: &Pod, facts: &Facts) -> Self {
         let images = pod.node_content.images.iter().cloned().collect();
-        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod), images };
+        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
 
         let can_move = |node| pod.would_move() && !is_pinned(pod, node, facts);
         if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }
