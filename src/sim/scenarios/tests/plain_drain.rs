@@ -98,7 +98,7 @@ fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<S
         return Some(format!("{name} was not evicted"));
     }
 
-    let is_stateless = matches!(workload.need, Need::Nothing | Need::Share | Need::LoadBalancer { is_local: false })
+    let is_stateless = matches!(workload.need, Need::Nothing | Need::LoadBalancer { is_local: false })
         && matches!(workload, Workload { kind: "Deployment", replicas: 1, disk: Disk::None, tolerates_all: false, .. });
     let must_surge =
         site.surges && is_stateless && site.can_move(workload) && !night.before.on_target(index).is_empty();
