@@ -162,12 +162,12 @@ pub struct NodeDependencies {
 }
 
 impl NodeDependencies {
-    /// There are none if the replacement cannot go to another node.
+    /// There are none if the replacement cannot go to another node. A taint does not count, because it can be removed.
     pub fn of(pod: &Pod, facts: &Facts) -> Self {
         let images = pod.node_content.images.iter().cloned().collect();
         let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
 
-        let can_move = |node| pod.would_move() && !is_pinned(pod, node, facts);
+        let can_move = |node| pod.would_move() && (facts.selects_other_node(pod, node) || !is_pinned(pod, node, facts));
         if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
 use crate::api::v1alpha1::Maintenance;
-use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, names};
+use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, Verdict, names};
 use crate::command::Command;
 use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
@@ -44,8 +44,9 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
 
     // The service stores a deadline when no node runs in its old boot any longer.
     let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
-    let mut statuses = reports.filter_map(|report| report.status.as_ref());
-    let has_booted = |check: &CheckStatus| check.deadline.is_some() || !check.boots.is_empty();
+    let mut statuses =
+        reports.filter_map(|report| report.status.as_ref()).filter(|status| status.verdict != Verdict::Clear.as_str());
+    let has_booted = |check: &CheckStatus| shutdown.is_starting || check.deadline.is_some() || !check.boots.is_empty();
     let booted = statuses.find(|status| status.check.as_ref().is_some_and(has_booted));
     let is_powered_on = booted.and_then(|status| status.check.as_ref()).is_some_and(|check| check.deadline.is_some());
 
@@ -53,10 +54,10 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     let mut alternative = String::new();
     let (summary, next) = match result.warning() {
         _ if shutdown.is_starting => (
-            format!("SHUT DOWN by {author}: applications are starting again"),
+            format!("STARTING after the shutdown by {author}: it is not safe to power off without another one"),
             NextStep::optional("To finish the start, which asks before it releases a waiting pod", start),
         ),
-        _ if is_powered_on => (
+        None if is_powered_on => (
             format!("SHUT DOWN by {author}: applications start when the nodes and the storage are back"),
             NextStep::optional("To start them before that", start),
         ),

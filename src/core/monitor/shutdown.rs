@@ -139,16 +139,13 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     }
 
     update.1.verdict = Verdict::Blocked.to_string();
-    update.1.message = format!("shut down by {}", shutdown.author());
+    update.1.message = shutdown.describe();
     let has_booted = !matches!(phase, Phase::AwaitingPowerOff { .. } | Phase::AwaitingOtherNodes { is_long: true });
     match phase {
-        Phase::AwaitingPowerOff { seconds } => {
-            update.1.message = shutdown.describe();
-            match failure {
-                Some(failure) => notices::of_failure(input, shutdown, &failure, &mut update),
-                None => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
-            }
-        }
+        Phase::AwaitingPowerOff { seconds } => match failure {
+            Some(failure) => notices::of_failure(input, shutdown, &failure, &mut update),
+            None => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+        },
         Phase::AwaitingOtherNodes { is_long } => {
             let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
             update.1.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());

@@ -20,6 +20,8 @@ use crate::facts::{Facts, Namespace, Pod};
 pub(super) const API_VERSION: &str = "admissionregistration.k8s.io/v1";
 /// `NAMESPACE/NAME` of the pod that a Binding is for.
 pub(super) const POD: &str = "(request.namespace + '/' + object.metadata.name)";
+/// The most pending pods of applications that the policy names, because its size is limited.
+const MAX_WAITING: usize = 100;
 
 /// Which pods the scheduler may bind during a shutdown.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,7 +78,9 @@ impl Rules {
 
         let mut waiting = BTreeSet::new();
         for pod in facts.target_pods.valid().filter(|pod| waits_for_room(pod, record)) {
-            if keeps_running(pod, spared, settings).is_some() && spared.need_of(pod, settings).is_none() {
+            let is_spared = keeps_running(pod, spared, settings).is_some();
+            // The others matter once the start has released all pods but those that wait for their nodes.
+            if spared.need_of(pod, settings).is_none() && (is_spared || waiting.len() < MAX_WAITING) {
                 mixed.insert(pod.metadata.namespace.clone());
                 waiting.insert(format!("{}/{}", literal(&pod.metadata.namespace), literal(&pod.metadata.name)));
             }
@@ -128,9 +132,9 @@ impl Rules {
         ];
         let expression = format!(
             "object.metadata.?annotations[?'{ANNOTATION_SHUTDOWN}'].orValue('') == variables.since || \
-             (variables.isReleased == true && !{POD}.matches(string(variables.unreleased))) || \
              (!{POD}.matches(variables.waiting) && \
-             ({POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
+             ((variables.isReleased == true && !{POD}.matches(string(variables.unreleased))) || \
+             {POD}.matches(variables.needed) || ({POD}.matches(variables.spared) && !{POD}.matches(variables.stopped))))"
         );
         let message = format!(
             "the cluster is shut down since {}; to end that, run maint start; to start the applications without maint, \

@@ -36,6 +36,8 @@ pub(super) enum Obstacle {
     /// What only the scheduler can arrange.
     NeedsScheduler(&'static str),
     NoRoom,
+    /// It does not fit beside the pod that it is to take over from.
+    RollingUpdate,
     /// The pod that has one of its host ports, or that an anti-affinity separates from it.
     Conflict(String),
     /// It would take the place of a pod that returns later.
@@ -81,7 +83,10 @@ impl Obstacle {
             Self::EarlierMember => "another pod of the workload must start first".to_owned(),
             Self::PredecessorTerminating => format!("the old pod on {node} is still terminating"),
             Self::NeedsScheduler(what) => {
-                format!("maint cannot bind a pod with {what}, so cordon all nodes but {node} before you release it")
+                format!("maint cannot bind a pod with {what}, so give it a nodeSelector for {node}")
+            }
+            Self::RollingUpdate => {
+                format!("the new pod of a rollout does not fit beside the old one on {node}; set the strategy Recreate")
             }
             Self::NoRoom => format!("{node} has no room"),
             Self::Conflict(pod) => format!("a host port or an anti-affinity conflicts with pod {pod} on {node}"),

@@ -67,7 +67,7 @@ pub fn denial(store: &Store, namespace: &str, name: &str) -> Option<String> {
     let pod = format!("{namespace}/{name}");
     let is_allowed =
         matches(policy, "needed", &pod) || (matches(policy, "spared", &pod) && !matches(policy, "stopped", &pod));
-    let is_allowed = (is_allowed && !matches(policy, "waiting", &pod)) || is_released(store, policy, binding, &pod);
+    let is_allowed = (is_allowed || is_released(store, policy, binding, &pod)) && !matches(policy, "waiting", &pod);
     (!is_allowed).then(|| message(policy))
 }
 

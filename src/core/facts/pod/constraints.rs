@@ -62,6 +62,12 @@ impl Facts {
         })
     }
 
+    /// Whether the pod could run on another node than this one if no node had a taint.
+    pub fn selects_other_node(&self, pod: &Pod, own: &str) -> bool {
+        let constraints = Constraints::of(pod, self);
+        self.nodes.valid().any(|node| node.metadata.name != own && constraints.select(node))
+    }
+
     /// Whether each claim of the pod has a known volume that is not a host path, so that its constraints are complete.
     pub fn knows_volumes_of(&self, pod: &Pod) -> bool {
         self.volumes_of(pod).filter(|volume| !volume.is_host_path()).count() == pod.placement.lasting_claims().count()

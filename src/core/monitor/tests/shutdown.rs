@@ -363,3 +363,12 @@ fn a_pod_that_has_started_away_from_its_data_is_told_at_once_and_fails_the_statu
     });
     assert_eq!(health.find(ProblemKind::CheckFailed).map(|problem| problem.level.status()), Some(Status::Block));
 }
+
+#[test]
+fn a_cluster_whose_applications_are_starting_is_not_called_shut_down() {
+    let mut leader = shut_down(&Value::Null);
+    change_document(&mut leader, &json!({"heartbeat": now(), "hasFinished": true, "isStarting": true}));
+
+    let summary = status_of(&mut leader).summary;
+    assert!(summary.starts_with("STARTING") && summary.contains("not safe to power off"), "{summary}");
+}

@@ -118,8 +118,14 @@ impl<'a> Sorter<'a, '_> {
             return Some(Obstacle::NeedsScheduler("a new template"));
         }
 
+        // The old pod of a rolling update stays until this one is Ready, so waiting does not help.
+        let is_older = |other: &Pod| {
+            other.is_live() && stopped.is_occupied_by(other) && other.template_digest() != pod.template_digest()
+        };
+        let explain = |lack| if self.facts.target_pods.valid().any(is_older) { Obstacle::RollingUpdate } else { lack };
+
         placement::obstacle(stopped, pod, node, self.record, self.facts)
-            .or_else(|| self.taken.obstacle(pod, node))
+            .or_else(|| self.taken.obstacle(pod, node).map(explain))
             .or_else(|| self.reserved.obstacle(pod, node).and(Some(Obstacle::Reserved)))
             .or_else(|| start.is_refused(pod).then_some(Obstacle::Refused))
     }
@@ -146,8 +152,6 @@ impl<'a> Sorter<'a, '_> {
 
     /// Whether the scheduler can choose another node, although no user has asked for that.
     fn can_stray(&self, pod: &Pod, own: &str) -> bool {
-        let constraints = Constraints::of(pod, self.facts);
-        self.facts.nodes.valid().any(|node| node.metadata.name != own && constraints.select(node))
-            && !was_moved_by_user(pod, own, self.facts, self.settings)
+        self.facts.selects_other_node(pod, own) && !was_moved_by_user(pod, own, self.facts, self.settings)
     }
 }

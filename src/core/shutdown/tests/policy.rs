@@ -59,6 +59,7 @@ fn a_spared_pod_that_lacked_room_does_not_get_that_of_the_stopped_ones() {
             true,
         ),
         (within("kube-system", pod("a")), denied, true),
+        (pod("a"), ("Unschedulable", "3 Insufficient memory"), true),
         (within("kube-system", pod("a")), ("Unschedulable", "3 node(s) were unschedulable"), false),
         (with_image(pod("a"), "kube-vip"), ("Unschedulable", "3 Insufficient cpu"), false),
     ];

@@ -321,3 +321,29 @@ fn a_failed_read_releases_no_pod_with_host_data() {
         assert!(matches!((step(600), lifts), (StartStep::Lift, true) | (StartStep::Unreadable(_), false)));
     }
 }
+
+#[test]
+fn taints_on_the_other_nodes_at_the_shutdown_do_not_end_the_wait() {
+    let mut before = world(&[photos("aaaaa")]);
+    for name in ["worker1", "worker3"] {
+        before.named(Nodes, name)["spec"]["taints"] = json!([{"key": "repair", "effect": "NoSchedule"}]);
+    }
+
+    let mut starting = Starting::after(before, &[photos("bbbbb")]);
+    starting.world.named(Nodes, "worker1")["spec"]["taints"] = json!([]);
+    taint(&mut starting.world, "repair");
+    starting.seconds_until("hold");
+    assert!(starting.waiting().contains("worker2 has the taint repair"), "{}", starting.waiting());
+}
+
+#[test]
+fn a_rolling_update_that_cannot_finish_on_its_node_names_the_strategy() {
+    let mut starting = after_photos();
+    starting.world.of(TargetPods)[0]["metadata"]["labels"]["controller-revision-hash"] = json!("new");
+    starting.world.of(TargetPods).push(photos("ccccc"));
+    listen(&mut starting.world, 0);
+    listen(&mut starting.world, 1);
+
+    starting.seconds_until("hold");
+    assert!(starting.waiting().contains("set the strategy Recreate"), "{}", starting.waiting());
+}

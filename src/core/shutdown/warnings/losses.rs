@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Warning, name_of};
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, NodeDependencies, is_scratch, keeps_state, lost_volumes, node_selector};
+use crate::drain::{DeletionCheck, NodeDependencies, Treatment, is_scratch, keeps_state, lost_volumes, node_selector};
 use crate::facts::{Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
@@ -25,7 +25,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
         Some(format!("StatefulSet {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
     });
 
-    let (unreturned, returned) = dependencies(stopped, facts);
+    let (unreturned, returned) = dependencies(stopped, facts, settings);
     let mut seen = BTreeSet::new();
     let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
@@ -58,11 +58,11 @@ fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl It
 }
 
 /// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
-fn dependencies(stopped: &[&Pod], facts: &Facts) -> (Vec<String>, Vec<Warning>) {
+fn dependencies(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> (Vec<String>, Vec<Warning>) {
     let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
     let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
 
-    for pod in stopped {
+    for pod in stopped.iter().filter(|pod| !Treatment::of(pod, &settings.drain).accepts_move) {
         let dependencies = NodeDependencies::of(pod, facts);
         let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
         let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
