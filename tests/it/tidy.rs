@@ -122,7 +122,7 @@ fn only_the_dispatch_calls_a_phase() {
 /// Clippy forbids the print macros.
 #[test]
 fn all_output_is_sanitized_in_one_place() {
-    let streams = r"\bio::(\{.*)?\bstd(out|err)\b|\bconsole::|\.print(_long)?(_help)?\(\)|/dev/(tty|std(out|err))";
+    let streams = r"\bio::(\{.*)?\bstd(out|err)\b|\bconsole::|\.print(_long)?(_help)?\(\)|/dev/(tty\b|std(out|err))";
     assert!(!uses("src/cli", streams, &[]).is_empty(), "the pattern matches nothing");
     let mut found = uses("src", streams, &["src/cli/terminal.rs"]);
     // The command of `maint run` is the user's own, and keeps its terminal.
