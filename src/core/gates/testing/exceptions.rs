@@ -217,6 +217,7 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["one failed", "one was Held and resumed by itself", "this node three times", "this node's run was cancelled"],
         &["status.phase", "status.heldAt"],
     ),
+    (GateId::Window, Maintenances, &["a pod left its data in one, and is back"], &["status.dataLeftAt"]),
     // A node without the role label does not run the control plane.
     (
         GateId::StaticPods,
