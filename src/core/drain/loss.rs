@@ -100,7 +100,8 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
 /// The loss of the volumes that hold the only copy of an application's state.
 pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
     // The hand-over reads no StatefulSets.
-    if !keeps_state(pod) || facts.stateful_sets.controlling(pod).is_some_and(|set| set.replicas != 1) {
+    let sets = &facts.stateful_sets;
+    if !keeps_state(pod) || !sets.controlling(pod).map_or(sets.known().is_none(), |set| set.replicas == 1) {
         return None;
     }
 

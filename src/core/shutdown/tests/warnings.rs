@@ -17,12 +17,15 @@ fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
     let imported = json!({"spec": {"containers": [{"name": "a", "image": "mine:1", "imagePullPolicy": "Never"}]}});
     let pinned = json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "worker2"}}});
     let rows = [
-        (with_host_path(photos(), "/srv"), Some("shop/photos needs host path /srv on worker2; maint returns it")),
+        (
+            with_host_path(photos(), "/srv"),
+            Some("shop/photos needs host path /srv on worker2; it starts there, or waits"),
+        ),
         (
             with_host_path(photos(), "/dev/ttyUSB0"),
-            Some("shop/photos needs device /dev/ttyUSB0 on worker2; maint returns"),
+            Some("shop/photos needs device /dev/ttyUSB0 on worker2; it starts there, or waits"),
         ),
-        (with(photos(), imported), Some("shop/photos needs image mine:1 on worker2; maint returns it")),
+        (with(photos(), imported), Some("shop/photos needs image mine:1 on worker2; it starts there, or waits")),
         (
             with(with_host_path(photos(), "/srv"), json!({"spec": {"schedulerName": "other"}})),
             Some("shop/photos needs host path /srv on worker2, but will wait for you at the start"),
