@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Fields, Malformed, Metadata};
+use super::{Facts, Fields, Malformed, Metadata};
 use crate::api::names;
 
 /// The ValidatingAdmissionPolicyBinding [`names::SHUTDOWN_POLICY`].
@@ -26,5 +26,13 @@ impl ShutdownPolicy {
         let since = annotations.get(names::ANNOTATION_SHUTDOWN).and_then(|time| time.parse().ok());
         let has_parameter = root.object_or_empty("spec")?.optional_object("paramRef")?.is_some();
         Ok(Self { uid, resource_version, since, has_parameter })
+    }
+}
+
+impl Facts {
+    /// The time that the policy expects in a Binding and in a release, for the shutdown that began at `since`. It is an
+    /// earlier one if a repeated command has ended before it wrote the policy.
+    pub fn since_of_policy(&self, since: Timestamp) -> Timestamp {
+        self.shutdown_policy.known().and_then(|policy| policy.since).map_or(since, |written| written.min(since))
     }
 }

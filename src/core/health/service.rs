@@ -61,6 +61,18 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
             format!("SHUT DOWN by {author}: applications start when the nodes and the storage are back"),
             NextStep::optional("To start them before that", start),
         ),
+        // Only the leader notices that the policy is gone.
+        None if no_leader(input).is_some() => (
+            format!(
+                "SHUT DOWN by {author}, but unconfirmed without a leader: applications run if you removed the policy"
+            ),
+            NextStep::required("After the power-on, or to end the shutdown", start),
+        ),
+        // Another shutdown would cancel the start that the service is waiting for.
+        Some(warning) if is_powered_on => (
+            format!("SHUTDOWN BEGUN by {author}: {warning}"),
+            NextStep::optional("To start the applications before the nodes and the storage are back", start),
+        ),
         None => (
             format!("SHUT DOWN by {author}: applications are stopped until all nodes were switched off and on"),
             NextStep::required("Unless you switch the nodes off and on, start the applications", start),

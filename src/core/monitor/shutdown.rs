@@ -196,7 +196,8 @@ fn start(
         StartStep::Wait => {}
         StartStep::Hold => {
             notices::of_waiting_pods(input, waiting, &mut update);
-            (effects.release, effects.has_booted) = (Some((shutdown.since, waiting.pattern())), false);
+            (effects.release, effects.has_booted) =
+                (Some((facts.since_of_policy(shutdown.since), waiting.pattern())), false);
         }
         StartStep::Unreadable(source) => {
             alert(input, &mut update, "applications cannot start", format!("the service cannot read {source}"));

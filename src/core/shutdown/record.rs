@@ -33,7 +33,8 @@ pub(super) fn continued(record: StoppedPods, since: Timestamp, facts: &Facts, se
 /// Whether the start has let the scheduler place the pods that do not wait.
 pub(super) fn is_partly_released(record: &StoppedPods, facts: &Facts, settings: &Settings) -> bool {
     let state = facts.config_map(settings, names::STATE_CONFIG_MAP);
-    state.and_then(|map| map.data.get(names::STATE_SHUTDOWN_RELEASED_KEY)?.parse().ok()) == Some(record.since)
+    state.and_then(|map| map.data.get(names::STATE_SHUTDOWN_RELEASED_KEY)?.parse().ok())
+        == Some(facts.since_of_policy(record.since))
 }
 
 /// Adds those of the pods that the record lacks, while there is room. What it has is never changed, because a replacement

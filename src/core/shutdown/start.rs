@@ -53,7 +53,7 @@ pub struct Binding {
     /// The node.
     pub node: String,
     /// The start time of the shutdown, without which its policy denies the Binding.
-    since: Timestamp,
+    pub(super) since: Timestamp,
 }
 
 impl Binding {
@@ -201,7 +201,7 @@ impl Start {
 
         let sorted = sorting::sort(self, pairs, record, facts, settings);
         self.waiting.clone_from(&sorted.waiting);
-        if let Some(step) = self.bind(&sorted, record.since) {
+        if let Some(step) = self.bind(&sorted, facts.since_of_policy(record.since)) {
             return step;
         }
 

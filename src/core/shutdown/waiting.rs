@@ -164,6 +164,6 @@ impl Waiting {
                 _ => None,
             }
         };
-        self.0.iter().filter_map(risk).collect()
+        self.0.iter().filter_map(risk).collect::<BTreeSet<_>>().into_iter().collect()
     }
 }

@@ -347,3 +347,14 @@ fn a_rolling_update_that_cannot_finish_on_its_node_names_the_strategy() {
     starting.seconds_until("hold");
     assert!(starting.waiting().contains("set the strategy Recreate"), "{}", starting.waiting());
 }
+
+#[test]
+fn a_binding_passes_the_policy_of_an_earlier_command_but_not_of_a_later_one() {
+    for (written, expected) in [(after(now(), -60), after(now(), -60)), (after(now(), 60), now())] {
+        let mut case = after_photos().world.case();
+        case.facts.shutdown_policy = Observation::Known { value: policy_of(written), at: now() };
+
+        let step = Start::default().step(&case.facts, &case.settings, now());
+        assert!(matches!(&step, StartStep::Bind(bindings) if bindings[0].since == expected), "{step:?}");
+    }
+}

@@ -102,7 +102,7 @@ impl Shutdowns<'_> {
                 StartStep::Hold if releases(&start.waiting) => start.release(),
                 StartStep::Hold => {
                     if facts.shutdown_policy.known().is_some_and(|policy| policy.has_parameter) {
-                        self.release_others(since, &start.waiting).await?;
+                        self.release_others(facts.since_of_policy(since), &start.waiting).await?;
                     }
                     return Err(StartError::Waiting(start.waiting));
                 }
