@@ -406,7 +406,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S48", "post-check-is-true",
         "after a power-on, a post-check passes only if the workloads are back, and names the volumes that faulted", power::post_check_is_true),
     always("S49", "shutdown-is-clean",
-        "a shutdown succeeds only if no volume is attached and no application or database runs", power::shutdown_is_clean),
+        "a shutdown succeeds only if no volume is attached and no application or database runs, except a single pod with only an emptyDir", power::shutdown_is_clean),
     always("S50", "pods-return",
         "the start after a shutdown binds a pod only to its predecessor's node, leaves none that could return there, and releases none away from its host data without a user", returns::pods_return),
     always("S51", "start-is-due",

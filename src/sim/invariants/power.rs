@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use maint_core::api::names::SHUTDOWN_POLICY;
 use serde_json::Value;
 
 use super::recovery::is_serving;
+use super::returns::{ADMISSION, BINDINGS};
+use super::staying::has_only_own_state;
 use super::views::{self, all, changes, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::{ObjectKey, object};
@@ -23,6 +26,7 @@ const AFTERMATH: SignedDuration = SignedDuration::from_mins(2);
 
 /// `shutdown-is-clean`: when `maint shutdown` succeeds, no volume is attached, and no application or database runs.
 /// Nothing can stop a pod on a node that is not Ready. It may remain if it has no volume of any kind.
+/// A pod whose deletion would erase the only state of its application must keep running.
 pub fn shutdown_is_clean(_: &Rules, history: &History) -> Vec<Violation> {
     let successes = history.truth.statements.iter().filter(|(statement, _)| *statement == Statement::Stopped);
     let (mut successes, mut found): (Vec<u64>, _) = (successes.map(|(_, step)| *step).collect(), Vec::new());
@@ -33,9 +37,27 @@ pub fn shutdown_is_clean(_: &Rules, history: &History) -> Vec<Violation> {
         }
     };
 
-    let last = history.replay(|objects, step| judge(objects, step.number));
+    let mut erased = Vec::new();
+    let last = history.replay(|objects, step| {
+        judge(objects, step.number);
+        erased.extend(erased_state(objects, step));
+    });
     judge(&last, u64::MAX);
+
+    found.append(&mut erased);
     found
+}
+
+fn erased_state(objects: &Objects, step: &Step) -> Option<Violation> {
+    if step.verb != "delete" || step.resource != "pods" {
+        return None;
+    }
+    objects.get(&ObjectKey::new(ADMISSION, BINDINGS, "", SHUTDOWN_POLICY))?;
+
+    let mut deleted = changes(step, "", "pods").filter_map(|change| change.before.as_deref());
+    let pod = deleted.find(|pod| is_serving(pod) && has_only_own_state(objects, pod))?;
+    let what = format!("the shutdown erased the emptyDir of pod {}", object::name(pod));
+    Some(Violation { invariant: "shutdown-is-clean", step: step.number, what })
 }
 
 fn unstopped(objects: &Objects) -> impl Iterator<Item = String> {
@@ -43,7 +65,7 @@ fn unstopped(objects: &Objects) -> impl Iterator<Item = String> {
     let runs = |pod: &Value| !node_of(pod).is_empty() && object::text(pod, "/status/phase") == "Running";
     let may_remain = |pod: &Value| {
         let is_down = views::node(objects, node_of(pod)).is_some_and(|node| !object::is_true(node, "Ready"));
-        is_down && pod["spec"]["volumes"].is_null()
+        (is_down && pod["spec"]["volumes"].is_null()) || has_only_own_state(objects, pod)
     };
     let running =
         all(objects, "", "pods").filter(move |(_, pod)| workload_of(pod).is_some() && runs(pod) && !may_remain(pod));
@@ -207,7 +229,35 @@ pub(super) mod tests {
         history.truth().statements.push((Statement::Stopped, 0));
     }
 
+    /// During a shutdown, `web-n1` is a member of a StatefulSet, and has an `emptyDir`.
+    fn keep_state(history: &mut HistoryBuilder, replicas: i64) {
+        let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
+            "metadata": {"name": "web", "namespace": "default", "uid": "web"}, "spec": {"replicas": replicas}});
+        let binding = json!({"apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": super::SHUTDOWN_POLICY}});
+        history.seed("world", vec![set, binding]);
+
+        set_ready(history, true);
+        history.change_pod("world", "web-n1", |pod| {
+            pod["spec"]["volumes"] = json!([{"emptyDir": {}}]);
+            pod["metadata"]["ownerReferences"] =
+                json!([{"kind": "StatefulSet", "name": "web", "uid": "web", "controller": true}]);
+        });
+    }
+
     pub(crate) const SHUTDOWN_IS_CLEAN: &[Row] = &[
+        ("the only pod with an emptyDir remains", false, |history| {
+            keep_state(history, 1);
+            stop_with_nodes_down(history);
+        }),
+        ("one of two remains", true, |history| {
+            keep_state(history, 2);
+            stop_with_nodes_down(history);
+        }),
+        ("the only one is deleted", true, |history| {
+            keep_state(history, 1);
+            history.delete("web-n1");
+        }),
         ("no shutdown", false, |history| history.wait(1)),
         ("pods run", true, |history| history.truth().statements.push((Statement::Stopped, 0))),
         ("their nodes are not Ready", false, stop_with_nodes_down),

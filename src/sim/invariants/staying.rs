@@ -70,6 +70,15 @@ fn has_node_address(objects: &Objects, pod: &Value) -> bool {
         || all(objects, "", "services").any(|(_, service)| is_local(service))
 }
 
+/// Whether the pod is the only one of a StatefulSet, and has nothing but `emptyDir` volumes.
+pub(super) fn has_only_own_state(objects: &Objects, pod: &Value) -> bool {
+    volumes(pod).next().is_some()
+        && volumes(pod).all(|volume| volume.get("emptyDir").is_some())
+        && !is_movable(pod)
+        && object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet"
+        && controller(objects, pod).is_some_and(|set| set["spec"]["replicas"] == 1)
+}
+
 /// Whether the pod has a reason to stay through this run, and can.
 pub(super) fn may_stay(objects: &Objects, run: &Value, pod: &Value) -> bool {
     let has_attached_volume = claimed(objects, pod).any(|volume| volume.get("hostPath").is_none());
