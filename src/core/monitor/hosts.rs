@@ -53,7 +53,7 @@ pub(super) struct Effects {
 pub(super) struct Examinations {
     /// Whether a pod exists or is about to, so that the next poll must list them.
     has_pods: bool,
-    /// Whether this leader has listed them, and so has found those of an earlier one.
+    /// Whether this leader's last list of them has succeeded. Otherwise some may be left, also by an earlier leader.
     has_listed: bool,
 }
 
@@ -94,7 +94,9 @@ impl Examinations {
         let ended = own_pods(input).filter(|pod| !current.contains(&pod.metadata.name) && !pod.is_terminating());
         effects.delete = ended.filter(|_| is_stored).map(|pod| pod.metadata.clone()).collect();
 
-        self.has_listed |= facts.action_pods.is_complete_or_absent();
+        if !matches!(facts.action_pods, Observation::NotQueried) {
+            self.has_listed = facts.action_pods.is_complete_or_absent();
+        }
         self.has_pods = !current.is_empty()
             || own_pods(input).any(|pod| !pod.is_terminating())
             || (is_possible && !self.has_listed);

@@ -451,3 +451,16 @@ fn a_pod_on_a_network_share_does_not_wait_for_a_node_that_is_away() {
         assert_eq!(site.is_lifted, is_on_share);
     }
 }
+
+#[test]
+fn a_failed_list_of_the_pods_is_repeated() {
+    let mut site = Site::new();
+    assert!(!site.leader.memory.hosts.is_busy());
+
+    site.leader.mutate = |case| {
+        (case.settings.image, case.settings.action.pod.enabled) = (Some("maint:1".to_owned()), true);
+        case.facts.action_pods = crate::testing::failed(crate::facts::FailureKind::Timeout);
+    };
+    site.wait(2);
+    assert!(site.leader.memory.hosts.sources().any(|source| source == ActionPods));
+}
