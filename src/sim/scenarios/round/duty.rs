@@ -176,6 +176,11 @@ impl<'a> OnCall<'a> {
             } else {
                 annotations.remove(names::ANNOTATION_REBOOT_REQUESTED);
             }
+
+            // An API server stores no empty map, so the next writer must not appear to remove it.
+            if annotations.is_empty() {
+                object::map(node, "metadata").remove("annotations");
+            }
         };
         for node in &self.shape.requested {
             self.sim.with(|_, inner, _| inner.store.edit(&ObjectKey::node(node), change));
