@@ -53,6 +53,8 @@ enum Source {
     Sweep(Family),
     /// A power cycle of the entire cluster, with or without a shutdown.
     PowerCycle(bool),
+    /// A round in which `/var/run/reboot-required` survives the reboot.
+    SurvivingFile,
     /// The year of a cluster, from the first to the last of these months.
     Year(Site, i8, i8),
 }
@@ -99,7 +101,9 @@ impl Source {
     /// The maximum number of seeds per mutant.
     const fn max_seeds(self) -> u64 {
         match self {
-            Self::Plain(_) | Self::Kured(_) | Self::PowerCycle(_) | Self::Year(..) => MAX_SCENARIO_SEEDS,
+            Self::Plain(_) | Self::Kured(_) | Self::PowerCycle(_) | Self::SurvivingFile | Self::Year(..) => {
+                MAX_SCENARIO_SEEDS
+            }
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
@@ -133,6 +137,9 @@ impl Source {
                 crate::sample::block_on(kured::simulate_random(Transport::Typed, &Chaos::of(seed))).violations
             }
             Self::PowerCycle(is_orderly) => scenarios::round::shutdown::break_in_cycle(seed, is_orderly).violations,
+            Self::SurvivingFile => {
+                crate::sample::block_on(scenarios::round::simulate_surviving_file(&plain)).violations
+            }
             Self::Year(site, first, last) => {
                 let days = date(YEAR, first, 1)..=date(YEAR, last, 1).last_of_month();
                 let period = Period { days, has_whole_days: false };

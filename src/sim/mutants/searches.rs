@@ -107,7 +107,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::ReturnsNoPods, Sweep(Family::PowerCycles), 71),
     search(Mutant::ReleasesWaitingPods, Sweep(Family::PowerCycles), 71),
     // Files on a host.
-    search(Mutant::TrustsOldFile, Sweep(Family::Rounds), 144),
+    search(Mutant::TrustsOldFile, Source::SurvivingFile, 1),
     search(Mutant::HidesMovedData, Plain("pod-cannot-stay"), 1),
     search(Mutant::MovesHostData, Plain("pod-stays"), 1),
     search(Mutant::StaysPastBudget, Plain("pod-stays-under-budget"), 1),

@@ -76,6 +76,14 @@ pub(super) async fn simulate_scripted(shape: &Shape, plan: &Plan, objects: Vec<V
     Box::pin(run_with_script(Transport::Typed, shape, plan, script)).await
 }
 
+/// Runs a round in which the file that requests a reboot survives it, for long enough that a second one could start.
+#[cfg(all(test, feature = "planted"))]
+pub(crate) async fn simulate_surviving_file(plan: &Plan) -> RoundResult {
+    let method = RequestMethod::File { survives: true };
+    let shape = Shape { method, requested: vec!["n2"], volumes: vec![3], instances: 0, ..Shape::tight() };
+    Box::pin(run_with_script(Transport::Typed, &shape, plan, async |_| sleep(LIMIT / 2).await)).await
+}
+
 /// Runs the cluster and maint until the script finishes.
 async fn run_with_script(
     transport: Transport,
