@@ -117,6 +117,7 @@ impl Document for WorkingRecord {
 /// stays for the post-check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "earlier releases read these flags")]
 pub struct Shutdown {
     /// The user who ran the command. No admission policy verifies the name.
     pub by: String,

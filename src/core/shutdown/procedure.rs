@@ -93,6 +93,7 @@ enum CommandPhase {
 
 /// The state of one `maint shutdown`.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Procedure {
     by: String,
     own_pod: Option<String>,

@@ -80,7 +80,7 @@ pub enum StartStep {
     Lift,
 }
 
-/// The state of one start. Another process can continue at any step, and then observes the nodes and the time anew.
+/// The state of one start. Another process can continue at any step, and then observes the nodes and the time again.
 #[derive(Debug, Clone, Default)]
 pub struct Start {
     /// Whether it is that of `maint start`, which does not wait for the examination of the hosts.

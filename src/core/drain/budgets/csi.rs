@@ -53,7 +53,7 @@ pub(crate) fn volumes_that_decide_sidecar_budgets(facts: &Facts) -> BTreeSet<Str
 }
 
 /// The fix for a sidecar whose only pod could run on another node. A change of the budget would not last, because
-/// Longhorn creates it anew after all volumes were detached.
+/// Longhorn creates it again after all volumes were detached.
 pub(super) fn second_replica(
     view: &DrainView<'_>,
     budget: &PodDisruptionBudget,
