@@ -40,6 +40,8 @@ const WARM_UP: Duration = Duration::from_secs(50);
 const LIMIT: Duration = Duration::from_secs(3600);
 /// Twice the default duration of the Lease.
 const TWO_LEASES: Duration = Duration::from_secs(60);
+/// How a notification asks for `maint start`.
+const START_ADVICE: &str = "the service cannot return applications";
 /// How often users poll.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 

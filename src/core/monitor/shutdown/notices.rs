@@ -96,7 +96,7 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
         Remedy::Bind => (
             "the service cannot return applications to their nodes, so they stay stopped",
             Reason::ClusterShutDown,
-            "the service may bind only the pods that existed at the shutdown, not those of a later rollout",
+            "the service may bind only the pods that existed at the shutdown, not those created later, as by a rollout",
         ),
         Remedy::MountDisk => (
             "a disk is missing, and its applications stay stopped",

@@ -77,6 +77,9 @@ impl<'a> OnCall<'a> {
             }
             self.uncordon_as_advised(&maintenances).await;
             home_apps::bring_back(self.sim);
+            if self.person.is_shut_down() && self.person.was_told(super::START_ADVICE) {
+                drop(self.person.start_and_answer(false).await);
+            }
             if end::unverified(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
                 self.spread_dns().await;
             }

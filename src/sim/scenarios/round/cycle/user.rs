@@ -14,7 +14,7 @@ use crate::cluster::{HostFault, NODE_SERVICE};
 use crate::faults::FaultKind;
 use crate::invariants::views::{boot_id, label, node_of, phase};
 use crate::random::Random;
-use crate::scenarios::round::{POLL_INTERVAL, end, maintenances};
+use crate::scenarios::round::{POLL_INTERVAL, START_ADVICE, end, maintenances};
 use crate::scenarios::{Person, Simulation};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -30,8 +30,6 @@ const MAX_POLLS: usize = 300;
 const LONG_PAUSE: Duration = Duration::from_secs(900);
 /// The taint that passes.
 const PRESSURE: &str = "node.kubernetes.io/disk-pressure";
-/// How a notification asks for `maint start`.
-const ADVICE: &str = "the service cannot return applications";
 
 pub(super) struct User<'a> {
     sim: &'a Simulation,
@@ -118,7 +116,7 @@ impl<'a> User<'a> {
 
         while self.person.is_shut_down() {
             // Only a rollout excuses the service.
-            if self.shape.faults.contains(&FaultKind::RolloutWhileStopped) && self.person.was_told(ADVICE) {
+            if self.shape.faults.contains(&FaultKind::RolloutWhileStopped) && self.person.was_told(START_ADVICE) {
                 drop(self.person.start_and_answer(false).await);
             }
             sleep(POLL_INTERVAL).await;
