@@ -36,7 +36,7 @@ kubectl -n night rollout restart deployment/rolling
 wait_for_phase worker2 Succeeded
 wait_until 60 notified "worker2 is rebooted and verified"
 has_rebooted worker2 "$before"
-cold_ratio applications warm cold "$started"
+cold_ratio applications warm cold "$started" 1.5
 alarms
 limited_figure applications.false_alarms "$(alarms | wc -l)" messages 0
 

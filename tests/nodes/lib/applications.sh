@@ -57,14 +57,14 @@ probe_applications() {
   for name; do wait_until 30 grep -qs " $name 1 " "$RECORDING/worker1.probes"; done
 }
 
-# cold_ratio PREFIX WARM COLD FROM: the downtime of an application whose image was on one node, over its twin's.
+# cold_ratio PREFIX WARM COLD FROM [LIMIT]: the downtime with the image on one node, over that with it on all.
 cold_ratio() {
   local -i warm cold
   warm=$(down_seconds "$2" "$4" $((EPOCHSECONDS - 2)))
   cold=$(down_seconds "$3" "$4" $((EPOCHSECONDS - 2)))
   figure "$1.warm.down_seconds" "$warm" s
   figure "$1.cold.down_seconds" "$cold" s
-  figure "$1.cold.ratio" "$(jq -n "$cold / $warm * 100 | round / 100")" x
+  limited_figure "$1.cold.ratio" "$(jq -n "$cold / $warm * 100 | round / 100")" x "${5:-infinite}"
 }
 
 # The headlines that the webhook has received during this case, unless they only inform.
