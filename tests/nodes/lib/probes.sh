@@ -51,11 +51,11 @@ down_seconds() {
 }
 
 # failed_requests NAME FROM UNTIL: a node that has just booted has no routes to Services, so its probes count from the
-# first one that reached any pod.
+# first one that reached any pod. The pod of `control` boots with the node, so its probes count from its own first answer.
 failed_requests() {
   awk -v name="$1" -v from="$2" -v until="$3" '
     $2 == "started" { routed = 0 }
-    $3 == 1 && $2 != "control" && !routed { routed = $1 }
+    $3 == 1 && ($2 == "control") == (name == "control") && !routed { routed = $1 }
     $2 == name && $3 == 0 && routed && $1 > routed && $1 >= from && $1 < until { failed++ }
     END { print failed + 0 }' "$RECORDING"/*.probes
 }

@@ -48,15 +48,16 @@ remove_workloads() {
   for node in "${NODES[@]}"; do on "$node" rm -rf /var/lib/versus; done
 } >/dev/null
 
-# place_workloads SIDE NAME: the same start for every night, and sets WORKLOADS. `trio` is on all nodes, and each node of
-# a healthy night has a pod `data-NODE` with a volume and a pod `pinned-NODE`. The others are on worker1.
+# place_workloads SIDE NAME: the same start for every night, and sets WORKLOADS. `trio` and `control` are on all nodes,
+# and each node of a healthy night has a pod `data-NODE` with a volume and a pod `pinned-NODE`.
+# The others are on worker1.
 place_workloads() {
-  local node objects selector='app notin (trio,budgeted)'
+  local node objects selector='app notin (trio,control,budgeted)'
   local -i pods=4
   WORKLOADS=(single graceful pair trio)
   remove_workloads
   if [[ $1 == maint && $2 != broken ]]; then
-    selector='app!=trio' pods=5
+    selector='app notin (trio,control)' pods=5
     WORKLOADS+=(budgeted)
   fi
   place_on worker1 "$pods" "$selector" <"$HERE/manifests/versus.yaml"
@@ -72,7 +73,8 @@ place_workloads() {
       WORKLOADS+=("data-$node" "pinned-$node")
     done
   fi
-  kubectl apply -f "$HERE/manifests/versus.yaml" -l app=trio
+  kubectl apply -f "$HERE/manifests/versus.yaml" -l 'app in (trio,control)'
+  kubectl -n night rollout status daemonset/control --timeout=120s
   if has_longhorn; then
     create_volume notes 3 worker1
     VOLUME_HASH=$(volume_data notes fill 128)
@@ -104,7 +106,6 @@ start_night() {
   done
   start_recording "$2.$1"
   record night.jsonl hub night.py
-  record control.log hub control.py "$HUB_ADDRESS" 8090
   targets+=("control=load:$(service_address night control)")
   if has_longhorn; then
     targets+=("volume=put:$(service_address shop notes)")
@@ -113,7 +114,7 @@ start_night() {
   probe_services "${targets[@]}"
   record hub.probes hub client.py write
   for node in hub "${NODES[@]}"; do wait_until 30 grep -q ' 1 ' "$RECORDING/$node.probes"; done
-  wait_until 30 grep -q ' control 1 ' "$RECORDING/worker1.probes"
+  for node in "${NODES[@]}"; do wait_until 30 grep -q ' control 1 ' "$RECORDING/$node.probes"; done
   POWER_LINES=$(wc -l <"$STATE/hub.log")
   NIGHT_START=$EPOCHSECONDS
   for node in "${NODES[@]}"; do on "$node" touch /var/run/reboot-required; done

@@ -126,15 +126,23 @@ kind: Service
 metadata: {name: graceful, namespace: night}
 spec: {selector: {app: graceful}, ports: [{port: 80, targetPort: 8080}]}
 ---
-# The control of `graceful`. Its server runs on the hub, because a night moves or stops every pod.
+# The control of `graceful`: the same server and CPU request in pods that no drain moves. Each node probes only its own,
+# so the client goes down with its server. It is Ready at once, so that it does not lengthen a node's verification.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: control, namespace: night, labels: {app: control}}
+spec:
+  selector: {matchLabels: {app: control}}
+  template:
+    metadata: {labels: {app: control}}
+    spec:
+      containers:
+        - name: web
+          image: nodes.test/busybox:1
+          command: [sh, -c, "trap exit TERM; httpd -f -p 8080 -h /etc & wait"]
+          resources: {requests: {cpu: 50m}}
+---
 apiVersion: v1
 kind: Service
-metadata: {name: control, namespace: night}
-spec: {ports: [{port: 80}]}
----
-apiVersion: discovery.k8s.io/v1
-kind: EndpointSlice
-metadata: {name: control, namespace: night, labels: {kubernetes.io/service-name: control}}
-addressType: IPv4
-ports: [{name: "", port: 8090}]
-endpoints: [{addresses: [10.88.0.254]}]
+metadata: {name: control, namespace: night, labels: {app: control}}
+spec: {selector: {app: control}, internalTrafficPolicy: Local, ports: [{port: 80, targetPort: 8080}]}
