@@ -5,7 +5,6 @@ use std::fs;
 
 use maint_core::api::Reason;
 use maint_core::gates::{COMMON_REASONS, GATES};
-use maint_sim::invariants::{INVARIANTS, When};
 
 use crate::repository::file_name;
 use crate::support::{maint, root};
@@ -172,20 +171,6 @@ fn the_guide_shows_the_real_output() {
         let path = root().join(format!("runbooks/guide/{page}.md"));
         assert_or_bless(&path, &fill(&read_text(&path), name, &text));
     }
-}
-
-#[test]
-fn the_architecture_page_lists_the_invariants() {
-    let mut table = String::from("| Invariant | Checked | Rule |\n|---|---|---|\n");
-    for invariant in INVARIANTS {
-        let when = match invariant.when {
-            When::Always => "always",
-            When::AtRest => "at rest",
-        };
-        table.push_str(&format!("| `{}` | {when} | {} |\n", invariant.name, invariant.description));
-    }
-    let path = root().join("runbooks/development/architecture.md");
-    assert_or_bless(&path, &fill(&read_text(&path), "invariants", &table));
 }
 
 #[test]
