@@ -21,9 +21,13 @@
     timezone: "time zone",
     update: "upgrade",
     upgrade: "update",
+    vm: "virtual",
     weekend: "window",
   };
   const SYNONYM_WEIGHT = 0.8;
+
+  // Words of a question that the index keeps. They are rare in the manual, so they would outrank the subject.
+  const FILLERS = new Set(["anymore", "find", "help", "know", "look", "make", "please", "really", "see", "tell", "want", "way"]);
 
   // For a section that has every word of the search in its heading or in the title of its page.
   const HEADING_WEIGHT = 3;
@@ -71,8 +75,11 @@
   }
 
   Index.prototype.search = function (query, options) {
+    const words = tokenizer(query);
+    const subject = words.filter((word) => !FILLERS.has(word));
+
     const scoresBySection = new Map();
-    for (const word of new Set(tokenizer(query))) {
+    for (const word of new Set(subject.length > 0 ? subject : words)) {
       for (const [ref, score] of scoreWord(this, word, options)) {
         scoresBySection.set(ref, [...(scoresBySection.get(ref) ?? []), score]);
       }

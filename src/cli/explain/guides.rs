@@ -12,6 +12,7 @@ macro_rules! guides {
 /// The path and the text of each, beginning with the guide to the installation.
 pub(super) const GUIDES: &[(&str, &str)] = guides![
     "approval",
+    "automate-power-off",
     "checking",
     "connecting",
     "databases",
