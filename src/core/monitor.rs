@@ -180,19 +180,19 @@ impl MonitorState {
         next.kured_locks.observe(input);
         let causes = causes::find(input, &mut next.outages, &next.kured_locks);
         let checked = post_check::step(input, &causes, &mut next.settling);
-        let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|(_, status)| status));
+        let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|update| &update.status));
         let (dns, dns_report) = next.dns.step(input).unzip();
         let verified_boots = boots::to_annotate(input);
         let (breaker, breaker_report) = breaker::step(input);
         let (wants_forecast, resolved) = next.warnings.step(input);
-        let is_checking = checked.as_ref().is_some_and(|(report, status)| {
+        let is_checking = checked.as_ref().is_some_and(|reports::Update { report, status }| {
             acceptance(report)
                 .is_none_or(|accepted| status.check.as_ref().is_some_and(|check| check.round != accepted.round))
         });
         let record = next.samples.step(input, is_checking);
 
         let is_pending =
-            next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
+            next.settling.is_some() || checked.as_ref().is_some_and(|update| !reports::is_failed(&update.status));
         let interval = if next.outages.has_new_miss(&self.outages) {
             1
         } else {
@@ -227,8 +227,7 @@ impl MonitorState {
         input: &Input<'_>,
         forecast: &Forecast,
     ) -> Option<(MaintenanceReport, MaintenanceReportStatus)> {
-        let (report, status) = self.warnings.on_forecast(input, forecast)?;
-        (report.status.as_ref() != Some(&status)).then(|| (report, reports::stamp_status(status, input)))
+        reports::changed(input, [self.warnings.on_forecast(input, forecast)]).pop()
     }
 
     /// Keeps the API server outages from `next` when its reports could not be written, so that they are still verified

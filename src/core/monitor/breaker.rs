@@ -52,9 +52,9 @@ fn blocks(
     cause: String,
     notification: Notification,
 ) -> Update {
-    let is_new = update.1.verdict != verdict.as_str();
-    update.1.check.get_or_insert_default().cause.clone_from(&cause);
-    (update.1.verdict, update.1.message) = (verdict.to_string(), cause);
+    let is_new = update.status.verdict != verdict.as_str();
+    update.status.check.get_or_insert_default().cause.clone_from(&cause);
+    (update.status.verdict, update.status.message) = (verdict.to_string(), cause);
     reports::notify_failure(&mut update, notification.next_step(breaker::next_step()), is_new, input);
     update
 }
@@ -67,9 +67,10 @@ fn closed(input: &Input<'_>) -> Option<Update> {
         Ok(Some(reset)) => format!("{} reset the breaker", reset.author()),
         _ => "the breaker's state was changed".to_owned(),
     };
-    update.1.check.get_or_insert_default();
-    (update.1.verdict, update.1.message) = (Verdict::Clear.to_string(), how.clone());
-    if !update.1.outbox.is_empty() {
+    update.status.check.get_or_insert_default();
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.message = how.clone();
+    if !update.status.outbox.is_empty() {
         let closed = Notification::new(MessageKind::Breaker, Severity::Info, "the circuit breaker is closed");
         reports::queue(&mut update, closed.line(how), input);
     }

@@ -104,14 +104,15 @@ impl DnsChecks {
 
 fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Dns);
-    let mut check = update.1.check.take().unwrap_or_default();
+    let mut check = update.status.check.take().unwrap_or_default();
     let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
     let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason.to_string()));
     let headline = match faults.first().map(|fault| fault.gate) {
         Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",
         _ => "cluster DNS has too few ready replicas",
     };
-    (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), headline.to_owned());
+    update.status.verdict = Verdict::Blocked.to_string();
+    update.status.message = headline.to_owned();
     let notification = Notification::new(MessageKind::Dns, Severity::Warning, headline).needs_action(true);
     let is_down = faults.iter().any(|fault| {
         fault.gate == GateId::CorednsReplicas && fault.evidence.iter().any(|evidence| evidence.value == "0")
@@ -123,17 +124,17 @@ fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     if !reports::same_findings(&check.findings, &findings) {
         check.findings = findings;
     }
-    update.1.check = Some(check);
+    update.status.check = Some(check);
     update
 }
 
 fn recovered(input: &Input<'_>) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Dns);
     let headline = "cluster DNS is healthy again";
-    let cause = std::mem::replace(&mut update.1.message, headline.to_owned());
-    update.1.verdict = Verdict::Clear.to_string();
-    update.1.check.get_or_insert_default().findings.clear();
-    if !update.1.outbox.is_empty() {
+    let cause = std::mem::replace(&mut update.status.message, headline.to_owned());
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.check.get_or_insert_default().findings.clear();
+    if !update.status.outbox.is_empty() {
         let notification = Notification::new(MessageKind::Dns, Severity::Info, headline);
         reports::queue(&mut update, notification.line(format!("resolved: {cause}")), input);
     }

@@ -39,13 +39,14 @@ fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option
     if let Some(since) = since {
         reports::name_after(&mut update, ReportKind::Halt, since, input);
     }
-    let check = update.1.check.get_or_insert_default();
+    let check = update.status.check.get_or_insert_default();
     let (told, deadline) = (vec![since.map(Time::from).unwrap_or_default().to_string()], until.map(Time::from));
     if (&check.cause, &check.told, &check.deadline) == (&cause, &told, &deadline) {
         return None;
     }
     (check.cause, check.told, check.deadline) = (cause.clone(), told, deadline);
-    (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), cause.clone());
+    update.status.verdict = Verdict::Blocked.to_string();
+    update.status.message = cause.clone();
     let halted = Notification::new(MessageKind::Halt, Severity::Warning, "maintenance is halted")
         .line(cause)
         .line("no run starts, and runs in flight are paused")
@@ -60,14 +61,15 @@ fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option
 fn ended(input: &Input<'_>, how: impl FnOnce(&Time) -> String) -> Option<Update> {
     reports::open(input.reports, ReportKind::Halt)?;
     let mut update = reports::open_or_new(input, ReportKind::Halt);
-    let check = update.1.check.get_or_insert_default().clone();
+    let check = update.status.check.get_or_insert_default().clone();
     let since = Time::from(check.told.first().map_or("", String::as_str));
-    (update.1.verdict, update.1.message) = (Verdict::Clear.to_string(), how(&since));
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.message = how(&since);
     // The outbox is empty if the halt ended before it was announced.
-    if !update.1.outbox.is_empty() {
+    if !update.status.outbox.is_empty() {
         let age = since.instant().map(|since| duration(input.now.duration_since(since).as_secs()));
         let resumed = Notification::new(MessageKind::Halt, Severity::Info, "maintenance is no longer halted")
-            .line(update.1.message.clone())
+            .line(update.status.message.clone())
             .lines(age.map(|age| format!("{age} ago it was {}", check.cause)));
         reports::queue(&mut update, resumed, input);
     }

@@ -38,7 +38,7 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
         return None;
     }
     let mut update = reports::open_or_new(input, ReportKind::PostCheck);
-    let check = match update.1.check.take() {
+    let check = match update.status.check.take() {
         // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding
         // nodes.
         Some(mut check) if !causes.has_restart() => {
@@ -47,7 +47,7 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
         }
         before => start(input, causes, &mut update, before),
     };
-    update.1.check = Some(check);
+    update.status.check = Some(check);
     notify_acceptance(input, &mut update);
     Some(update)
 }
@@ -56,9 +56,9 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
 fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
     let needs_action = |entry: &OutboxEntry| entry.content.as_ref().is_none_or(|content| content.needs_action);
     // A new round is not covered, although the report as read still has the accepted one.
-    let round = update.1.check.as_ref().map(|check| check.round);
-    if let Some(accepted) = acceptance(&update.0).filter(|accepted| Some(accepted.round) == round)
-        && notification::open(&update.1.outbox).any(needs_action)
+    let round = update.status.check.as_ref().map(|check| check.round);
+    if let Some(accepted) = acceptance(&update.report).filter(|accepted| Some(accepted.round) == round)
+        && notification::open(&update.status.outbox).any(needs_action)
     {
         let accepted = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check was accepted")
             .line(format!("accepted by {}: {}", accepted.author(), accepted.reason))
@@ -70,7 +70,7 @@ fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
 /// Records the boots to verify. Only later polls are evaluated, so that all their observations are newer than those
 /// boots.
 fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckStatus>) -> CheckStatus {
-    let (report, status) = update;
+    let Update { report, status } = update;
     let mut check = before.unwrap_or_default();
     let was_routine = check.routine;
     reboots::record(&mut check, &causes.outside);
@@ -129,18 +129,18 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
     let matrix = input.facts.matrix.known();
     if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.reuses_results_from(since)) {
         let period = crate::text::duration(settle);
-        update.1.message =
+        update.status.message =
             format!("post-check ({}): all checks passed and must keep passing for {period}", check.cause);
         return Some(since);
     }
     let paths = matrix.map(|matrix| format!("{WORKING_PATHS}: {}", matrix.summary()));
-    update.1.verdict = Verdict::Clear.to_string();
+    update.status.verdict = Verdict::Clear.to_string();
     let period = crate::text::duration(settle);
-    update.1.message = format!("post-check ({}): all checks passed for {period}", check.cause);
-    update.1.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
+    update.status.message = format!("post-check ({}): all checks passed for {period}", check.cause);
+    update.status.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
     (check.findings, check.deadline) = (findings, None);
-    if !check.routine || !update.1.outbox.is_empty() {
-        let had_failed = !update.1.outbox.is_empty();
+    if !check.routine || !update.status.outbox.is_empty() {
+        let had_failed = !update.status.outbox.is_empty();
         let headline = headline("post-check passed", check, &found);
         let passed = match found.damage.headline() {
             Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
@@ -204,19 +204,19 @@ fn handle_failure(
     let away = if has_failed_pods { pods_away_from_data(input.facts, input.settings) } else { Vec::new() };
     notify_of_moved_pods(input, update, check, &away);
 
-    let was_failed = is_failed(&update.1);
+    let was_failed = is_failed(&update.status);
     let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
     if !was_failed && (!is_late || input.is_run_active()) {
-        update.1.message = format!("post-check ({}): waiting for {worst}", check.cause);
+        update.status.message = format!("post-check ({}): waiting for {worst}", check.cause);
         return notify_of_broken_workloads(input, update, check, &failures);
     }
     // The first check of an installation lets runs start only until it fails.
     check.routine &= !check.all_nodes;
     let how = if verdict == Verdict::Blocked { "failed" } else { "inconclusive" };
-    let blocks_runs = acceptance(&update.0).is_none() && !check.routine && input.settings.monitor.post_check;
+    let blocks_runs = acceptance(&update.report).is_none() && !check.routine && input.settings.monitor.post_check;
     let meanwhile = if blocks_runs { ", and no run will start" } else { "" };
-    update.1.verdict = verdict.to_string();
-    update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
+    update.status.verdict = verdict.to_string();
+    update.status.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
     let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason.to_string()));
     if is_new {
         check.told.retain(|told| told.starts_with(CheckStatus::TOLD_AWAY));
@@ -233,7 +233,7 @@ fn handle_failure(
     )
     .line(format!("trigger: {}", check.cause))
     .line(format!("maint restarted nothing{meanwhile}"))
-    .needs_action(acceptance(&update.0).is_none());
+    .needs_action(acceptance(&update.report).is_none());
     let failed = reports::with_failures(failed, update, &failures);
     reports::notify_failure(update, failed, is_new, input);
 }
@@ -246,7 +246,7 @@ fn away_headline(away: &[AwayFromData]) -> Option<String> {
 fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, away: &[AwayFromData]) {
     let subjects = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload));
     let new: Vec<String> = subjects.filter(|subject| !check.told.contains(subject)).collect();
-    if new.is_empty() || acceptance(&update.0).is_some() {
+    if new.is_empty() || acceptance(&update.report).is_some() {
         return;
     }
     check.told.extend(new);
@@ -267,7 +267,7 @@ fn notify_of_broken_workloads(
     let left = Fault::LASTING_SECONDS - settings.monitor.post_check_timeout_seconds;
     let has_lasted = check.deadline.as_ref().and_then(Time::instant).is_some_and(|end| now >= after(end, left));
     let is_open = !check.routine
-        && acceptance(&update.0).is_none()
+        && acceptance(&update.report).is_none()
         && !check.told.iter().any(|told| told == CheckStatus::TOLD_BROKEN);
     if !has_lasted || !is_open || input.is_run_active() || failures.iter().all(|failure| failure.gate != PODS) {
         return;

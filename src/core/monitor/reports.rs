@@ -27,8 +27,14 @@ const MAX_FAILURE_NOTIFICATIONS: usize = 20;
 /// Maximum failures listed in one notification.
 const MAX_LINES: usize = 3;
 
-/// A report as read, and its desired status.
-pub(super) type Update = (MaintenanceReport, MaintenanceReportStatus);
+/// A change of a report.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Update {
+    /// The report as read.
+    pub report: MaintenanceReport,
+    /// Its desired status.
+    pub status: MaintenanceReportStatus,
+}
 
 /// Whether the monitor writes this kind of report.
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
@@ -72,11 +78,11 @@ pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
         )
     });
     let status = report.status.clone().unwrap_or_default();
-    (report, status)
+    Update { report, status }
 }
 
 /// Names a new report after the start of its subject, so that a delayed request cannot create a second report.
-pub(super) fn name_after((report, _): &mut Update, kind: ReportKind, since: Timestamp, input: &Input<'_>) {
+pub(super) fn name_after(Update { report, .. }: &mut Update, kind: ReportKind, since: Timestamp, input: &Input<'_>) {
     let name = Some(name(kind, since));
     if report.metadata.uid.is_none() && input.reports.iter().all(|report| report.metadata.name != name) {
         report.metadata.name = name;
@@ -84,12 +90,16 @@ pub(super) fn name_after((report, _): &mut Update, kind: ReportKind, since: Time
 }
 
 /// The updates that change a status, ready to be written.
-pub(super) fn changed(input: &Input<'_>, updates: impl IntoIterator<Item = Option<Update>>) -> Vec<Update> {
-    let changed = updates.into_iter().flatten().filter(|(report, status)| report.status.as_ref() != Some(status));
-    changed.map(|(report, status)| (report, stamp_status(status, input))).collect()
+pub(super) fn changed(
+    input: &Input<'_>,
+    updates: impl IntoIterator<Item = Option<Update>>,
+) -> Vec<(MaintenanceReport, MaintenanceReportStatus)> {
+    let changed =
+        updates.into_iter().flatten().filter(|Update { report, status }| report.status.as_ref() != Some(status));
+    changed.map(|Update { report, status }| (report, stamp_status(status, input))).collect()
 }
 
-pub(super) fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {
+fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {
     MaintenanceReportStatus { term: input.term, made_at: Time::from(input.now), ..status }
 }
 
@@ -108,14 +118,14 @@ pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> boo
 }
 
 /// Queues a notification in the same write as the status change. It replaces the report's earlier notifications.
-pub(super) fn queue((report, status): &mut Update, new: Notification, input: &Input<'_>) {
+pub(super) fn queue(Update { report, status }: &mut Update, new: Notification, input: &Input<'_>) {
     let owner = report.metadata.uid.as_deref().or(report.metadata.name.as_deref()).unwrap_or_default();
     new.resolves(notification::open(&status.outbox)).queue(&mut status.outbox, owner, input.now);
 }
 
 /// Adds the most severe failures and the command for the details.
 pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
-    let name = update.0.metadata.name.as_deref().unwrap_or_default();
+    let name = update.report.metadata.name.as_deref().unwrap_or_default();
     let Some((worst, others)) = failures.split_first() else {
         return new.next_step(NextStep::optional("Details", command!("maint report {name}")));
     };
@@ -129,11 +139,11 @@ pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&Fin
 
 /// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.
 pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new: bool, input: &Input<'_>) {
-    let outbox = &update.1.outbox;
+    let outbox = &update.status.outbox;
     if is_new && outbox.iter().filter(|entry| !notification::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
         return queue(update, failure, input);
     }
-    let created = update.0.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
+    let created = update.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
     let is_due = notification::open(outbox).next_back().is_some_and(|last| {
         let first = notification::first_reminder_seconds(last, input.settings);
         notification::is_reminder_due(last, created, first, input.now)

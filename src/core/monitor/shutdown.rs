@@ -96,8 +96,9 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
         Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, memory),
         Restriction::Unreadable { error, .. } => {
             let mut update = reports::open_or_new(input, ReportKind::Shutdown);
-            (update.1.verdict, update.1.message) = (Verdict::Unknown.to_string(), format!("the shutdown {error}"));
-            let cause = update.1.message.clone();
+            update.status.verdict = Verdict::Unknown.to_string();
+            update.status.message = format!("the shutdown {error}");
+            let cause = update.status.message.clone();
             alert(input, &mut update, "the cluster may be shut down", cause);
             Effects { report: Some(update), ..Effects::default() }
         }
@@ -127,8 +128,8 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     let Input { facts, settings, .. } = *input;
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
     reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
-    let is_new = update.1.check.is_none();
-    let check = update.1.check.get_or_insert_default();
+    let is_new = update.status.check.is_none();
+    let check = update.status.check.get_or_insert_default();
     let phase = phase(input, shutdown, memory, check);
     let failure = memory.watch.failure(shutdown, check);
     let deadline = check.deadline.as_ref().and_then(Time::instant);
@@ -138,8 +139,8 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
         return Effects { ended: Some(shutdown.since), report: Some(update), has_booted: true, ..Effects::default() };
     }
 
-    update.1.verdict = Verdict::Blocked.to_string();
-    update.1.message = shutdown.describe();
+    update.status.verdict = Verdict::Blocked.to_string();
+    update.status.message = shutdown.describe();
     let has_booted = !matches!(phase, Phase::AwaitingPowerOff { .. } | Phase::AwaitingOtherNodes { is_long: true });
     match phase {
         Phase::AwaitingPowerOff { seconds } => match failure {
@@ -148,7 +149,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
         },
         Phase::AwaitingOtherNodes { is_long } => {
             let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
-            update.1.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());
+            update.status.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());
             if is_long {
                 let cause = format!(
                     "applications start when all nodes were switched off and on, and {nodes} never went off \
@@ -162,7 +163,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
         }
         Phase::AwaitingCluster { awaited } => {
             let until = deadline.map(|deadline| format!(", until about {deadline:.0}")).unwrap_or_default();
-            update.1.message.extend(["; waiting for ", &awaited, &until]);
+            update.status.message.extend(["; waiting for ", &awaited, &until]);
         }
         Phase::Starting { without } => {
             return start(input, shutdown, without.as_deref(), memory.starting.get_or_insert_default(), update);
@@ -185,7 +186,7 @@ fn start(
 
     let lack = Some(waiting.describe().join("; ")).filter(|lack| !lack.is_empty());
     let state = lack.map(|lack| format!(", except those that wait for their nodes ({lack})")).unwrap_or_default();
-    update.1.message.extend(["; letting the applications start", &state]);
+    update.status.message.extend(["; letting the applications start", &state]);
     if let Some(awaited) = without.filter(|_| step != StartStep::Wait) {
         notices::of_forced_start(input, shutdown, awaited, &mut update);
     }
@@ -219,13 +220,13 @@ fn start(
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Shutdown);
-    let check = update.1.check.get_or_insert_default();
+    let check = update.status.check.get_or_insert_default();
     let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
     (check.deadline, check.waited_seconds, check.boots) = (None, 0, Vec::new());
 
-    update.1.verdict = Verdict::Clear.to_string();
-    update.1.message = "the shutdown has ended, and applications may start".to_owned();
-    update.1.message.extend(without.as_deref().map(|awaited| format!("; {}", notices::waited_for(awaited))));
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.message = "the shutdown has ended, and applications may start".to_owned();
+    update.status.message.extend(without.as_deref().map(|awaited| format!("; {}", notices::waited_for(awaited))));
     notices::of_end(input, shutdown, without.as_deref(), &mut update);
     update
 }

@@ -171,31 +171,32 @@ fn broken_update(input: &Input<'_>, paths: &[&PathResult], left: Vec<String>, ne
     let problems = problems.iter().filter(|problem| problem.is_broken()).take(MAX_LISTED);
     let findings: Vec<FindingStatus> = problems.map(|problem| finding_status(problem, paths)).collect();
     let mut update = reports::open_or_new(input, ReportKind::Sweep);
-    let mut check = update.1.check.take().unwrap_or_default();
-    update.1.verdict = Verdict::Blocked.to_string();
+    let mut check = update.status.check.take().unwrap_or_default();
+    update.status.verdict = Verdict::Blocked.to_string();
     check.told = new_paths.iter().cloned().chain(left).collect();
-    update.1.message =
+    update.status.message =
         format!("paths from API server to kubelet broke while the nodes were Ready: {}", format_paths(&check.told));
     let headline = format!("{} to a kubelet broke", crate::text::count(check.told.len(), "path"));
-    let broken = Notification::new(MessageKind::Matrix, Severity::Warning, headline).line(update.1.message.clone());
+    let broken =
+        Notification::new(MessageKind::Matrix, Severity::Warning, headline).line(update.status.message.clone());
     let broken = reports::with_failures(broken.needs_action(true), &update, &findings.iter().collect::<Vec<_>>());
     reports::notify_failure(&mut update, broken, !new_paths.is_empty(), input);
     if !reports::same_findings(&check.findings, &findings) {
         check.findings = findings;
     }
-    update.1.check = Some(check);
+    update.status.check = Some(check);
     update
 }
 
 fn recovered_update(input: &Input<'_>, reported: &[String]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Sweep);
-    update.1.verdict = Verdict::Clear.to_string();
-    update.1.check.get_or_insert_default().findings.clear();
-    update.1.message = "paths from API server to kubelet recovered".to_owned();
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.check.get_or_insert_default().findings.clear();
+    update.status.message = "paths from API server to kubelet recovered".to_owned();
     if !reported.is_empty() {
-        update.1.message = format!("{}: {}", update.1.message, format_paths(reported));
+        update.status.message = format!("{}: {}", update.status.message, format_paths(reported));
         let recovered = Notification::new(MessageKind::Matrix, Severity::Info, "the paths to the kubelets recovered")
-            .line(format!("resolved: {}", update.1.message));
+            .line(format!("resolved: {}", update.status.message));
         reports::queue(&mut update, recovered, input);
     }
     update

@@ -187,8 +187,9 @@ fn blocked(input: &Input<'_>, forecast: &Forecast, causes: &[Cause<'_>], mut kno
     known.dedup();
     let findings: Vec<FindingStatus> =
         causes.iter().take(MAX_LISTED).map(|cause| FindingStatus::from(cause.finding)).collect();
-    (update.1.verdict, update.1.message) = (Verdict::Blocked.to_string(), headline);
-    let check = update.1.check.get_or_insert_default();
+    update.status.verdict = Verdict::Blocked.to_string();
+    update.status.message = headline;
+    let check = update.status.check.get_or_insert_default();
     check.told = known;
     if !reports::same_findings(&check.findings, &findings) {
         check.findings = findings;
@@ -218,9 +219,10 @@ fn closed(input: &Input<'_>, outlook: &str) -> Option<Update> {
         told(reports::open(input.reports, ReportKind::Forecast)?).iter().map(|entry| node_of(entry)).collect();
     let mut update = reports::open_or_new(input, ReportKind::Forecast);
     let headline = format!("resolved: the warning about {}", list(nodes, MAX_LISTED));
-    (update.1.verdict, update.1.message) = (Verdict::Clear.to_string(), outlook.to_owned());
-    update.1.check.get_or_insert_default().findings.clear();
-    if !update.1.outbox.is_empty() {
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.message = outlook.to_owned();
+    update.status.check.get_or_insert_default().findings.clear();
+    if !update.status.outbox.is_empty() {
         reports::queue(
             &mut update,
             Notification::new(MessageKind::Forecast, Severity::Info, headline).line(outlook),

@@ -56,7 +56,7 @@ pub(super) fn failure_subject(shutdown: &Shutdown) -> String {
 }
 
 fn told(update: &mut Update) -> &mut Vec<String> {
-    &mut update.1.check.get_or_insert_default().told
+    &mut update.status.check.get_or_insert_default().told
 }
 
 /// Says that the command has failed or vanished.
@@ -148,7 +148,7 @@ pub(super) fn of_forced_start(input: &Input<'_>, shutdown: &Shutdown, awaited: &
 
 /// Says that the shutdown has ended, unless the post-check's message will do. `without` is what a forced start has lacked.
 pub(super) fn of_end(input: &Input<'_>, shutdown: Option<&Shutdown>, without: Option<&str>, update: &mut Update) {
-    let is_expected = notification::open(&update.1.outbox).next().is_some() || !input.settings.monitor.post_check;
+    let is_expected = notification::open(&update.status.outbox).next().is_some() || !input.settings.monitor.post_check;
     let ended = match without {
         Some(_) if told(update).last().is_some_and(|subject| subject == FORCED) => return,
         // A later alert has replaced that notification.
