@@ -12,7 +12,7 @@ use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Finding, GateId, MessageKind, Moment, Policy, Reason, ReportKind, SourceId, Status, Verdict, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
-use crate::gates::{NO_NODE, spec_of};
+use crate::gates::{DnsSnapshot, NO_NODE, spec_of};
 use crate::notification::Notification;
 use crate::post_check::evaluate_at_settle;
 
@@ -114,9 +114,9 @@ fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
     update.status.verdict = Verdict::Blocked.to_string();
     update.status.message = headline.to_owned();
     let notification = Notification::new(MessageKind::Dns, Severity::Warning, headline).needs_action(true);
-    let is_down = faults.iter().any(|fault| {
-        fault.gate == GateId::CorednsReplicas && fault.evidence.iter().any(|evidence| evidence.value == "0")
-    });
+    let snapshot = DnsSnapshot::of(input.facts, input.settings, input.now);
+    let is_down = faults.iter().any(|fault| fault.gate == GateId::CorednsReplicas)
+        && snapshot.is_none_or(|dns| dns.ready_with(dns.slices.iter()) == 0);
     let notification = if is_down { notification.attention(crate::api::Attention::Now) } else { notification };
     let notification = reports::with_failures(notification, &update, &findings.iter().collect::<Vec<_>>());
     reports::notify_failure(&mut update, notification, is_new, input);

@@ -9,7 +9,7 @@ mod watch;
 
 use jiff::Timestamp;
 
-use self::notices::{MAX_NAMES, alert};
+use self::notices::{MAX_NAMES, Subject, alert};
 use self::watch::Watch;
 use super::Input;
 use super::reports::{self, Update};
@@ -99,7 +99,7 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
             update.status.verdict = Verdict::Unknown.to_string();
             update.status.message = format!("the shutdown {error}");
             let cause = update.status.message.clone();
-            alert(input, &mut update, "the cluster may be shut down", cause);
+            alert(input, &mut update, Subject::UnreadableRecord, "the cluster may be shut down", cause);
             Effects { report: Some(update), ..Effects::default() }
         }
         ended => {
@@ -201,13 +201,19 @@ fn start(
                 (Some((facts.since_of_policy(shutdown.since), waiting.pattern())), false);
         }
         StartStep::Unreadable(source) => {
-            alert(input, &mut update, "applications cannot start", format!("the service cannot read {source}"));
+            alert(
+                input,
+                &mut update,
+                Subject::CannotStart,
+                "applications cannot start",
+                format!("the service cannot read {source}"),
+            );
             effects.has_booted = false;
         }
         StartStep::Lift => {
             if now >= after(*starting.lifting_since.get_or_insert(now), LIFT_SECONDS) {
                 let cause = "the service cannot remove the policy; check its permissions".to_owned();
-                alert(input, &mut update, "applications cannot start", cause);
+                alert(input, &mut update, Subject::CannotStart, "applications cannot start", cause);
             }
             // A later shutdown may have taken the policy over since the facts were read.
             effects.lift = facts.shutdown_policy.known().filter(|policy| policy.since <= Some(shutdown.since)).cloned();

@@ -18,6 +18,31 @@ pub(super) const MAX_NAMES: usize = 10;
 /// The entry in `told` for a start without a node or its storage.
 const FORCED: &str = "forced";
 
+/// What an alert is about. The user is told of each subject once.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Subject {
+    StillShutDown,
+    UnreadableRecord,
+    CannotStart,
+    CannotBind,
+    MissingDisk,
+    UnusableNode,
+}
+
+impl Subject {
+    /// The entry in `told`. Released versions have stored these, so they do not follow the headlines.
+    const fn key(self) -> &'static str {
+        match self {
+            Self::StillShutDown => "the cluster is still shut down",
+            Self::UnreadableRecord => "the cluster may be shut down",
+            Self::CannotStart => "applications cannot start",
+            Self::CannotBind => "cannot bind",
+            Self::MissingDisk => "a disk is missing, and its applications stay stopped",
+            Self::UnusableNode => "a node is away, and the applications with data on it stay stopped",
+        }
+    }
+}
+
 /// Announces the shutdown, or that no power-off has followed. `observed` are the seconds for which this leader has
 /// waited for one.
 pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i64, is_new: bool, update: &mut Update) {
@@ -43,7 +68,7 @@ pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i6
 /// Says that the applications stay stopped, because a node has not been switched off.
 pub(super) fn remind(input: &Input<'_>, shutdown: &Shutdown, mut cause: String, update: &mut Update) {
     cause.extend(shutdown.result().warning().map(|warning| format!("; {warning}")));
-    alert(input, update, "the cluster is still shut down", cause);
+    alert(input, update, Subject::StillShutDown, "the cluster is still shut down", cause);
 }
 
 /// The entry in `told` for a failure. That of a repeated command is news, even if no poll has seen the time between the
@@ -75,9 +100,9 @@ pub(super) fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &Shutd
 }
 
 /// Tells the user why the applications do not start.
-pub(super) fn alert(input: &Input<'_>, update: &mut Update, headline: &str, cause: String) {
+pub(super) fn alert(input: &Input<'_>, update: &mut Update, subject: Subject, headline: &str, cause: String) {
     let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline).line(cause);
-    send_alert(input, update, headline.to_owned(), with_start(alert));
+    send_alert(input, update, subject.key().to_owned(), with_start(alert));
 }
 
 fn with_start(alert: Notification) -> Notification {
@@ -124,9 +149,13 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
         .reason(reason.as_str())
         .next_step(next);
 
-    // A node that returns has taints for a while, which is no news.
-    let subject = if remedy == Remedy::Other { AWAY } else { headline };
-    send_alert(input, update, subject.to_owned(), alert);
+    let subject = match remedy {
+        Remedy::Bind => Subject::CannotBind,
+        Remedy::MountDisk => Subject::MissingDisk,
+        // A node that returns has taints for a while, which is no news.
+        Remedy::ReturnNode | Remedy::Other => Subject::UnusableNode,
+    };
+    send_alert(input, update, subject.key().to_owned(), alert);
 }
 
 /// Tells the user of a subject once, and then reminds.
