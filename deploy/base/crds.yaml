@@ -426,6 +426,53 @@ spec:
                   The user who accepted the current boot without verification (`resume
                   --accept`), if any.
                 type: string
+              acceptedFaults:
+                description: >-
+                  The faults that the run has stopped waiting for. Later runs and post-checks do
+                  the same until each recovers.
+                nullable: true
+                properties:
+                  at:
+                    default: ""
+                    description: When the leader recorded this, RFC 3339 UTC.
+                    type: string
+                  boots:
+                    additionalProperties:
+                      type: string
+                    description: The boot IDs that were accepted without verification, by node.
+                    type: object
+                  by:
+                    description: The user. Empty if maint has found that no reboot caused the faults.
+                    type: string
+                  faults:
+                    description: The faults. The list can be truncated.
+                    items:
+                      description: One failing object.
+                      properties:
+                        node:
+                          description: The node of a mount or a systemd unit.
+                          type: string
+                        object:
+                          default: ""
+                          description: The object, as `Kind namespace/name` or `Kind name`.
+                          type: string
+                        ready:
+                          description: >-
+                            The Ready pods that a workload other than a DaemonSet still has. Losing one of
+                            them is a new fault.
+                          format: int64
+                          type: integer
+                        reason:
+                          default: ""
+                          description: The PascalCase reason.
+                          type: string
+                      type: object
+                    type: array
+                  source:
+                    default: ""
+                    description: The name of the run, or the name and the round of the post-check.
+                    type: string
+                type: object
               actionFailure:
                 description: Details of a failed action or preflight check.
                 nullable: true
@@ -2253,6 +2300,11 @@ spec:
                           description: A line for a shell.
                           type: string
                       type: object
+                    state:
+                      description: >-
+                        For a workload that is down, a digest of its counts and of what stops its pod.
+                        `message` is renewed with it.
+                      type: string
                     unknown:
                       description: Whether the object could not be read, so that it may have no problem.
                       type: boolean
@@ -2404,6 +2456,11 @@ spec:
                           description: A line for a shell.
                           type: string
                       type: object
+                    state:
+                      description: >-
+                        For a workload that is down, a digest of its counts and of what stops its pod.
+                        `message` is renewed with it.
+                      type: string
                     unknown:
                       description: Whether the object could not be read, so that it may have no problem.
                       type: boolean
@@ -2469,6 +2526,9 @@ spec:
                 items:
                   description: A controller and its Ready pods before the drain.
                   properties:
+                    crashedBeforeCommit:
+                      description: Whether a replacement crashed before the commit, and no pod has worked since.
+                      type: boolean
                     dataIsShared:
                       description: Whether its host paths were all on a network share at the cordon.
                       type: boolean
@@ -2574,9 +2634,9 @@ spec:
                     description: The reason given by the user.
                     type: string
                   round:
-                    description: >-
-                      The value of `status.check.round` that the user accepted. Later rounds are not
-                      covered.
+                    description: |-
+                      The value of `status.check.round` that the user accepted. In later rounds, only the workloads that
+                      were failing stay accepted.
                     format: int64
                     type: integer
                   verified:

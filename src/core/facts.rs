@@ -4,6 +4,7 @@
 //! not requested, or the input cannot provide it). A malformed item neither hides the rest of its list nor counts as
 //! healthy. Each kind has one file with its type, its decoder and its entry in [`SOURCES`].
 
+pub(crate) mod accepted;
 mod adoption;
 mod alert;
 pub mod backup;

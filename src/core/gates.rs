@@ -64,7 +64,7 @@ pub(crate) use support::drain::drain_input;
 pub use support::problem::Problem;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
-pub(crate) use support::{clocks, nodes, other_pods, parallel, reading};
+pub(crate) use support::{accepted, clocks, nodes, other_pods, parallel, reading};
 pub(crate) use upgrades::{resembles_helm_job, resembles_upgrade_job};
 pub(crate) use window::MAX_RUNS_PER_NODE;
 pub use workloads::daemon_sets_of;

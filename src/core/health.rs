@@ -3,6 +3,7 @@
 //! [`assess`] is the only place that decides this while maint is installed. `maint status`, `maint doctor` and
 //! `maint report` show its result.
 
+mod accepted;
 mod delivery;
 mod kured;
 mod lock;
@@ -237,6 +238,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     }
     problems.extend(runs::skipped_checks(input));
     problems.extend(regressions::problems(input));
+    problems.extend(accepted::problem(input));
     problems.extend(other_workloads::problems(input));
     problems.extend(kured::not_gated(input));
     problems.extend(requests::problems(input));

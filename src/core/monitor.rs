@@ -5,11 +5,12 @@
 //! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
 //! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
 //! the node conditions. `working` and `hosts` record the workloads and the disks for a later post-check, and `shutdown`
-//! ends a shutdown.
+//! ends a shutdown. `accepted` follows the faults that a user has accepted.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
 
+mod accepted;
 mod boots;
 mod breaker;
 mod causes;
@@ -38,9 +39,11 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
 use crate::config::Settings;
+use crate::facts::accepted::Accepted;
 use crate::facts::{Facts, Metadata, ShutdownPolicy};
 use crate::gates::NO_NODE;
-use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
+use crate::gates::other_pods::is_small_cluster;
+use crate::post_check::{PostCheckInput, WORKLOAD_SOURCES, evaluate_at_settle, sources};
 use crate::preview::Forecast;
 use crate::shutdown::{Binding, Start};
 
@@ -123,6 +126,8 @@ pub struct MonitorState {
     samples: working::Samples,
     hosts: hosts::Examinations,
     shutdown: shutdown::Memory,
+    /// Whether the pods are read to find out when an accepted workload recovers.
+    follows_accepted: bool,
 }
 
 impl MonitorState {
@@ -143,6 +148,9 @@ impl MonitorState {
         }
 
         required.extend(self.dns.sources(settings, now));
+        if self.follows_accepted {
+            required.extend(WORKLOAD_SOURCES);
+        }
         if open(reports, ReportKind::PostCheck).is_some() {
             required.extend(sources(settings));
         }
@@ -179,7 +187,11 @@ impl MonitorState {
 
         next.kured_locks.observe(input);
         let causes = causes::find(input, &mut next.outages, &next.kured_locks);
-        let checked = post_check::step(input, &causes, &mut next.settling);
+        let mut accepted = Accepted::of(input.facts, input.settings, input.now);
+        let checked = post_check::step(input, &causes, &mut next.settling, &mut accepted);
+        let accepted_record = accepted::update(&mut accepted, input);
+        next.follows_accepted = accepted.workloads().next().is_some() && is_small_cluster(input.facts, input.settings);
+
         let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|update| &update.status));
         let (dns, dns_report) = next.dns.step(input).unzip();
         let verified_boots = boots::to_annotate(input);
@@ -191,8 +203,9 @@ impl MonitorState {
         });
         let record = next.samples.step(input, is_checking);
 
-        let is_pending =
-            next.settling.is_some() || checked.as_ref().is_some_and(|update| !reports::is_failed(&update.status));
+        let is_pending = next.settling.is_some()
+            || (checked.is_some() && accepted_record.is_some())
+            || checked.as_ref().is_some_and(|update| !reports::is_failed(&update.status));
         let interval = if next.outages.has_new_miss(&self.outages) {
             1
         } else {
@@ -207,6 +220,7 @@ impl MonitorState {
             state: record
                 .iter()
                 .map(|record| (names::STATE_WORKING_KEY, serde_json::json!(record).to_string()))
+                .chain(accepted_record.map(|record| (names::STATE_ACCEPTED_KEY, record)))
                 .collect(),
             verified_boots,
             breaker,

@@ -32,8 +32,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{
-    Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger, Verdict,
-    WorkingPods,
+    Evidence, Finding, FindingPart, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger,
+    Verdict, WorkingPods,
 };
 use crate::command::Command;
 use crate::config::custom::CustomGate;
@@ -45,6 +45,7 @@ pub(crate) use broken::broken_workloads;
 pub(crate) use checks::SHOWN;
 pub(crate) use containers::{PodStatuses, running as running_containers};
 pub(crate) use host_data::pods_away_from_data;
+pub(crate) use pods::with_bare_pods;
 pub(crate) use record::stored as stored_record;
 pub(crate) use statuses::unready_longhorn;
 pub use unclean::Damage;
@@ -98,6 +99,9 @@ pub struct CheckEntry {
     /// The problem in separate parts. `None` for a pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<crate::api::Explanation>,
+    /// The problems that the message summarizes. They are not stored.
+    #[serde(skip)]
+    pub parts: Vec<FindingPart>,
 }
 
 /// The result of a post-check.
@@ -398,7 +402,19 @@ fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &
 fn line(id: &str, finding: Finding) -> CheckEntry {
     let hint = finding.hint();
     let explanation = hint.is_some().then(|| finding.explain());
-    let Finding { status, reason, message, evidence, evidence_left_out, since, .. } = finding;
+    let Finding { status, reason, message, evidence, evidence_left_out, since, parts, .. } = finding;
     let id = id.to_owned();
-    CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until: None, hint, explanation }
+    CheckEntry {
+        id,
+        status,
+        reason,
+        message,
+        evidence,
+        evidence_left_out,
+        since,
+        until: None,
+        hint,
+        explanation,
+        parts,
+    }
 }

@@ -28,7 +28,8 @@
 //! - *Verification.* An empty boot ID verifies nothing. Uncordoning evaluates the gates of Verifying again, and returns
 //!   to Verifying if the node reboots or a gate fails. A reboot during Settling restarts the settle period.
 //! - *Acceptance.* A boot accepted with `resume --accept` ends as `AcceptedUnproven` and is not marked as verified. A
-//!   `NotSettled` run has no cordon, so accepting it ends it.
+//!   `NotSettled` run has no cordon, so accepting it ends it. The post-check that follows verifies the boot, unless it
+//!   finds more than the accepted faults.
 //! - *Windows.* Windows restrict unattended runs until commit. The hard stop is fixed at the start, and a halt does not
 //!   move it.
 //! - *Progress.* Settling makes progress only when the cluster is healthier than at any earlier point in that phase.

@@ -192,8 +192,9 @@ pub struct Finding {
     /// The gate's own text, if it has one. Use [`Finding::explain`], which has the parts of every finding.
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
-    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments,
-    /// those with [`Property::OutlastsRun`], and in a small cluster the blocks that may need a user. It is not stored.
+    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments, those
+    /// with [`Property::OutlastsRun`], the blocks at `verify`, and in a small cluster those at `start` that may need a
+    /// user. It is not stored.
     #[serde(skip)]
     pub parts: Vec<FindingPart>,
 }

@@ -81,6 +81,8 @@ pub const STATE_SHUTDOWN_WAITING_KEY: &str = "shutdown-waiting";
 pub const STATE_HOSTS_KEY: &str = "hosts";
 /// Key in [`STATE_CONFIG_MAP`] for the workloads that work, see [`super::WorkingRecord`].
 pub const STATE_WORKING_KEY: &str = "working";
+/// Key in the state ConfigMap: the accepted faults that have not recovered.
+pub const STATE_ACCEPTED_KEY: &str = "accepted";
 /// The ValidatingAdmissionPolicy that keeps pods from being scheduled during a shutdown, and its binding. The Roles that
 /// let the service return pods to their nodes have the same name.
 pub const SHUTDOWN_POLICY: &str = "maint-shutdown";

@@ -83,7 +83,7 @@ pub(crate) fn is_unread(message: &str) -> bool {
     message.ends_with(UNREAD)
 }
 
-/// Whether two messages about an unrecovered workload have the same count, pod and obstacle.
+/// Stands in for `state` of an unrecovered workload: whether two messages have the same count, pod and obstacle.
 pub(crate) fn is_same_shortfall(one: &str, other: &str) -> bool {
     one.split(':').take(2).eq(other.split(':').take(2)) && obstacle(one) == obstacle(other)
 }

@@ -3,6 +3,7 @@
 //! The types are flat structs with string fields, because internally tagged enums break schema generation. Strings that
 //! represent an `api` enum are parsed where they are used, and an unknown value is never treated as a known one.
 
+mod accepted;
 mod action;
 mod approval;
 mod canary;
@@ -34,6 +35,7 @@ use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use accepted::{AcceptedFault, AcceptedFaults};
 pub use action::ActionFailure;
 pub use approval::ApprovalStatus;
 pub use canary::{CanaryResult, CanaryStatus, QueryCounts};
@@ -295,6 +297,9 @@ pub struct MaintenanceStatus {
     /// The user who accepted the current boot without verification (`resume --accept`), if any.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub accepted_by: String,
+    /// The faults that the run has stopped waiting for. Later runs and post-checks do the same until each recovers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted_faults: Option<Box<AcceptedFaults>>,
     /// The last `resume` that was handled. Each command is handled once, regardless of clock skew.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub heard_resume: Option<OperatorCommand>,

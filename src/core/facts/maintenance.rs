@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Facts, Fields, Malformed, Metadata, Reboot, Request, TriState};
-use crate::api::v1alpha1::{CheckStatus, PullStatus, WorkloadStatus};
+use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, WorkloadStatus};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
     Verified, names, stored_text,
@@ -71,6 +71,8 @@ pub struct MaintenanceSummary {
     pub workload_namespaces: BTreeSet<String>,
     /// `status.unrecovered`
     pub unrecovered: Vec<Unrecovered>,
+    /// `status.acceptedFaults`
+    pub accepted_faults: Option<Box<AcceptedFaults>>,
     /// `status.dataLeftAt`: when a pod last left its data on the node.
     pub data_left_at: Option<Timestamp>,
     /// The number of pods in `status.surges`.
@@ -154,6 +156,11 @@ fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unre
         })
     };
     status.objects("unrecovered")?.iter().map(read).collect()
+}
+
+/// Reads `acceptedFaults` of a status. An invalid one excuses nothing, so it does not make the run unreadable.
+fn accepted_faults(status: &Fields<'_>) -> Option<Box<AcceptedFaults>> {
+    status.optional_object("acceptedFaults").ok()??.deserialize().ok()
 }
 
 /// Reads the pods that a failed drain left in their surge. Invalid entries are skipped, because they only cause a warning.
@@ -265,6 +272,7 @@ impl Source for MaintenanceSummary {
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             unrecovered: unrecovered(&status, &workloads)?,
+            accepted_faults: accepted_faults(&status),
             data_left_at: status.optional_time("dataLeftAt")?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
             failed_surges: failed_surges(&status).unwrap_or_default(),

@@ -1,5 +1,6 @@
 //! Helpers that several gates share. No module here is a gate.
 
+pub(crate) mod accepted;
 pub(super) mod baseline;
 pub(super) mod batch;
 pub(crate) mod clocks;

@@ -77,17 +77,13 @@ fn is_about_workload(regression: &Regression) -> bool {
 /// Whether the workload of a regression has all its pods. `None` if that is unknown.
 fn has_recovered(input: &HealthInput<'_>, regression: &Regression) -> Option<bool> {
     let HealthInput { facts, settings, now, .. } = *input;
-    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
-    let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
-    if !is_about_workload(regression) || !is_read || !is_small_cluster(facts, settings) {
+    if !is_about_workload(regression) || !is_small_cluster(facts, settings) {
         return None;
     }
 
     let (kind, name) = regression.object.split_once(' ')?;
     let (namespace, name) = name.split_once('/')?;
-    let mut all =
-        recovery::group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect());
-    let workload = all.remove(&(namespace, kind, name)).unwrap_or_default();
+    let workload = recovery::all(facts)?.remove(&(namespace, kind, name)).unwrap_or_default();
     Some(workload.count(|pod| is_stable(pod, now)) >= workload.wanted(kind)?)
 }
 

@@ -1,12 +1,14 @@
 //! The service's post-check. It runs until all checks pass for the settle period, and is reported as failed from its
 //! deadline until then.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
-use super::{Input, reboots, sweep};
+use super::{Input, accepted, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
 use crate::api::{
     Attention, CheckStatus, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving, Time, Verdict,
@@ -14,6 +16,7 @@ use crate::api::{
 };
 use crate::command;
 use crate::config::Severity;
+use crate::facts::accepted::Accepted;
 use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
@@ -31,7 +34,12 @@ const MAX_EVIDENCE: usize = 5;
 pub(super) type Settling = Option<Timestamp>;
 
 /// The desired state of the open or newly started post-check, if any.
-pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settling) -> Option<Update> {
+pub(super) fn step(
+    input: &Input<'_>,
+    causes: &Causes<'_>,
+    settling: &mut Settling,
+    accepted: &mut Accepted,
+) -> Option<Update> {
     let healthy_since = settling.take();
     let is_open = reports::open(input.reports, ReportKind::PostCheck).is_some();
     if !is_open && !causes.has_restart() && causes.new.is_empty() {
@@ -42,7 +50,7 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
         // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding
         // nodes.
         Some(mut check) if !causes.has_restart() => {
-            *settling = evaluate(input, &mut update, &mut check, healthy_since);
+            *settling = evaluate(input, &mut update, &mut check, healthy_since, accepted);
             check
         }
         before => start(input, causes, &mut update, before),
@@ -104,7 +112,13 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     check
 }
 
-fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, healthy_since: Settling) -> Settling {
+fn evaluate(
+    input: &Input<'_>,
+    update: &mut Update,
+    check: &mut CheckStatus,
+    healthy_since: Settling,
+    accepted: &mut Accepted,
+) -> Settling {
     // Ignored nodes are not checked, so they must not be marked as verified.
     let ignored: Vec<String> =
         input.facts.nodes.valid().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
@@ -121,27 +135,33 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
     if !reports::same_findings(&check.findings, &findings) {
         check.findings.clone_from(&findings);
     }
+
+    accepted::add(accepted, &update.report, &found, input);
+    if accepted::has_only_new_faults(accepted, &update.report, &found) && !input.is_run_active() {
+        end_acceptance(input, update, check);
+        return None;
+    }
     if found.verdict != Verdict::Clear {
         handle_failure(input, update, check, &found, &findings);
         return None;
     }
     let (since, settle) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
-    let matrix = input.facts.matrix.known();
+    let (matrix, except) = (input.facts.matrix.known(), exceptions(accepted, &found));
     if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.reuses_results_from(since)) {
         let period = crate::text::duration(settle);
         update.status.message =
-            format!("post-check ({}): all checks passed and must keep passing for {period}", check.cause);
+            format!("post-check ({}): all checks passed and must keep passing for {period}{except}", check.cause);
         return Some(since);
     }
     let paths = matrix.map(|matrix| format!("{WORKING_PATHS}: {}", matrix.summary()));
     update.status.verdict = Verdict::Clear.to_string();
     let period = crate::text::duration(settle);
-    update.status.message = format!("post-check ({}): all checks passed for {period}", check.cause);
+    update.status.message = format!("post-check ({}): all checks passed for {period}{except}", check.cause);
     update.status.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.status.outbox.is_empty() {
-        let had_failed = !update.status.outbox.is_empty();
-        let headline = headline("post-check passed", check, &found);
+        let has_recovered = !update.status.outbox.is_empty() && except.is_empty();
+        let headline = headline(&format!("post-check passed{except}"), check, &found);
         let passed = match found.damage.headline() {
             Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
                 .needs_action(true)
@@ -149,15 +169,36 @@ fn evaluate(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, hea
             None => Notification::new(MessageKind::PostCheck, Severity::Info, headline),
         };
         let passed = passed
-            .lines(had_failed.then(|| "resolved: what the post-check had reported".to_owned()))
+            .lines(has_recovered.then(|| "resolved: what the post-check had reported".to_owned()))
             .line(format!("trigger: {}", check.cause))
-            .line(format!("all checks passed for {period}"))
+            .line(format!("all checks passed for {period}{except}"))
             .lines(paths)
             .lines(found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned))
             .lines(found.possible_losses().map(|line| format!("warning: {}", line.message)));
         reports::queue(update, advise_gating(passed, check, input), input);
     }
     None
+}
+
+/// Starts another round, which blocks runs again. The accepted workloads stay accepted.
+fn end_acceptance(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus) {
+    check.round += 1;
+    check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
+    check.told.clear();
+    update.status.verdict.clear();
+    update.status.message = format!("post-check ({}): found a fault that was not accepted", check.cause);
+}
+
+/// Names the accepted objects that the checks have found failing.
+fn exceptions(accepted: &Accepted, found: &PostCheck) -> String {
+    let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.evidence.as_ref());
+    let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
+    let objects: BTreeSet<&String> = faults
+        .filter(|fault| fault.is_of_workload() || fault.is_of_host())
+        .map(|fault| &fault.object)
+        .filter(|object| evidence().any(|evidence| evidence.object == **object))
+        .collect();
+    if objects.is_empty() { String::new() } else { format!(", except for {} (accepted)", list(objects, SHOWN)) }
 }
 
 /// The result, followed by what an unclean stop has done and by the cause of the boots.

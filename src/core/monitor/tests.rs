@@ -1,5 +1,6 @@
 //! Tests of the monitor on sequences of cluster observations. `maint-sim` simulates full power cycles.
 
+mod accepted;
 mod breaker;
 mod conditions;
 mod dns;
@@ -276,7 +277,7 @@ fn the_first_post_check_blocks_only_after_a_recent_boot_or_a_failure() {
 }
 
 #[test]
-fn acceptance_covers_only_the_current_round() {
+fn acceptance_of_a_broken_path_covers_only_the_current_round() {
     let mut leader = Leader::new();
     leader.boots("worker2");
     assert_eq!((leader.poll_times(1, BROKEN_PATH).as_str(), leader.control()), ("r", Status::Block));

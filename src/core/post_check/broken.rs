@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use super::pods::with_bare_pods;
 use super::record;
 use crate::config::Settings;
+use crate::facts::accepted::Accepted;
 use crate::facts::{Facts, Pod};
 use crate::gates::recovery;
 use crate::working::{self, Fault, is_working, readiness_changed};
@@ -23,7 +24,10 @@ pub(crate) fn broken_workloads(
     };
     let pods = facts.workload_pods.valid().collect();
     let all = recovery::group(pods, facts.replica_sets.valid().collect(), facts.stateful_sets.valid().collect());
-    let worked: Vec<_> = with_bare_pods(all, facts).filter(|(object, _)| record.of(object) > 0).collect();
+    let accepted = Accepted::of(facts, settings, now);
+    let is_accepted = |object: &str| accepted.workloads().any(|(_, fault)| fault.object == object && fault.ready == 0);
+    let worked: Vec<_> =
+        with_bare_pods(all, facts).filter(|(object, _)| record.of(object) > 0 && !is_accepted(object)).collect();
 
     let live = || worked.iter().flat_map(|(_, workload)| &workload.pods).copied().filter(|pod| pod.is_live());
     let is_starting = |pod: &Pod| !pod.is_ready() && Fault::of(pod, now).is_none();

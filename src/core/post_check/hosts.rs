@@ -44,6 +44,7 @@ fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], request: &PostCheckInput<
             Some(record) if record.lacks_report_of(&node.boot_id) => report_missing(draft, name, record),
             Some(record) => match (record.reports(), record.status.skipped.as_str()) {
                 (Some((before, after)), _) => {
+                    draft.set_host(name);
                     compare(draft, name, &record.status, before, after);
                     examined.push(name);
                 }

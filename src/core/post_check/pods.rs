@@ -89,7 +89,7 @@ pub(super) fn sample<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Opt
 }
 
 /// Names the workloads, and adds each long-running pod without a controller as one.
-pub(super) fn with_bare_pods<'a>(
+pub(crate) fn with_bare_pods<'a>(
     workloads: BTreeMap<Key<'a>, Workload<'a>>,
     facts: &'a Facts,
 ) -> impl Iterator<Item = (String, Workload<'a>)> {

@@ -157,8 +157,8 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
         if !request.is_trigger() {
             found.insert(name, Need::expected(Requester::Other(RequestCause::User), "a user", held.get(name)));
         } else if let Some(trigger) = triggers_of(facts, request.node, settings, then).first() {
-            let applies_at =
-                uptime_limit_at(request.node, settings).filter(|at| trigger.cause == RequestCause::Uptime && now < *at);
+            let applies_at = uptime_limit_at(facts, request.node, settings)
+                .filter(|at| trigger.cause == RequestCause::Uptime && now < *at);
             let need = Need::expected(Requester::Other(trigger.cause), &trigger.name, held.get(name));
             found.insert(name, Need { applies_at, ..need });
         }

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 
 use super::state::Run;
-use super::steps::{host, host_data, other_workloads, regressions, workloads};
+use super::steps::{acceptance, host, host_data, other_workloads, regressions, workloads};
 use super::transition::{Flow, Transition};
 use crate::api::v1alpha1::HeldFrom;
 use crate::api::{Lenient, Outcome, Phase, Time, after};
@@ -123,6 +123,8 @@ impl Run<'_> {
         self.status.outcome = outcome;
         self.enter_with_findings(phase, why.clone());
         self.status.message.extend(host_data::headline(&self.status).map(|away| format!("; {away}")));
+        let released = acceptance::headline(self);
+        self.status.message.extend(released.map(|down| format!("; {down}")));
         self.status.message.push_str(&unrecovered);
         self.status.message.push_str(&new_problems);
         self.notify_ended(phase, &why);

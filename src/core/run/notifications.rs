@@ -228,7 +228,8 @@ impl Run<'_> {
     fn unrecovered(&self) -> String {
         let names = list(self.status.left_down().iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
         let down = (!names.is_empty()).then(|| format!("waiting for {names} to recover"));
-        host_data::headline(&self.status).iter().chain(&down).flat_map(|part| ["; ", part]).collect()
+        let released = super::steps::acceptance::headline(self);
+        host_data::headline(&self.status).iter().chain(&down).chain(&released).flat_map(|part| ["; ", part]).collect()
     }
 
     fn newly_failing(&self) -> Option<String> {

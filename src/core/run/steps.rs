@@ -1,5 +1,6 @@
 //! The parts of a run that several phases use, or that span several steps.
 
+pub mod acceptance;
 pub mod canary;
 pub mod cordon;
 pub mod denial;
@@ -15,5 +16,6 @@ pub mod preflight;
 pub mod regressions;
 pub mod soak;
 pub mod success;
+pub mod unrelated;
 pub mod verification;
 pub mod workloads;

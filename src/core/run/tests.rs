@@ -1,6 +1,7 @@
 //! Tests of the state machine on a small in-memory cluster: table tests for each rule, property tests over random
 //! events, and crash points.
 
+mod accepted;
 mod after_commit;
 mod api;
 mod approval;

@@ -25,7 +25,8 @@ const VERDICT: Limit = Limit::seconds("verdict", 120);
 
 pub fn cases() -> Vec<Case> {
     let cycle = Case { limit: Limit::seconds("power-cycle", 600), ..case("power::off_and_on", off_and_on) };
-    vec![case("power::between_runs", between_runs), cycle]
+    let accepted = Case { limit: Limit::seconds("acceptance", 600), ..case("power::an_acceptance_holds", acceptance) };
+    vec![case("power::between_runs", between_runs), cycle, accepted]
 }
 
 /// Installs maint for the first time and waits for the post-check that verifies all nodes.
@@ -146,6 +147,55 @@ async fn wait_first_blocker(cluster: &Cluster, id: &str, fragment: &str) -> Resu
         Ok(Some(()))
     })
     .await
+}
+
+/// An optional DaemonSet fails after a reboot. One acceptance covers the post-check of that boot, a new leader and the
+/// restart of another API server, and ends with the recovery.
+async fn acceptance(cluster: Arc<Cluster>) -> Result<()> {
+    const MONITOR: &str = "look_seconds = 2, post_check_timeout_seconds = 60";
+    const PODS: &str = "/api/v1/namespaces/case-accepted/pods";
+    const NAMED: &str = "DaemonSet case-accepted/sensor";
+
+    cluster.namespace("case-accepted").await?;
+    let (client, labels) = (cluster.client(1).await?, json!({ "app": "sensor" }));
+    let set = json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": { "name": "sensor" },
+        "spec": { "selector": { "matchLabels": labels }, "template": {
+            "metadata": { "labels": labels }, "spec": { "containers": [{ "name": "main", "image": "test" }] } } },
+    });
+    client.create("/apis/apps/v1/namespaces/case-accepted/daemonsets", &set).await?;
+    let mut maint = first_install(&cluster, MONITOR).await?;
+    maint.stop(REPLICAS[0]);
+    maint.set_run("verify_timeout_seconds", 40, &format!("monitor = {{ {MONITOR} }}"))?;
+    maint.start(REPLICAS[0], 1)?;
+
+    let pods = client.list(&format!("{PODS}?fieldSelector=spec.nodeName%3Dworker3")).await?;
+    let pod = format!("{PODS}/{}", pods.first().and_then(|pod| pod["metadata"]["name"].as_str()).context("no pod")?);
+    let readiness = |ready: &str| json!({ "metadata": { "annotations": { "test/ready": ready } } });
+    maint.create_run("accepted", "worker3", "reboot", "external", json!({})).await?;
+    maint.wait_phase("accepted", "Returning", VERDICT).await?;
+    client.merge(&pod, &readiness("false")).await?;
+    cluster.reboot("worker3", 3).await?;
+    maint.wait_phase("accepted", "Held", VERDICT).await?;
+
+    maint.cli(1, &["resume", "worker3", "--accept", "--as", "a case"], 0).await?;
+    report(&cluster, &format!("except for {NAMED}"), "clear").await?;
+    wait_all_verified(&cluster).await?;
+
+    maint.stop(REPLICAS[0]);
+    maint.start(REPLICAS[0], 1)?;
+    cluster.reboot("worker2", 3).await?;
+    report(&cluster, "worker2 rebooted outside maint", "clear").await?;
+    let texts = maint.webhooks.texts().join("\n");
+    ensure!(!texts.contains("post-check failed"), "{texts}");
+
+    let is_shown = || async {
+        let status = cluster.run_in_hub(maint.command(1, &["status"])?, wait::SHORT).await?;
+        anyhow::Ok(String::from_utf8_lossy(&status.stdout).contains(&format!("NOT RECOVERED: {NAMED}")))
+    };
+    ensure!(is_shown().await?, "status does not show {NAMED}");
+    client.merge(&pod, &readiness("true")).await?;
+    wait::until(VERDICT, "the end of the acceptance", || async { Ok((!is_shown().await?).then_some(())) }).await
 }
 
 async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {

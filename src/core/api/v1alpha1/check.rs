@@ -99,7 +99,8 @@ pub struct Acceptance {
     pub at: Time,
     /// The reason given by the user.
     pub reason: String,
-    /// The value of `status.check.round` that the user accepted. Later rounds are not covered.
+    /// The value of `status.check.round` that the user accepted. In later rounds, only the workloads that
+    /// were failing stay accepted.
     pub round: i64,
 }
 

@@ -23,6 +23,9 @@ pub struct Regression {
     /// Whether the object could not be read, so that it may have no problem.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unknown: bool,
+    /// For a workload that is down, a digest of its counts and of what stops its pod. `message` is renewed with it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub state: String,
     /// The command that resolves it, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Remedy>,

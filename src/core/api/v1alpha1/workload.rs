@@ -34,6 +34,9 @@ pub struct WorkloadStatus {
     /// Whether its host paths were all on a network share at the cordon.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub data_is_shared: bool,
+    /// Whether a replacement crashed before the commit, and no pod has worked since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub crashed_before_commit: bool,
 }
 
 impl WorkloadStatus {

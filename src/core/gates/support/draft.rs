@@ -5,6 +5,7 @@ mod explained;
 
 use jiff::Timestamp;
 
+use super::accepted;
 use super::problem::Problem;
 use crate::api::{
     Evidence, Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SelfResolving, SourceId, Status,
@@ -39,6 +40,8 @@ pub struct Draft<'a> {
     exemptions: Exemptions<'a>,
     /// The sources that failed or are stale. Each has an unknown among the problems.
     unreadable: Vec<SourceId>,
+    /// The node whose mounts and units are compared, unless that is the target.
+    host: Option<String>,
 }
 
 impl<'a> Draft<'a> {
@@ -51,7 +54,13 @@ impl<'a> Draft<'a> {
             observed_at: None,
             exemptions: Exemptions::default(),
             unreadable: Vec::new(),
+            host: None,
         }
+    }
+
+    /// Sets the node of the mounts and units in the next problems, because their evidence does not name it.
+    pub(crate) fn set_host(&mut self, node: &str) {
+        self.host = Some(node.to_owned());
     }
 
     /// Reads a list and returns its valid items. Each malformed item adds an unknown.
@@ -140,12 +149,15 @@ impl<'a> Draft<'a> {
         self.push(Problem::warn(reason, message, evidence));
     }
 
-    /// Adds a problem. A block that concerns only exempt objects becomes a warning.
+    /// Adds a problem. A block that concerns only exempt or accepted objects becomes a warning.
     pub fn push(&mut self, mut problem: Problem) {
         if problem.status == Status::Block
             && self.exemptions.cover(self.input, self.gate, problem.reason, &problem.evidence)
         {
             problem.status = Status::Warn;
+        }
+        if let Some(why) = accepted::excuse(self.input, &problem, self.host.as_deref().unwrap_or(self.input.target)) {
+            problem = problem.excused(&why);
         }
         self.problems.push(problem);
     }
@@ -210,6 +222,7 @@ impl<'a> Draft<'a> {
             self.input.moment == Moment::Start && is_small_cluster(self.input.facts, self.input.settings);
         let is_part = |problem: &&Problem| {
             self.input.moment == Moment::Settle
+                || (self.input.moment == Moment::Verify && problem.status == Status::Block)
                 || problem.reason.has(Property::OutlastsRun)
                 || (lists_blocks
                     && problem.status >= Status::Unknown

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 
 use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after, stored_text};
-use crate::facts::{Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
+use crate::facts::{Cause, Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput, RunContext};
-use crate::text::excerpt;
+use crate::text::{excerpt, hash};
 use crate::working::{self, Crash, STABLE_SECONDS, has_worked, is_failing, is_stable, is_working, readiness_changed};
 
 /// The sources needed to record and check a run's workloads. The Maintenances supply the namespaces to list.
@@ -22,7 +22,7 @@ pub(crate) const READS: [SourceId; 4] =
     [SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::Maintenances];
 
 /// Kinds whose desired count is zero if no matching ReplicaSet or StatefulSet exists.
-const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
+pub(crate) const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
 
 /// Maximum number of a workload's unready pods on other nodes that a run stores.
 const MAX_UNREADY_ELSEWHERE: usize = 10;
@@ -49,11 +49,15 @@ impl Workload<'_> {
         self.desired.or_else(|| SCALED_KINDS.contains(&kind).then_some(0))
     }
 
+    /// The pod that best explains why too few pass the test.
+    fn failing_pod(&self, works: impl Fn(&Pod) -> bool) -> Option<&Pod> {
+        let failing = self.pods.iter().copied().filter(|pod| !works(pod));
+        failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating(), pod.is_ready()))
+    }
+
     /// Why too few pods pass the test.
     pub fn shortfall_cause(&self, works: impl Fn(&Pod) -> bool) -> String {
-        let failing = self.pods.iter().filter(|pod| !works(pod));
-        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating(), pod.is_ready())))
-        {
+        match (self.create_failure, self.failing_pod(works)) {
             (Some(message), _) => format!("its pods cannot be created ({})", excerpt(message)),
             (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, working::describe(pod)),
             (None, None) => "its controller has created no replacement".to_owned(),
@@ -121,6 +125,13 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
 pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
     let mut draft = Draft::new(GateId::Workloads, input);
     read(&mut draft, input).is_none().then(|| draft.finish("").message)
+}
+
+/// The workloads, if their pods and controllers were read.
+pub(crate) fn all(facts: &Facts) -> Option<BTreeMap<Key<'_>, Workload<'_>>> {
+    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
+    let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
+    is_read.then(|| group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect()))
 }
 
 /// Groups the pods by workload.
@@ -289,6 +300,10 @@ pub(crate) struct Shortfall {
     /// `Kind namespace/name`
     pub object: String,
     pub message: String,
+    /// The pods that have recovered.
+    pub ready: i64,
+    /// A digest that changes with the counts, the failing pod and its obstacle. Empty if those are unknown.
+    pub state: String,
     /// Whether its pods could be read.
     pub is_known: bool,
     /// Neither an exemption nor the gate's policy excuses it.
@@ -302,7 +317,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         let (object, mut draft) = (recorded.to_string(), Draft::new(GateId::Workloads, input));
         draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
         let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
-        Shortfall { object, message, is_known, is_required }
+        Shortfall { object, message, ready: 0, state: String::new(), is_known, is_required }
     };
     let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
     let Some(mut workloads) = read(&mut Draft::new(GateId::Workloads, input), input) else {
@@ -314,10 +329,32 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
         let ready = workload.count(|pod| has_recovered(input, pod));
         let expected = unmet_count(input, &other_runs, recorded, &workload, ready)?;
-        (!is_untouched(input.target, run, recorded, &workload))
-            .then(|| shortfall(recorded, describe(input, recorded, &workload, ready, expected), true))
+        if is_untouched(input.target, run, recorded, &workload) {
+            return None;
+        }
+
+        let pod = workload.failing_pod(|pod| has_recovered(input, pod));
+        let cause = pod.map(|pod| format!("{} {}", pod.metadata.name, obstacle(pod))).unwrap_or_default();
+        let state = format!("{:x}", hash(&format!("{ready}/{expected} {} {cause}", workload.create_failure.is_some())));
+        Some(Shortfall {
+            ready,
+            state,
+            ..shortfall(recorded, describe(input, recorded, &workload, ready, expected), true)
+        })
     });
     found.collect()
+}
+
+/// What keeps a pod from starting. The states that alternate during the kubelet's retries count as one.
+fn obstacle(pod: &Pod) -> String {
+    let diagnosis = pod.diagnosis.as_deref();
+    match diagnosis.and_then(|diagnosis| diagnosis.waiting.as_ref()).map(|cause| cause.reason.as_str()) {
+        _ if pod.is_terminating() => pod.not_ready_reason(),
+        Some(reason) if Cause::is_about_image(reason) => "its image".to_owned(),
+        Some("CrashLoopBackOff" | "RunContainerError") => String::new(),
+        None if diagnosis.is_some_and(|diagnosis| diagnosis.exit.is_some()) => String::new(),
+        _ => pod.not_ready_reason(),
+    }
 }
 
 /// The workloads of a run with a new pod that has only just become Ready, and may still crash for the first time.

@@ -6,14 +6,14 @@ mod cancel;
 mod post_hook;
 mod resume;
 
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, SelfResolving, Status, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, SelfResolving, Status, Time, after};
 use crate::config::WhenHealed;
 use crate::gates;
 use crate::mutant;
 use crate::run::actions::pod;
 use crate::run::effect::Effect;
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{canary, cordon, verification};
+use crate::run::steps::{acceptance, canary, cordon, unrelated, verification, workloads};
 use crate::run::transition::{Next, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -39,9 +39,13 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     let on_hold = !run.hold_on(node).is_free();
     if let Some(command) = run.new_cancel().filter(|command| command.accept) {
+        acceptance::of_node(run, node, &command.author(), &findings);
         return cancel::accept(run, node, &command.author());
     }
     if let Some(command) = run.new_resume() {
+        if command.accept {
+            acceptance::of_node(run, node, &command.author(), &findings);
+        }
         return resume::handle(run, node, &command.author(), command.accept, unsettled);
     }
     // Without a new resume, no retry waits.
@@ -53,6 +57,11 @@ pub fn step(run: &mut Run<'_>) -> Next {
         return enter(Phase::Verifying, "the hold was released: verifying again");
     }
     if run.settings().when_healed == WhenHealed::Finish {
+        if unsettled && let Some(why) = release_workloads(run, &findings) {
+            run.warn(&why);
+            return enter(Phase::Verifying, why);
+        }
+
         let was_back = run.status.returned_at.is_some();
         if !was_back && verification::is_back(run, node) {
             verification::record_return(run, node);
@@ -68,6 +77,15 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
     }
     run.wait(POLL_SECONDS)
+}
+
+/// Stops waiting for the applications that no reboot has broken, if nothing else holds the run.
+fn release_workloads(run: &mut Run<'_>, findings: &[Finding]) -> Option<String> {
+    if findings.iter().any(|finding| finding.blocks() && finding.reason != Reason::WorkloadNotRecovered) {
+        return None;
+    }
+    let (missing, since) = (workloads::required(run), unrelated::held_since(run));
+    unrelated::release(run, &missing, since)
 }
 
 /// Notes since when the gates have passed, and returns whether that is long enough. One good sample of a gate that flaps

@@ -12,7 +12,7 @@ use crate::matrix::WORKING_PATHS;
 use crate::mutant;
 use crate::run::record::incidents;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use crate::run::steps::{canary, cordon, host, success, verification};
+use crate::run::steps::{acceptance, canary, cordon, host, success, verification};
 use crate::run::transition::{Flow, Next, enter, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -33,6 +33,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.acknowledge_resume();
         canary::resume(run);
         if command.accept && run.hold_on(node).is_free() {
+            acceptance::of_node(run, node, &command.author(), &findings);
             return verification::accept_unverified(run, &command.author());
         }
         if command.accept {
@@ -115,6 +116,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     }
     host::require_result(run)?;
     canary::require_pass(run, node)?;
+    acceptance::warn_of_daemon_sets(run);
     if run.was_unschedulable() {
         let waiting = run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered);
         if let Some(message) = waiting.map(|finding| finding.cause().to_owned()) {

@@ -10,6 +10,7 @@ use crate::gates::parallel::busy_nodes;
 use crate::matrix::PathVerdict;
 use crate::run::measure::downtime::{self, DATABASE_KIND, DowntimeTracker, MAX_MEASURED};
 use crate::run::state::Run;
+use crate::run::steps::workloads::broken_before;
 
 /// Maximum number of failed paths in the status.
 const MAX_PATHS: usize = 8;
@@ -107,8 +108,7 @@ impl Run<'_> {
     }
 
     fn set_downtime(&mut self, mut downtime: DowntimeStatus) {
-        let failing = self.status.workloads.iter().filter(|workload| workload.ready == 0);
-        let failing: BTreeSet<_> = failing.map(WorkloadStatus::key).collect();
+        let failing: BTreeSet<_> = broken_before(&self.status).map(WorkloadStatus::key).collect();
         for one in &mut downtime.workloads {
             one.failing_before = failing.contains(&(one.namespace.as_str(), one.kind.as_str(), one.name.as_str()));
         }

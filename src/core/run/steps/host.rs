@@ -15,8 +15,8 @@ use std::ops::ControlFlow::Continue;
 
 use self::examined::Examined;
 use crate::api::stored_text::EXAMINING;
-use crate::api::v1alpha1::{HostReport, HostStatus, MaintenanceStatus, MessageTopic};
-use crate::api::{Action, Finding, Moment, Outcome, Phase, Reason, Time, after};
+use crate::api::v1alpha1::{AcceptedFault, HostReport, HostStatus, MaintenanceStatus, MessageTopic};
+use crate::api::{Action, Finding, Moment, Outcome, Phase, Reason, Status, Time, after};
 use crate::command::Command;
 use crate::facts::{Node, Pod};
 use crate::gates::host::{GATE, GATE_IS_OFF, PODS_ARE_OFF, warnings, why_disabled};
@@ -304,7 +304,8 @@ pub fn warn_of_changes(run: &mut Run<'_>) {
     }
     // With policy `warn`, or after `resume --accept`, the run has continued despite these.
     let finding = run.with_gate_input(Moment::Verify, GATE.check);
-    if finding.blocks() {
+    let is_accepted = run.status.accepted_faults.iter().flat_map(|all| &all.faults).any(AcceptedFault::is_of_host);
+    if finding.blocks() || (is_accepted && finding.status == Status::Warn) {
         run.warn(finding.message);
     }
 }

@@ -46,6 +46,8 @@ pub fn report(run: &mut Run<'_>) {
     if !is_due || !run.input.facts.workload_pods.is_complete() {
         return;
     }
+    super::unrelated::observe(run);
+
     let recorded = run.status.workloads.clone();
     let all: Vec<Tracked<'_>> = recorded.iter().filter(|one| one.ready > 0).map(|one| track(run, one)).collect();
     let down: Vec<&Tracked<'_>> = run.with_gate_input(Moment::Settle, |input| {

@@ -1,10 +1,12 @@
 //! Records what a run leaves worse than it found it. The outcome stays the same, but the result needs the user.
 
+use super::acceptance;
 use super::drain::storage;
 use crate::api::v1alpha1::{FindingStatus, Regression};
 use crate::api::{Finding, Moment, SelfResolving};
 use crate::code;
 use crate::gates;
+use crate::gates::other_pods::is_small_cluster;
 use crate::notification::started_at;
 use crate::run::state::Run;
 use crate::text::count;
@@ -16,6 +18,11 @@ const MAX_WARNED: usize = 5;
 /// Stores the regressions of a run that is ending, and warns about them. Returns the end of the run's message.
 pub fn record(run: &mut Run<'_>) -> String {
     let mut found = find(run);
+    // The monitor follows the accepted workloads of a small cluster.
+    if is_small_cluster(run.input.facts, run.input.settings) && run.input.settings.monitor.is_enabled() {
+        found.retain(|regression| !acceptance::has_workload(&run.status, &regression.object));
+    }
+
     for regression in found.iter().take(MAX_WARNED) {
         run.warn(format!("new since the start of the run: {regression}"));
     }

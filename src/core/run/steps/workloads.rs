@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::host_data;
+use super::{acceptance, host_data, unrelated};
 use crate::api::v1alpha1::{MaintenanceStatus, Regression, WorkloadStatus};
 use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediation, Time, after, stored_text};
 use crate::config::Severity;
@@ -77,9 +77,15 @@ fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
     })
 }
 
-/// Names the workloads of the node that had no working pod before the run, so that its result says nothing of them.
+/// The workloads of the node that had no working pod before the run.
+pub fn broken_before(status: &MaintenanceStatus) -> impl Iterator<Item = &WorkloadStatus> {
+    let unrequired = status.workloads.iter().filter(|workload| workload.ready == 0);
+    unrequired.filter(|workload| !acceptance::has_workload(status, &workload.to_string()))
+}
+
+/// Names them, so that the run's result says nothing of them.
 pub fn failing_before(status: &MaintenanceStatus) -> Option<String> {
-    let failing = status.workloads.iter().filter(|workload| workload.ready == 0);
+    let failing = broken_before(status);
     let names = list(failing.map(|workload| format!("{}/{}", workload.namespace, workload.name)), MAX_NAMED);
     (!names.is_empty()).then(|| format!("not working before the run, and so not waited for: {names}"))
 }
@@ -93,6 +99,11 @@ fn missing(run: &Run<'_>) -> Vec<Shortfall> {
     run.with_gate_input(Moment::Settle, recovery::left_down)
 }
 
+/// Those of them that no exemption or policy excuses.
+pub fn required(run: &Run<'_>) -> Vec<Shortfall> {
+    missing(run).into_iter().filter(|shortfall| shortfall.is_required).collect()
+}
+
 /// Whether the run ends because a user has accepted a hold that covered its workloads.
 fn is_accepted(run: &Run<'_>) -> bool {
     let outcome = run.status.outcome.as_str();
@@ -102,8 +113,10 @@ fn is_accepted(run: &Run<'_>) -> bool {
 
 /// The workloads that must be back before another run starts.
 pub fn awaited(run: &Run<'_>) -> Vec<String> {
-    let required = missing(run).into_iter().filter(|shortfall| shortfall.is_required && !is_accepted(run));
-    required.map(|shortfall| shortfall.object).collect()
+    if is_accepted(run) {
+        return Vec::new();
+    }
+    required(run).into_iter().map(|shortfall| shortfall.object).collect()
 }
 
 /// Whether a rollback still gives the evicted pods time to return and to stay Ready, or retries the read that its
@@ -183,6 +196,7 @@ fn entry(shortfall: &Shortfall) -> Regression {
         message: shortfall.message.clone(),
         needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
         unknown: !shortfall.is_known,
+        state: shortfall.state.clone(),
         remedy: None,
     }
 }
@@ -193,26 +207,35 @@ pub fn follow(run: &mut Run<'_>) {
     let Some(stored) = maintenance.status.as_ref().filter(|status| !status.unrecovered.is_empty()) else { return };
     let names = list(stored.unrecovered.iter().map(|known| &known.object).collect::<BTreeSet<_>>(), MAX_NAMED);
     let resume = maintenance.spec.resume.as_ref().filter(|resume| !resume.is_handled(stored.heard_resume.as_ref()));
+    let mut missing = required(run);
+    missing.retain(|shortfall| stored.left_down().iter().any(|known| known.object == shortfall.object));
     if let Some(resume) = resume.filter(|resume| resume.accept) {
+        acceptance::of_workloads(run, Some(&resume.author()), &missing);
         return close(run, format!("{} accepted the state of {names}", resume.author()));
     }
 
     host_data::track(run);
-    let missing = missing(run);
+    let ended = stored.step_started_at.as_ref().and_then(Time::instant);
+    if let Some(why) = unrelated::release(run, &missing, ended) {
+        return close(run, why);
+    }
+
     let update = |known: &Regression| {
         if known.is_away_from_data() {
             return Some(known.clone());
         }
-        let current = missing.iter().find(|shortfall| shortfall.is_required && shortfall.object == known.object)?;
+        let current = missing.iter().find(|shortfall| shortfall.object == known.object)?;
         // The state of a crashing pod changes with each restart, which is not worth a write.
-        let is_same = stored_text::is_same_shortfall(&current.message, &known.message);
+        let is_same = match known.state.as_str() {
+            "" => stored_text::is_same_shortfall(&current.message, &known.message),
+            state => state == current.state,
+        };
         Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
     };
     run.status.unrecovered = run.status.unrecovered.iter().filter_map(update).collect();
     if run.status.unrecovered.is_empty() {
         return close(run, format!("recovered or no longer required: {names}"));
     }
-    let ended = stored.step_started_at.as_ref().and_then(Time::instant);
     if ended.is_some_and(|ended| run.input.now >= after(ended, RECENT_SECONDS)) {
         run.wake_at = after(run.input.now, SLOW_POLL_SECONDS);
     }

@@ -62,7 +62,7 @@ fn a_pod_that_came_after_the_cordon_joins_when_the_node_goes_down() {
 }
 
 /// A run that has just cordoned the node of `shop/web`, and the pods of that workload.
-fn draining() -> (Simulation, Vec<Value>) {
+pub(super) fn draining() -> (Simulation, Vec<Value>) {
     draining_after(|_| {})
 }
 
@@ -81,7 +81,7 @@ fn draining_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
 }
 
 /// The same run once it is held, because the workload has no pods.
-fn held() -> (Simulation, Vec<Value>) {
+pub(super) fn held() -> (Simulation, Vec<Value>) {
     let (mut sim, pods) = draining();
     set_pods(&mut sim, &[]);
     sim.run_until(Held, 0);
@@ -144,7 +144,7 @@ fn a_run_that_has_left_its_hold_can_be_accepted() {
 }
 
 /// A pod that has just replaced this one on another node, and waits for this reason.
-fn replacement(sim: &Simulation, pod: &Value, reason: &str) -> Value {
+pub(super) fn replacement(sim: &Simulation, pod: &Value, reason: &str) -> Value {
     let (mut pod, now) = (pod.clone(), sim.scene.now.to_string());
     pod["metadata"]["creationTimestamp"] = json!(now);
     pod["spec"]["nodeName"] = json!("worker1");

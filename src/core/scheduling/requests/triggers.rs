@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::reboot_file;
-use crate::api::{Document as _, RequestCause, VerifiedBoot, names};
+use crate::api::{RequestCause, names};
 use crate::config::Settings;
+use crate::facts::accepted::boot_accepted_at;
 use crate::facts::{Facts, Node, TriState};
 use crate::text::{duration, shorten};
 
@@ -48,7 +49,7 @@ pub fn triggers_of(facts: &Facts, node: &Node, settings: &Settings, now: Timesta
     });
     let current = signals(node, settings).into_iter().filter(|signal| first_boot(node, &signal.name) == node.boot_id);
     let file = reboot_file::trigger(facts, node, settings, false);
-    annotation.into_iter().chain(current).chain(file).chain(uptime(node, settings, now)).collect()
+    annotation.into_iter().chain(current).chain(file).chain(uptime(facts, node, settings, now)).collect()
 }
 
 /// The conditions, labels and files that are still set from an earlier boot. They request nothing.
@@ -140,18 +141,22 @@ fn signals(node: &Node, settings: &Settings) -> Vec<NodeTrigger> {
 /// When the node reaches `max_uptime`.
 ///
 /// A Node has no boot time, and it can stay Ready through a reboot. The time at which maint verified the current boot ID
-/// is never before the boot, so the uptime is never overestimated.
-pub(crate) fn uptime_limit_at(node: &Node, settings: &Settings) -> Option<Timestamp> {
+/// is never before the boot, so the uptime is never overestimated. Neither is the time at which a user accepted it.
+pub(crate) fn uptime_limit_at(facts: &Facts, node: &Node, settings: &Settings) -> Option<Timestamp> {
     let limit = settings.requests.max_uptime?.0;
-    let verified = VerifiedBoot::parse(node.metadata.annotations.get(names::ANNOTATION_PROVEN)?).ok()?;
+    let seen = match node.verified_boot() {
+        Some(verified) if verified.boot_id == node.boot_id => verified.at,
+        _ => boot_accepted_at(facts, settings, node)?,
+    };
+
     // A leader whose clock was not set yet wrote a time before the Node existed.
-    let since = node.metadata.created.map_or(verified.at, |created| created.max(verified.at));
-    since.checked_add(limit).ok().filter(|_| verified.boot_id == node.boot_id)
+    let since = node.metadata.created.map_or(seen, |created| created.max(seen));
+    since.checked_add(limit).ok()
 }
 
-fn uptime(node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
+fn uptime(facts: &Facts, node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
     let limit = settings.requests.max_uptime?.0;
-    (now >= uptime_limit_at(node, settings)?).then(|| NodeTrigger {
+    (now >= uptime_limit_at(facts, node, settings)?).then(|| NodeTrigger {
         cause: RequestCause::Uptime,
         name: crate::api::names::REQUESTED_BY_UPTIME.to_owned(),
         reason: format!("the node has been up for more than {}", duration(limit.as_secs())),

@@ -1,0 +1,85 @@
+//! Records the faults that a run stops waiting for, so that no later run or post-check asks about them again.
+
+use super::workloads::MAX_IN_HEADLINE;
+use crate::api::v1alpha1::{AcceptedFault, MaintenanceStatus};
+use crate::api::{Author, Finding, GateId, Reason, Status, Time};
+use crate::facts::Node;
+use crate::gates::accepted::{MAX_NAMED, named};
+use crate::gates::recovery::{Shortfall, live_pods};
+use crate::run::state::Run;
+use crate::text::{list, plural};
+use crate::working::is_stable;
+
+/// Records a user's acceptance of the node with these findings.
+pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]) {
+    let name = &node.metadata.name;
+    let shown = run.input.maintenance.status.as_ref().map(|status| status.findings.as_slice()).unwrap_or_default();
+    let faults = findings.iter().flat_map(|finding| named(finding.gate.as_str(), &finding.parts, shown, name));
+    let faults = faults.filter(|fault| fault.is_of_workload() || fault.is_of_host()).collect();
+
+    let has_booted = run.has_new_boot(node);
+    record(run, by.to_string(), faults, has_booted.then_some(node));
+}
+
+/// Records workloads that a user has accepted, or without one, that no reboot has broken.
+pub fn of_workloads(run: &mut Run<'_>, by: Option<&Author>, workloads: &[Shortfall]) {
+    let fault = |workload: &Shortfall| AcceptedFault {
+        reason: Reason::WorkloadNotRecovered.into(),
+        object: workload.object.clone(),
+        ready: workload.ready,
+        node: String::new(),
+    };
+    record(run, by.map(ToString::to_string).unwrap_or_default(), workloads.iter().map(fault).collect(), None);
+}
+
+fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Option<&Node>) {
+    let before = run.status.accepted_faults.clone().unwrap_or_default();
+    let mut all = before.clone();
+    if let Some(node) = booted.filter(|node| !before.has_boot(node)) {
+        all.faults.retain(|fault| !fault.is_of_host());
+        all.boots.insert(node.metadata.name.clone(), node.boot_id.clone());
+    }
+    for fault in faults {
+        if !all.covers(&fault) && all.faults.len() < MAX_NAMED {
+            all.faults.push(fault);
+        }
+    }
+
+    // A command is handled over several steps.
+    if all != before {
+        run.input.maintenance.name().clone_into(&mut all.source);
+        all.at = Time::from(run.input.now);
+        if !by.is_empty() {
+            all.by = by;
+        }
+        run.status.accepted_faults = Some(all);
+    }
+}
+
+/// Whether the run has stopped waiting for a workload, given as `Kind namespace/name`.
+pub fn has_workload(status: &MaintenanceStatus, object: &str) -> bool {
+    status.accepted_faults.iter().flat_map(|all| all.workloads()).any(|fault| fault.object == object)
+}
+
+/// The part of a result about the workloads that the run has stopped waiting for, and that are not back.
+pub fn headline(run: &Run<'_>) -> Option<String> {
+    let (facts, now) = (run.input.facts, run.input.now);
+    let released =
+        run.status.workloads.iter().filter(|one| one.ready == 0 && has_workload(&run.status, &one.to_string()));
+    let down: Vec<_> = released.filter(|one| !live_pods(one, facts).iter().any(|pod| is_stable(pod, now))).collect();
+
+    let verb = plural(down.len(), "is", "are");
+    (!down.is_empty()).then(|| format!("{} {verb} still down", list(down, MAX_IN_HEADLINE)))
+}
+
+/// Tells the user of a DaemonSet that has lost its pod on a node that counts as verified nevertheless.
+pub fn warn_of_daemon_sets(run: &mut Run<'_>) {
+    let excused = run.status.findings.iter().find(|finding| {
+        finding.gate == GateId::Workloads.as_str()
+            && finding.reason == Reason::DaemonSetPodNotReady
+            && finding.status == Status::Warn
+    });
+    if let Some(message) = excused.map(|finding| finding.message.clone()) {
+        run.warn(message);
+    }
+}
