@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
-use maint_core::api::{Document, Halt, Hold, LastQuery, Owner, Shutdown, VerifiedBoot, WorkingRecord};
+use maint_core::api::{
+    Document, Halt, Hold, HostRecords, LastQuery, Owner, Shutdown, StoppedPods, VerifiedBoot, WorkingRecord,
+};
 use maint_core::config::Settings;
 use maint_core::facts::{Item, MaintenanceSummary, SOURCES, Source as _};
 use maint_core::state::receivers::ReceiverState;
@@ -94,6 +96,8 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
                 "latest-sweep" => json!(Grid::read(&data(&object)).expect("a sweep")),
                 "receivers" => json!(serde_json::from_str::<Vec<ReceiverState>>(text).unwrap()),
                 "shutdown" => json!(Shutdown::parse(text).unwrap()),
+                "shutdown-pods" => json!(StoppedPods::parse(text).unwrap()),
+                "hosts" => json!(HostRecords::parse(text).unwrap()),
                 "working" => json!(WorkingRecord::parse(text).unwrap()),
                 // These are only read, and later removed.
                 ended if ended.starts_with("run.") => {

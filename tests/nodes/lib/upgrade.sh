@@ -1,7 +1,10 @@
 # Upgrades a release that was installed with the values of its own `maint init`.
 
 # install_with_values CHART [HELM_FLAG...]
-install_with_values() { in_hub timeout 600 helm upgrade --install maint "$1" -n "$NAMESPACE" --create-namespace -f "$VALUES" --wait "${@:2}"; }
+install_with_values() {
+  in_hub timeout 600 helm upgrade --install maint "$1" -n "$NAMESPACE" --create-namespace -f "$VALUES" --wait \
+    --set image.repository=maint.invalid/maint,image.tag=x "${@:2}"
+}
 
 previous_maint() { in_hub timeout 900 maint-previous "$@"; }
 
