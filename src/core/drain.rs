@@ -54,6 +54,7 @@ mod model;
 #[cfg(test)]
 mod testing;
 
+pub(crate) use budgets::check_eviction;
 pub(crate) use budgets::csi::volumes_that_decide_sidecar_budgets;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
 pub use capacity::{FreeCapacity, MEMORY_READS, is_small_cluster, memory_in_use};

@@ -108,7 +108,7 @@ impl Refusal {
 }
 
 /// Predicts the response to an eviction of this pod, using the API server's order of checks (policy/v1, 1.36).
-pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
+pub(crate) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
     let pod = entry.pod;
     if !pod.is_live() || pod.phase == PodPhase::Pending {
         return EvictionCheck::Unrestricted;

@@ -7,7 +7,7 @@
 //! - A budget does not block a pod that surges, unless it forbids all evictions.
 //! - A budget that is only exhausted right now warns, because the drain waits for it until its deadline. Budgets that
 //!   Longhorn, CloudNativePG and KubeVirt keep at zero by design are left to their own gates.
-//! - A budget blocks if it is used up by pods on other nodes that have been failing for ten minutes.
+//! - A budget blocks if it is used up by failing pods: those on other nodes, and those that it keeps on the target.
 //! - A budget that an operator must relax blocks if the operator will not.
 //! - A workload's last Ready replica blocks if the others are failing. So does a released pod in a stuck rollout.
 //! - A pod that is stuck terminating blocks if a drain would wait for it.
@@ -38,10 +38,11 @@ use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{
-    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, Leftover, Operator, PodEntry, Surge, failing_sibling,
+    BudgetSummary, BudgetVerdict, DrainPlan, DrainView, EvictionCheck, Leftover, Operator, PodEntry, Refusal, Surge,
+    check_eviction, failing_sibling,
 };
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
-use crate::working::is_failing;
+use crate::working::{is_failing, is_in_crash_loop};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::DisruptionBudgets,
@@ -104,7 +105,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
         if let Some((reason, why)) = operators::obstacle(input, &view, budget) {
             draft.block(reason, format!("budget {}/{}: {why}", budget.namespace, budget.name), evidence(budget));
-        } else if let Some(pod) = lasting_cause(input, budget) {
+        } else if let Some(pod) = lasting_cause(input, &view, budget) {
             let message =
                 format!("{}; pod {} is failing ({})", describe(budget), pod.metadata.name, pod.not_ready_reason());
             draft.block(Reason::DisruptionBudgetExhausted, message, evidence(budget));
@@ -118,8 +119,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(plan.verdict_line())
 }
 
-/// Returns a failing pod on another node, if such pods use up the budget even when all others are healthy.
-fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a Pod> {
+/// Returns a failing pod, if such pods use up the budget even when all others are healthy.
+fn lasting_cause<'a>(input: &GateInput<'a>, view: &DrainView<'a>, summary: &BudgetSummary) -> Option<&'a Pod> {
     let is_exhausted = summary.verdict == BudgetVerdict::Now && summary.operator.is_none();
     let budget = budget_of(input, summary).filter(|budget| is_exhausted && budget.is_observed())?;
     let is_cause = |pod: &&Pod| {
@@ -133,8 +134,24 @@ fn lasting_cause<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&
     // Overlapping selectors list a pod twice.
     failing.sort_by(|first, other| first.metadata.name.cmp(&other.metadata.name));
     failing.dedup_by(|first, other| first.metadata.name == other.metadata.name);
-    let spare = budget.expected_pods - budget.desired_healthy;
-    failing.first().copied().filter(|_| i64::try_from(failing.len()).is_ok_and(|count| count >= spare))
+
+    let spare = usize::try_from(budget.expected_pods - budget.desired_healthy).unwrap_or(0);
+    if !failing.is_empty() && failing.len() >= spare {
+        return failing.first().copied();
+    }
+
+    // A pod that is not Ready may leave once the budget is met. If the budget desires no pod, it needs a healthy one.
+    let tolerated = if budget.desired_healthy > 0 { spare } else { spare.saturating_sub(1) };
+    let kept = view.disrupted().filter(|entry| budget.covers(&entry.pod.metadata) && is_kept_failing(input, entry));
+    let kept: Vec<&Pod> = kept.map(|entry| entry.pod).collect();
+    if failing.len() + kept.len() > tolerated { kept.first().copied() } else { None }
+}
+
+/// Whether the pod keeps failing, and its budget refuses its eviction. A crashing pod without a readiness probe is Ready for
+/// a moment after each restart.
+fn is_kept_failing(input: &GateInput<'_>, entry: &PodEntry<'_>) -> bool {
+    matches!(check_eviction(entry), EvictionCheck::Refused(Refusal::NoneAllowed { unready: true, .. }))
+        && (is_failing(entry.pod, input.now) || is_in_crash_loop(entry.pod, input.now))
 }
 
 fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a PodDisruptionBudget> {

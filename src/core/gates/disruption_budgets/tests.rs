@@ -410,3 +410,35 @@ fn a_large_cluster_lists_other_replicas_only_if_one_is_not_ready() {
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![budgets(), drains_that_cannot_finish(), last_ready_replica()]
 }
+
+#[test]
+fn a_failing_pod_on_the_target_blocks_if_its_budget_keeps_it() {
+    // The seconds since it was Ready, its restarts, and the budget's desired, healthy and expected pods.
+    let rows = [
+        ("a single replica", 600, 0, (0, 0, 1), "IfHealthyBudget", Block),
+        ("Ready after each restart", 60, 9, (0, 0, 1), "IfHealthyBudget", Block),
+        ("it may still recover", 60, 0, (0, 0, 1), "IfHealthyBudget", Warn),
+        ("the policy lets it go", 600, 9, (0, 0, 1), "AlwaysAllow", Pass),
+        ("the budget is met", 600, 9, (1, 1, 2), "IfHealthyBudget", Pass),
+        ("another pod is starting", 600, 9, (1, 0, 2), "IfHealthyBudget", Warn),
+    ];
+    for (name, seconds, restarts, (desired, healthy, expected), policy, status) in rows {
+        let mut failing = pod("web-a");
+        failing["status"]["conditions"] =
+            json!([{"type": "Ready", "status": "False", "lastTransitionTime": ago(seconds)}]);
+        failing["status"]["containerStatuses"] = json!([{
+            "name": "web", "ready": false, "restartCount": restarts,
+            "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+            "lastState": {"terminated": {"exitCode": 1, "startedAt": ago(62), "finishedAt": ago(60)}},
+        }]);
+        let mut budget = budget("web", desired, healthy, expected);
+        budget["spec"]["unhealthyPodEvictionPolicy"] = json!(policy);
+
+        let mut world = World::healthy();
+        *world.of(TargetPods) = vec![failing];
+        *world.of(PodDisruptionBudgets) = vec![budget];
+        let finding = world.case().evaluate(&super::GATE);
+        assert_eq!(finding.status, status, "{name}: {}", finding.message);
+        assert_eq!(finding.message.contains("AlwaysAllow"), status != Pass, "{name}: {}", finding.message);
+    }
+}
