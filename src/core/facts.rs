@@ -78,7 +78,7 @@ pub use devices::{Device, Devices};
 pub use endpoint_slice::{Endpoint, EndpointSlice};
 pub use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 pub use image::{ImageName, LocalImages};
-pub use job::Job;
+pub use job::{ChartRelease, Job};
 pub use kured_pod::{KuredPod, Resolver};
 pub use lease::{Leadership, Lease};
 pub use maintenance::{MaintenanceReport, MaintenanceSummary, Unrecovered};

@@ -1,6 +1,6 @@
 //! Jobs (`batch/v1`), including those that install charts and upgrade nodes.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Adoption, Condition, Fields, Listed, Malformed, Metadata, Pod, TriState};
@@ -23,9 +23,44 @@ pub struct Job {
     pub adoption: Adoption,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
+    /// What it installs or deletes, if it is a Job of helm-controller and that is known.
+    pub release: Option<Box<ChartRelease>>,
+}
+
+/// The variables that helm-controller (k3s, RKE2) passes to its Job.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ChartRelease {
+    /// `TARGET_NAMESPACE`
+    pub namespace: String,
+    /// `BOOTSTRAP`: the cluster cannot start without the chart.
+    pub is_bootstrap: bool,
+    /// `TIMEOUT`, the limit of one Helm operation. Zero if it is not set.
+    pub timeout: SignedDuration,
+}
+
+impl ChartRelease {
+    /// The value of no other variable is read, because a snapshot keeps what is read.
+    fn of(spec: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
+        let containers = spec.object_or_empty("template")?.object_or_empty("spec")?.objects("containers")?;
+        let Some(container) = containers.first() else { return Ok(None) };
+
+        let mut release = Self::default();
+        for variable in container.objects("env")? {
+            let value = || variable.optional_str("value").map(Option::unwrap_or_default);
+            match variable.str("name")? {
+                "TARGET_NAMESPACE" => value()?.clone_into(&mut release.namespace),
+                "BOOTSTRAP" => release.is_bootstrap = true,
+                "TIMEOUT" => release.timeout = value()?.parse().unwrap_or(SignedDuration::MAX),
+                _ => {}
+            }
+        }
+        Ok((!release.namespace.is_empty()).then(|| Box::new(release)))
+    }
 }
 
 impl Job {
+    /// The label that helm-controller sets on its Jobs.
+    pub const LABEL_CHART: &str = "helmcharts.helm.cattle.io/chart";
     /// The source for the Jobs of hooks.
     pub const HOOKS: SourceSpec =
         SourceSpec { id: SourceId::HookJobs, namespaces: Namespaces::These(&[names::HOOKS]), ..<Self as Source>::SPEC };
@@ -73,8 +108,10 @@ impl Source for Job {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
+        let metadata = Metadata::of(root)?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            release: if metadata.labels.contains_key(Self::LABEL_CHART) { ChartRelease::of(&spec)? } else { None },
+            metadata,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             active: status.optional_i64("active")?.unwrap_or(0),
             started: status.optional_time("startTime")?,

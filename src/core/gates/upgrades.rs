@@ -5,7 +5,8 @@
 //! chart. An incomplete Plan that is not applying only warns, because it may start when its window opens. So does
 //! the upgrade of an ignored node that is down: the controller selects nodes whether or not they are Ready.
 //! A Plan with `cordon` or `drain` warns even when it is complete, because its next version can start during a run. Its
-//! completed Job blocks that Job's node until it is gone.
+//! completed Job blocks that Job's node until it is gone. The Job of an application's chart only warns once it is stuck,
+//! see [`charts`].
 //!
 //! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
 //! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). It does so again whenever it handles the completed
@@ -20,6 +21,7 @@
 //!
 //! Runbooks: `runbooks/reasons/Upgrade*.md`, `runbooks/reasons/HelmJobRunning.md`
 
+mod charts;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -37,7 +39,13 @@ use crate::facts::{Condition, Job, Listed, Observation};
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Upgrades,
     moments: &[Moment::Start, Moment::Handover],
-    reads: &[SourceId::UpgradePlans, SourceId::Jobs],
+    reads: &[
+        SourceId::UpgradePlans,
+        SourceId::Jobs,
+        SourceId::DaemonSets,
+        SourceId::ValidatingWebhooks,
+        SourceId::MutatingWebhooks,
+    ],
     reasons: &[
         Reason::UpgradeApplying,
         Reason::UpgradePending,
@@ -48,7 +56,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no system-upgrade-controller plan is upgrading a node and no chart is being installed",
     check,
-    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), unused_at: charts::unused_at, ..Options::DEFAULT },
 };
 
 /// The nodes that have a Job of their own.
@@ -156,7 +164,7 @@ fn is_of(job: &Job, plan: &Plan) -> bool {
         && plan.metadata.namespace == job.metadata.namespace
 }
 
-fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
+fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
     let name = job.metadata.full_name();
     let label = |key: &str| job.metadata.labels.get(key).map(String::as_str);
     let owner = plans.iter().find(|plan| is_upgrade && is_of(job, plan));
@@ -186,7 +194,13 @@ fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade
         }
         (Reason::UpgradeApplying, format!("Job {name} of upgrade plan {plan} is upgrading {node}"))
     } else {
-        let chart = label(LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
+        let chart = label(Job::LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
+        if charts::is_stuck_application(draft, input, job, chart) {
+            let message =
+                format!("Job {name} for chart {chart} has not finished in over an hour; runs do not wait for it");
+            draft.push(Problem::warn(Reason::HelmJobRunning, message, evidence).since(job.started));
+            return;
+        }
         (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
     };
     let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| input.facts.is_away(node, input.settings));
@@ -200,8 +214,6 @@ fn check_job(draft: &mut Draft<'_>, input: &GateInput<'_>, job: &Job, is_upgrade
 const UPGRADE_LABELS: &str = "upgrade.cattle.io/";
 const LABEL_PLAN: &str = "upgrade.cattle.io/plan";
 const LABEL_NODE: &str = "upgrade.cattle.io/node";
-/// The label that helm-controller sets on its Jobs.
-const LABEL_CHART: &str = "helmcharts.helm.cattle.io/chart";
 /// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
 const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 
@@ -216,7 +228,8 @@ pub(crate) fn resembles_upgrade_job(job: &Job, plans: &Listed<Plan>) -> bool {
 }
 
 pub(crate) fn resembles_helm_job(job: &Job) -> bool {
-    job.metadata.labels.contains_key(LABEL_CHART) || HELM_NAMES.iter().any(|name| job.metadata.name.starts_with(name))
+    job.metadata.labels.contains_key(Job::LABEL_CHART)
+        || HELM_NAMES.iter().any(|name| job.metadata.name.starts_with(name))
 }
 
 fn chart_of(job: &str) -> &str {

@@ -367,8 +367,62 @@ const SOURCES: &[Row] = &[
     when("Jobs are built in").input(|c| c.facts.jobs = absent()).is_unknown(ObservationFailed, ""),
 ];
 
+/// Adds a Job that has tried to install a chart into `shop` for two hours. Later variables replace that namespace.
+fn stuck<'a>(world: &'a mut World, chart: &str, variables: &[(&str, &str)]) -> &'a mut Value {
+    let name = format!("helm-install-{chart}");
+    let variables = [("TARGET_NAMESPACE", "shop")].iter().chain(variables);
+    let env: Value = variables.map(|(name, value)| json!({"name": name, "value": value})).collect();
+
+    let mut job = job("kube-system", &name, json!({"helmcharts.helm.cattle.io/chart": chart}));
+    job["spec"]["template"] = json!({"spec": {"containers": [{"name": "helm", "env": env}]}});
+    job["status"] = json!({"active": 1, "startTime": ago(7200)});
+    world.of(Jobs).push(job);
+    world.named(Jobs, &name)
+}
+
+const STUCK: &[Row] = &[
+    when("an application's chart is stuck")
+        .cluster(|w| _ = stuck(w, "recipes", &[]))
+        .warns(HelmJobRunning, "for chart recipes has not finished in over an hour"),
+    when("it is still stuck at the hand-over")
+        .cluster(|w| _ = stuck(w, "recipes", &[("TIMEOUT", "10m0s")]))
+        .input(handover)
+        .warns(HelmJobRunning, ""),
+];
+
+#[test]
+fn a_chart_blocks_unless_it_is_a_stuck_application() {
+    let rows: [(&str, fn(&mut World)); 9] = [
+        ("recent", |w| stuck(w, "recipes", &[])["status"]["startTime"] = json!(ago(3600))),
+        ("a long timeout", |w| _ = stuck(w, "recipes", &[("TIMEOUT", "1h0m0s")])),
+        ("bootstrap", |w| _ = stuck(w, "recipes", &[("BOOTSTRAP", "true")])),
+        ("an unknown namespace", |w| _ = stuck(w, "recipes", &[("TARGET_NAMESPACE", "")])),
+        ("maint's namespace", |w| _ = stuck(w, "recipes", &[("TARGET_NAMESPACE", "maint")])),
+        ("a component's namespace", |w| _ = stuck(w, "recipes", &[("TARGET_NAMESPACE", "flux-system")])),
+        ("a component's name", |w| _ = stuck(w, "ingress-nginx", &[])),
+        ("a DaemonSet", |w| {
+            stuck(w, "recipes", &[]);
+            w.of(DaemonSets).push(daemon_set("agent"));
+        }),
+        ("a webhook", |w| {
+            stuck(w, "recipes", &[]);
+            w.of(ValidatingWebhooks).push(json!({"metadata": {"name": "guard"}, "webhooks": [{
+                "name": "guard.example.com", "failurePolicy": "Fail",
+                "clientConfig": {"service": {"namespace": "shop", "name": "guard"}},
+                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],
+            }]}));
+        }),
+    ];
+    for (name, change) in rows {
+        let mut world = idle();
+        change(&mut world);
+        let finding = world.case().evaluate(&GATE);
+        assert_eq!((finding.status, finding.reason), (Block, HelmJobRunning), "{name}: {}", finding.message);
+    }
+}
+
 pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(idle, &[HEALTHY, UNHEALTHY, UNKNOWN, SOURCES].concat())]
+    vec![Table::new(idle, &[HEALTHY, UNHEALTHY, UNKNOWN, SOURCES, STUCK].concat())]
 }
 
 #[test]
