@@ -2,7 +2,7 @@
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Adoption, Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
-use crate::api::SourceId;
+use crate::api::{Denial, SourceId};
 
 /// A ReplicaSet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl ReplicaSet {
 
     /// Whether it cannot create pods for lack of quota, which the deletion of one of them frees.
     pub fn exceeds_quota(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| failure.contains("exceeded quota"))
+        self.failure.as_ref().is_some_and(|failure| Denial::Quota.matches(failure))
     }
 
     /// Whether its status counts all desired pods as Ready.

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::plan::Plan;
 use super::warnings::{Warning, name_of};
+use crate::api::Denial;
 use crate::facts::Pod;
 use crate::text::{count, excerpt};
 
@@ -14,13 +15,6 @@ use crate::text::{count, excerpt};
 const MAX_WORKLOADS: usize = 200;
 /// The fields that the scheduler and the API server set, and that a new pod may not have.
 const ASSIGNED: [&str; 5] = ["nodeName", "priority", "preemptionPolicy", "overhead", "ephemeralContainers"];
-/// Parts of the message of a denial by admission.
-const DENIED: [&str; 4] = ["is forbidden: ", "denied the request", "denied request", "failed calling webhook"];
-/// Parts of those messages that say nothing new about the replacement: the pod itself still uses the quota, or the plan has
-/// its own warning.
-const IRRELEVANT: [&str; 3] = ["exceeded quota", "PodSecurity", "no endpoints available"];
-/// A part of the message for a user who may not create the pod. Admission has not seen it then.
-const NOT_PERMITTED: &str = "cannot create resource";
 
 /// What the dry run of one replacement has shown.
 #[derive(Debug)]
@@ -76,16 +70,16 @@ pub fn replacement(pod: &Value) -> Value {
 
 /// Interprets the message with which the API server has rejected that dry run.
 pub fn rejected(pod: &Pod, message: &str) -> Trial {
-    let has_any = |parts: &[&str]| parts.iter().any(|part| message.contains(part));
-    if !has_any(&DENIED) || message.contains(NOT_PERMITTED) {
-        return Trial::Unknown;
-    }
-    if has_any(&IRRELEVANT) {
-        return Trial::Passed;
+    match Denial::of(message) {
+        None | Some(Denial::MayNotCreate | Denial::MayNotImpersonate) => return Trial::Unknown,
+        // These say nothing new: the pod itself still uses the quota, or the plan has its own warning.
+        Some(Denial::Quota | Denial::PodSecurity | Denial::WebhookFailed { lacks_endpoints: true }) => {
+            return Trial::Passed;
+        }
+        Some(_) => {}
     }
 
-    let cause = message.split_once("is forbidden: ").map_or(message, |(_, cause)| cause);
-    let (name, cause) = (name_of(pod), excerpt(cause));
+    let (name, cause) = (name_of(pod), excerpt(Denial::cause(message)));
     Trial::Refused(Warning::new(format!(
         "{name} may not start again, because the API server refuses a copy of its pod: {cause}"
     )))

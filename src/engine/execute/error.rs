@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use maint_core::api::Denial;
+
 use crate::client::api::RequestError;
 
 /// Why a write failed or has an unknown result. Writes are not retried directly. The reconciler reads the cluster again
@@ -95,7 +97,7 @@ impl WriteError {
 
     /// Whether a ValidatingAdmissionPolicy denied the request. Only the message tells this from a denial by RBAC.
     pub fn is_policy_denial(&self) -> bool {
-        self.rejection().is_some_and(|message| message.contains("ValidatingAdmissionPolicy '"))
+        matches!(self.rejection().and_then(Denial::of), Some(Denial::Policy { .. }))
     }
 
     /// Converts the error for a read, which cannot have changed anything.
@@ -118,8 +120,8 @@ impl WriteError {
             404 => Self::NotFound(message),
             409 => Self::Conflict(message),
             429 => Self::Refused(message),
-            500 if message.contains("more than one PodDisruptionBudget") => Self::Refused(message),
-            _ if message.contains("denied the request") => Self::Refused(message),
+            500 if Denial::OverlappingBudgets.matches(&message) => Self::Refused(message),
+            _ if Denial::Webhook.matches(&message) => Self::Refused(message),
             400 | 415 | 422 => Self::Invalid(message),
             _ => Self::Server(format!("{code}: {message}")),
         }

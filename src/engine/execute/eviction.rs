@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::PostParams;
+use maint_core::api::Denial;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
 use serde_json::{Value, json};
@@ -122,7 +123,7 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
             EvictionResponse::Accepted
         };
     }
-    if reply.code >= 400 && is_admission_denial(&status.message) {
+    if reply.code >= 400 && matches!(Denial::of(&status.message), Some(Denial::Webhook | Denial::Policy { .. })) {
         return EvictionResponse::WebhookDenied { message: message() };
     }
     let details = status.details.as_ref();
@@ -146,20 +147,12 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
             EvictionResponse::RefusedByBudget { budget: name, message: message(), retry_after_seconds }
         }
         403 => EvictionResponse::Forbidden { message: message() },
-        500 if message().contains("more than one PodDisruptionBudget") => {
-            EvictionResponse::TwoBudgets { message: message() }
-        }
+        500 if Denial::OverlappingBudgets.matches(&message()) => EvictionResponse::TwoBudgets { message: message() },
         400 | 405 | 406 | 413 | 415 | 422 => EvictionResponse::Invalid { message: message() },
         // A 401 can mean that the token is being renewed or that the API server cannot check it right now.
         401 | 500..=599 => EvictionResponse::Transient { message: format!("HTTP {}: {}", reply.code, message()) },
         code => EvictionResponse::Unknown { message: format!("HTTP {code}: {}", message()) },
     }
-}
-
-/// Whether admission denied the request. The message of a ValidatingAdmissionPolicy omits the word "the".
-fn is_admission_denial(message: &str) -> bool {
-    message.contains("denied the request")
-        || (message.contains("ValidatingAdmissionPolicy") && message.contains("denied request"))
 }
 
 /// Extracts the budget name from a cause.

@@ -3,6 +3,7 @@
 use k8s_openapi::api::authorization::v1::SubjectAccessReview;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ListParams, PostParams};
+use maint_core::api::Denial;
 use maint_core::api::names::LABEL_OWN_PODS;
 use maint_core::config::Settings;
 use maint_core::facts::Observation;
@@ -15,11 +16,6 @@ use super::inspect::impersonating;
 use crate::client::api::{self, ApiRequest};
 use crate::execute::{WriteError, preflight_pod};
 use crate::serve::own_image::image_of;
-
-/// Text in the API server's message that distinguishes an RBAC denial from an admission denial.
-const DENIED_BY_RBAC: &str = "cannot create resource";
-/// The same for a caller that may not act as another user.
-const DENIED_IMPERSONATION: &str = "cannot impersonate";
 
 impl Requests {
     /// Creates the pod as a dry run, as the service, because maint's admission policies apply only to it. A caller that
@@ -44,7 +40,7 @@ impl Requests {
         let response = async { self.calls.call(impersonating(request, &service)?).await };
         self.observation(match response.await {
             Ok(_) => Ok(true),
-            Err(error) if error.rejection().is_some_and(|why| !why.contains(DENIED_IMPERSONATION)) => Ok(false),
+            Err(error) if error.rejection().is_some_and(|why| !Denial::MayNotImpersonate.matches(why)) => Ok(false),
             Err(error) => Err(error),
         })
     }
@@ -75,7 +71,7 @@ impl Requests {
         if let Some(user) = &service {
             match self.calls.call(impersonating(request.clone(), user)?).await {
                 Ok(_) => return Ok(DryRun::Accepted),
-                Err(WriteError::Forbidden(why)) if why.contains(DENIED_IMPERSONATION) => {
+                Err(WriteError::Forbidden(why)) if Denial::MayNotImpersonate.matches(&why) => {
                     // Only the policies decide about this pod, so another identity would show nothing.
                     if *pod == Preflight::Host && !is_about_service(&why) {
                         return Ok(DryRun::NotPermitted);
@@ -86,7 +82,7 @@ impl Requests {
         }
 
         if let Err(error) = self.calls.call(request).await {
-            let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
+            let applies = error.rejection().filter(|why| !Denial::MayNotCreate.matches(why) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
         }
         let Some(user) = &service else { return Ok(DryRun::Accepted) };

@@ -7,7 +7,7 @@ use k8s_openapi::api::authorization::v1::{SelfSubjectAccessReview, SubjectAccess
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{GetParams, PostParams};
 use kube::core::Request;
-use maint_core::api::{crds, names};
+use maint_core::api::{Denial, crds, names};
 use maint_core::facts::{FailureKind, Observation};
 use maint_core::setup::doctor::Access;
 use maint_core::setup::rbac::Account;
@@ -80,7 +80,7 @@ impl Requests {
         };
         self.observation(match response.await {
             Ok(_) | Err(WriteError::NotFound(_)) => Ok(true),
-            Err(WriteError::Forbidden(why)) if !why.contains("cannot impersonate") => Ok(false),
+            Err(WriteError::Forbidden(why)) if !Denial::MayNotImpersonate.matches(&why) => Ok(false),
             Err(error) => Err(error),
         })
     }

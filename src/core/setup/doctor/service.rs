@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{CheckResult, Family, FamilyId, Input, Live, read};
-use crate::api::{CRD_REMEDY, Reason, SourceId, Status, crds, names};
+use crate::api::{CRD_REMEDY, Denial, Reason, SourceId, Status, crds, names};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::health::ProblemKind;
 use crate::kured::queries_any_installation;
@@ -78,7 +78,9 @@ fn check_policy(
             (format!("{policy} does not confine {account}, so {risk}"), remedy.to_owned())
         }
         // A rejected credential has the same kind.
-        Observation::Failed { kind: FailureKind::Forbidden, detail, .. } if detail.contains("cannot impersonate") => {
+        Observation::Failed { kind: FailureKind::Forbidden, detail, .. }
+            if Denial::MayNotImpersonate.matches(detail) =>
+        {
             return Some(CheckResult::not_applicable(format!(
                 "{policy} was not checked: you may not impersonate {account}"
             )));

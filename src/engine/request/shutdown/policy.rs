@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, RoleBinding};
 use kube::api::{GetParams, PostParams};
 use kube::core::Request;
+use maint_core::api::Denial;
 use maint_core::api::names::{self, SHUTDOWN_POLICY};
 use maint_core::jiff::Timestamp;
 use maint_core::shutdown::Grant;
@@ -15,9 +16,6 @@ use serde_json::{Value, json};
 use super::Shutdowns;
 use crate::client::api;
 use crate::execute::{WriteError, shutdown_policy};
-
-/// A part of the denial by a policy whose parameter the API server does not find.
-const NO_PARAMETER: &str = "no params found";
 
 /// What a dry run shows of the shutdown's policy.
 pub(super) enum PolicyEffect {
@@ -114,7 +112,9 @@ impl Shutdowns<'_> {
         };
         match error.rejection().filter(|message| message.contains(SHUTDOWN_POLICY)) {
             Some(denial) if denial.contains(&since.to_string()) => Ok(PolicyEffect::Blocks),
-            Some(denial) if denial.contains(NO_PARAMETER) => Ok(PolicyEffect::LacksParameter),
+            Some(denial) if Denial::of(denial) == Some(Denial::Policy { lacks_parameter: true }) => {
+                Ok(PolicyEffect::LacksParameter)
+            }
             // An API server can still have the policy of an earlier command, so this is tried again.
             Some(denial) => Err(WriteError::Server(denial.to_owned())),
             None => Err(error),
