@@ -10,40 +10,50 @@
 #[cfg(test)]
 extern crate self as maint_core;
 
+// Names and settings.
 pub mod api;
 pub mod command;
 pub mod config;
+pub mod meta;
+pub mod mutants;
+pub mod text;
+
+// Facts about the cluster and its hosts.
+pub mod facts;
+pub mod host;
+pub mod matrix;
+mod working;
+
+// Rules that judge the facts.
 pub mod cordon;
 pub mod drain;
-pub mod dump;
 pub mod election;
-pub mod facts;
 pub mod gates;
-pub mod health;
-pub mod history;
-pub mod host;
 mod host_data;
 pub mod kured;
-pub mod matrix;
-pub mod meta;
-pub mod monitor;
-pub mod mutants;
 mod notification;
-pub mod post_check;
-pub mod preview;
-pub mod report;
-pub mod run;
 pub mod scheduling;
-pub mod setup;
-pub mod shutdown;
-pub mod state;
 pub mod stop;
-#[cfg(test)]
-mod testing;
-pub mod text;
 pub mod trust;
 pub mod windows;
-mod working;
+
+// Procedures, with their stored state and their previews.
+pub mod monitor;
+pub mod post_check;
+pub mod preview;
+pub mod run;
+pub mod shutdown;
+pub mod state;
+
+// Reporting and setup.
+pub mod dump;
+pub mod health;
+pub mod history;
+pub mod report;
+pub mod setup;
+
+#[cfg(test)]
+mod testing;
 
 /// The workspace's time library. Kubernetes timestamps decode into its types.
 pub use jiff;

@@ -17,6 +17,8 @@ pub(crate) use evidence::{Observed, add_missing};
 pub(crate) const EXTENDED: &str = "the deadline was extended to read the workloads: ";
 /// The start of the warning about a grant that is not closed in time.
 pub(crate) const GRANT_STILL_OPEN: &str = "kured could still act on its grant ";
+/// The start of the warnings about a cordon that a rollback leaves.
+pub(crate) const STAYS_CORDONED: &str = "the node stays cordoned";
 /// The end of the message about a workload whose state is unknown.
 pub(crate) const UNREAD: &str = "may not have recovered: its pods or controllers cannot be read";
 /// The start of the timeline entry that is written together with `surges`.
@@ -61,6 +63,11 @@ pub(crate) fn was_deadline_extended(status: &MaintenanceStatus) -> bool {
 /// Stands in for the reason of the notification about an open grant.
 pub(crate) fn has_warned_of_open_grant(status: &MaintenanceStatus) -> bool {
     status.warnings.iter().any(|warning| warning.starts_with(GRANT_STILL_OPEN))
+}
+
+/// Whether a warning ceases to be true when the node is uncordoned.
+pub(crate) fn is_about_remaining_cordon(warning: &str) -> bool {
+    warning.starts_with(STAYS_CORDONED)
 }
 
 /// Whether the current phase has written `surges`. No field can say so, because this detects a CRD that drops fields.

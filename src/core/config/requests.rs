@@ -30,12 +30,7 @@ impl RequestSettings {
         *self == Self::default()
     }
 
-    /// Whether maint requests reboots by itself.
-    pub fn has_trigger(&self) -> bool {
-        self.reboot_required || self.has_trigger_without_file()
-    }
-
-    /// Whether it does so even if nothing on the nodes writes a file.
+    /// Whether maint requests reboots by itself even if nothing on the nodes writes a file.
     pub fn has_trigger_without_file(&self) -> bool {
         self.max_uptime.is_some() || !self.conditions.is_empty() || !self.labels.is_empty()
     }

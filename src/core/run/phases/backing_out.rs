@@ -8,6 +8,7 @@
 
 use std::ops::ControlFlow::Continue;
 
+use crate::api::stored_text::{STAYS_CORDONED, is_about_remaining_cordon};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
@@ -22,8 +23,6 @@ use crate::{command, const_code};
 
 /// Prefix of the status message while a halt pauses the rollback.
 const HALTED: &str = "waiting for unhalt or cancel: ";
-/// Prefix of the warnings about a cordon that the rollback leaves.
-const STAYS_CORDONED: &str = "the node stays cordoned";
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = match run.target() {
@@ -93,7 +92,7 @@ fn finish(run: &mut Run<'_>, node: Option<&Node>) -> Next {
     }
     if node.is_some_and(|node| !node.unschedulable) {
         // A user may have uncordoned it while the rollback waited for the workloads.
-        run.status.warnings.retain(|warning| !warning.starts_with(STAYS_CORDONED));
+        run.status.warnings.retain(|warning| !is_about_remaining_cordon(warning));
         if outcome == Outcome::NodeOnHold {
             run.status.cordon_off_at = Some(Time::from(run.input.now));
         }
