@@ -8,8 +8,10 @@ metadata:
   name: k3s
   namespace: system-upgrade
 spec:
-  # Set this to a release of the minor version that the nodes run.
-  version: vX.Y.Z+k3s1
+  # Set the minor version that the nodes run, to get each of its patch releases. Do not use `stable` or `latest`.
+  channel: https://update.k3s.io/v1-release/channels/vX.Y
+  # Or pin one release of that minor version. It takes precedence over the channel.
+  # version: vX.Y.Z+k3s1
   concurrency: 1
   nodeSelector:
     matchLabels:

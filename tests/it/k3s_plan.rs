@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::Command;
+use std::process::{Command, Output};
 
 use serde_json::Value;
 
@@ -20,6 +20,19 @@ fn program(version: &str) -> String {
     }
 }
 
+/// Runs the script on the files `installed` and `release` of a directory. `tools` defines shell functions for it.
+fn run(path: &str, tools: &str) -> Output {
+    let [installed, release] = ["installed", "release"].map(|name| format!("{path}/{name}"));
+    for file in [&installed, &release] {
+        fs::set_permissions(file, fs::Permissions::from_mode(0o755)).expect("executable");
+    }
+
+    let plan = plan();
+    let script = plan["spec"]["upgrade"]["args"][0].as_str().expect("a script");
+    let script = script.replace("/host/usr/local/bin/k3s", &installed).replace("/opt/k3s", &release);
+    Command::new("sh").args(["-ec", &format!("{tools}{script}")]).output().expect("it ran")
+}
+
 #[test]
 fn only_a_patch_release_is_installed() {
     let rows = [
@@ -33,18 +46,11 @@ fn only_a_patch_release_is_installed() {
         ("v1.34.5+k3s1", "", Err("cannot read both versions")),
         ("", "v1.34.5+k3s1", Err("cannot read both versions")),
     ];
-    let plan = plan();
     for (old, new, installs) in rows {
         let (is_installed, refusal) = (installs == Ok(true), installs.err());
         let (_folder, path) = folder(&[("installed", &program(old)), ("release", &program(new))]);
-        let [installed, release] = ["installed", "release"].map(|name| format!("{path}/{name}"));
-        for file in [&installed, &release] {
-            fs::set_permissions(file, fs::Permissions::from_mode(0o755)).expect("executable");
-        }
-
-        let script = plan["spec"]["upgrade"]["args"][0].as_str().expect("a script");
-        let script = script.replace("/host/usr/local/bin/k3s", &installed).replace("/opt/k3s", &release);
-        let output = Command::new("sh").args(["-ec", &script]).output().expect("it ran");
+        let installed = format!("{path}/installed");
+        let output = run(&path, "");
 
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(
@@ -53,6 +59,26 @@ fn only_a_patch_release_is_installed() {
         );
         assert_eq!(fs::read_to_string(&installed).expect("read"), program(if is_installed { new } else { old }));
         assert_eq!(fs::read_to_string(format!("{installed}.previous")).ok(), is_installed.then(|| program(old)));
+    }
+}
+
+#[test]
+fn the_selinux_label_is_set_before_the_program_is_replaced() {
+    const LABEL: &str = "system_u:object_r:container_runtime_exec_t:s0";
+    let (old, new) = (program("v1.34.4+k3s1"), program("v1.34.5+k3s1"));
+    // The exit codes of getfilecon and setfilecon. The first fails on a host without SELinux.
+    for (get, set, is_installed) in [(0, 0, true), (0, 1, false), (1, 1, true)] {
+        let (_folder, path) = folder(&[("installed", &old), ("release", &new)]);
+        let tools = format!(
+            "getfilecon() {{ printf '%s\\t{LABEL}\\n' \"$1\"; return {get}; }}\n\
+             setfilecon() {{ echo \"set $*\"; return {set}; }}\n"
+        );
+        let output = run(&path, &tools);
+
+        let is_labeled = String::from_utf8_lossy(&output.stdout).contains(&format!("set {LABEL} {path}/installed.new"));
+        assert_eq!((output.status.success(), is_labeled), (is_installed, get == 0), "{output:?}");
+        let installed = fs::read_to_string(format!("{path}/installed")).expect("read");
+        assert_eq!(&installed, if is_installed { &new } else { &old });
     }
 }
 
