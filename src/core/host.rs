@@ -23,6 +23,9 @@ const ON_DEMAND_UNITS: [&str; 3] = ["rpc-statd.service", "open-iscsi.service", "
 /// The file with which Debian, Ubuntu and others show that an update needs a reboot.
 pub const REBOOT_REQUIRED: &str = "/var/run/reboot-required";
 
+/// The start of the names of the pods that examine a host between runs. Those of a run have its name before `host`.
+pub(crate) const POD_PREFIX: &str = "maint-host-";
+
 /// Where distributions and storage systems keep their data by default.
 pub const DEFAULT_DATA_PATHS: [&str; 11] = [
     "/opt/local-path-provisioner",

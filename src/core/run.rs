@@ -101,6 +101,7 @@ pub use record::api_outage::{OngoingOutage, OutageNotices, RunInFlight};
 pub use state::placement::declines_lease;
 pub use steps::canary::CANARY_REASONS;
 pub(crate) use steps::host::examined::Examined;
+pub(crate) use steps::host::removable::unused_mounts;
 pub(crate) use steps::host::storage::{READS as MOUNT_READS, needed_mounts};
 pub use steps::pre_pull::PULL_SECONDS;
 pub use steps::preflight::image::PodImage;

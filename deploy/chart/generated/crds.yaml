@@ -1470,17 +1470,32 @@ spec:
                             nullable: true
                             type: integer
                         type: object
+                      removable:
+                        description: >-
+                          Those of them that fstab lists, except the root and those that a default data
+                          path links to.
+                        items:
+                          type: string
+                        type: array
                       shares:
                         additionalProperties:
                           type: string
                         description: >-
-                          Those of them that are network shares, each with a digest of its server and
-                          directory.
+                          Those of the mounts that are network shares, each with a digest of its server
+                          and directory.
                         type: object
                       starting:
                         description: The units that are starting, or wait for their start.
                         items:
                           type: string
+                        type: array
+                      unmounted:
+                        description: >-
+                          The paths that fstab or a mount unit lists and that are not in `mounts`. Absent
+                          if they are not all known.
+                        items:
+                          type: string
+                        nullable: true
                         type: array
                       unsupported:
                         description: >-
@@ -1570,17 +1585,32 @@ spec:
                             nullable: true
                             type: integer
                         type: object
+                      removable:
+                        description: >-
+                          Those of them that fstab lists, except the root and those that a default data
+                          path links to.
+                        items:
+                          type: string
+                        type: array
                       shares:
                         additionalProperties:
                           type: string
                         description: >-
-                          Those of them that are network shares, each with a digest of its server and
-                          directory.
+                          Those of the mounts that are network shares, each with a digest of its server
+                          and directory.
                         type: object
                       starting:
                         description: The units that are starting, or wait for their start.
                         items:
                           type: string
+                        type: array
+                      unmounted:
+                        description: >-
+                          The paths that fstab or a mount unit lists and that are not in `mounts`. Absent
+                          if they are not all known.
+                        items:
+                          type: string
+                        nullable: true
                         type: array
                       unsupported:
                         description: >-
@@ -1607,8 +1637,8 @@ spec:
                     type: integer
                   needed:
                     description: >-
-                      The mounts in `before.manual` that may hold data of the cluster. They must
-                      return like those of fstab.
+                      The mounts that may hold data of the cluster. They must return even if a boot
+                      does not mount them.
                     items:
                       type: string
                     type: array
@@ -1627,6 +1657,11 @@ spec:
                     description: When that examination started. Absent once it has ended.
                     nullable: true
                     type: string
+                  unused:
+                    description: The mounts in `before.removable` that are known to hold no data of the cluster.
+                    items:
+                      type: string
+                    type: array
                 type: object
               incidents:
                 description: API outages and failures of other nodes during the run.

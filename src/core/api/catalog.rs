@@ -116,7 +116,7 @@ macro_rules! reason_table {
         PackageManagerRunning: Target, Perhaps, Exemptible, [], "the package manager to finish";
         /// A file system is no longer mounted.
         HostMountMissing: Target, Perhaps, Exemptible, [],
-            "the disk or share to be mounted again (see `findmnt --verify` on the node)";
+            "the disk or share to be mounted again (see `findmnt --verify` on the node), or to leave fstab if unused";
         /// A file system has become read-only.
         HostMountReadOnly: Target, No, Exemptible, [],
             "the file system to be checked and mounted writable (see `dmesg` on the node)";

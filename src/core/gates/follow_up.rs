@@ -31,6 +31,10 @@ pub const fn is_due(source: SourceId, round: usize) -> bool {
     }
 }
 
+fn has_examined_between_runs(pod: &Pod) -> bool {
+    pod.is_finished() && pod.metadata.name.starts_with(crate::host::POD_PREFIX)
+}
+
 const fn is_read_last(source: SourceId) -> bool {
     matches!(
         source,
@@ -74,6 +78,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         // A local volume can be on a disk that no boot mounts, even while no pod uses it.
         SourceId::PersistentVolumes if facts.maintenances.valid().any(examines_before_start) => everything(),
+        SourceId::PersistentVolumes if facts.action_pods.valid().any(has_examined_between_runs) => everything(),
         SourceId::PersistentVolumes
             if checks_remote_clients(facts, settings)
                 && facts.other_pods.valid().any(|pod| !pod.placement.claims.is_empty()) =>

@@ -2,8 +2,9 @@
 //!
 //! Checks:
 //! - Cordoned and handover, if the scope reboots: no blocking shutdown inhibitor, and no package manager with its lock.
-//! - Verify: each mount that was there is back and as writable as before. One that a boot does not mount and that holds
-//!   no data of the cluster only warns. A unit that storage needs is active again, and any other one warns if it has
+//! - Verify: each mount that was there is back and as writable as before. One that holds no data of the cluster only
+//!   warns if a boot does not mount it, or if it was removed from fstab.
+//!   A unit that storage needs is active again, and any other one warns if it has
 //!   failed. A newer kernel than the one that runs warns, and so does an automount that has lost its device.
 //!
 //! Why: a node is Ready without its data disk, and a pod that starts there writes to the empty directory beneath it.
@@ -166,13 +167,19 @@ fn is_optional(host: &HostStatus, before: &HostReport, path: &String) -> bool {
     before.manual.contains(path) && !host.needed.contains(path)
 }
 
+/// Whether a lost mount is known to have been removed from fstab, and to hold no data of the cluster.
+fn is_removed(host: &HostStatus, after: &HostReport, path: &String) -> bool {
+    host.unused.contains(path) && after.unmounted.as_ref().is_some_and(|listed| !listed.contains(path))
+}
+
 fn missing(node: &str, path: &str) -> (String, Evidence) {
     (format!("{path} is no longer mounted on node {node}"), state_of("Mount", path, "missing", "mounted"))
 }
 
 fn compare_mounts(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
     mutant!(IgnoresLostMount => return);
-    for path in lost_mounts(before, after).filter(|path| !is_optional(host, before, path)) {
+    let must_return = |path: &&String| !is_optional(host, before, path) && !is_removed(host, after, path);
+    for path in lost_mounts(before, after).filter(must_return) {
         let (message, evidence) = missing(node, path);
         draft.block(Reason::HostMountMissing, message, evidence);
     }
@@ -227,9 +234,13 @@ pub(crate) fn warnings(
     after: &HostReport,
 ) -> Vec<(Reason, String, Evidence)> {
     let mut found = Vec::new();
-    for path in lost_mounts(before, after).filter(|path| is_optional(host, before, path)) {
+    for path in lost_mounts(before, after) {
         let (message, evidence) = missing(node, path);
-        found.push((Reason::HostMountMissing, message, evidence));
+        if is_optional(host, before, path) {
+            found.push((Reason::HostMountMissing, message, evidence));
+        } else if is_removed(host, after, path) {
+            found.push((Reason::HostMountMissing, format!("{message}, and fstab no longer lists it"), evidence));
+        }
     }
     for path in after.without_device.iter().filter(|path| !before.without_device.contains(path)) {
         let message = format!("the device of the automount {path} no longer exists on node {node}");

@@ -13,13 +13,11 @@ use crate::api::{HostRecord, HostRecords, RebootFile, ReportKind, Shutdown, Sour
 use crate::config::Mode;
 use crate::facts::{Metadata, Node, Observation, Pod};
 use crate::gates::host::{has_lost_storage, why_not_between_runs};
-use crate::host::{is_storage_unit, overlaps};
-use crate::run::{Examined, MOUNT_READS, is_verified, needed_mounts};
+use crate::host::{POD_PREFIX, is_storage_unit, overlaps};
+use crate::run::{Examined, MOUNT_READS, is_verified, needed_mounts, unused_mounts};
 use crate::scheduling::requests::reboot_file;
 use crate::text::hash;
 
-/// The start of the names of the pods. Those of a run have its name before `host`.
-const POD_PREFIX: &str = "maint-host-";
 /// The age at which a report is renewed, so that it has the disks that were added or removed since.
 const RENEW_SECONDS: i64 = 86_400;
 /// The pause before an examination is repeated. It doubles each time.
@@ -267,13 +265,22 @@ impl<'a> Context<'a> {
         if let Some(before) = status.before.as_ref().filter(|before| before.boot_id != report.boot_id && !is_settled) {
             status.retries = if has_lost_storage(before, &report) { status.retries.saturating_add(1) } else { 0 };
             status.needed = self.needed(&before.manual, &status.needed, node);
+            status.unused = self.unused(&status.unused, node);
             status.after = Some(report);
             return;
         }
 
         let known = if self.shutdown.is_some() { &status.needed[..] } else { &[] };
         status.needed = self.needed(&report.manual, known, node);
+        // During a shutdown, the absence of a pod does not show that its disk has become unused.
+        status.unused = self.unused(if self.shutdown.is_some() { &status.unused } else { &report.removable }, node);
         (status.before, status.after) = (Some(report), None);
+    }
+
+    /// Those of the mounts that are known to hold no data, also of a pod that a shutdown has stopped.
+    fn unused(&self, mounts: &[String], node: &Node) -> Vec<String> {
+        let needed = self.needed(mounts, &[], node);
+        unused_mounts(mounts, self.input.facts, node).into_iter().filter(|mount| !needed.contains(mount)).collect()
     }
 
     /// Those of the mounts that are `known` to hold data, or that a pod uses. One that a shutdown has stopped is in its record.

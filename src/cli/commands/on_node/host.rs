@@ -91,26 +91,31 @@ fn file_names(directory: &str) -> Vec<String> {
 fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
     let table = if Path::new(FSTAB).try_exists()? { read(FSTAB)? } else { String::new() };
     let mut configured = mount_units();
+    let mut in_fstab = BTreeSet::new();
     for entry in mounts::fstab(&table) {
         let point = resolved(entry.point);
         if entry.automounted_device.is_some_and(|device| !Path::new(&device).exists()) {
             report.without_device.push(point.clone());
         }
         report.shares.extend(entry.automounted_share.map(|share| (point.clone(), share)));
+        in_fstab.insert(point.clone());
         *configured.entry(point).or_default() |= entry.is_mounted_at_boot;
     }
     mounts::add(&read("/proc/1/mountinfo")?, &configured, report);
+    mounts::add_listed(&in_fstab, &configured, report);
+
     require_linked_mounts(&DEFAULT_DATA_PATHS, &mut report.manual);
+    require_linked_mounts(&DEFAULT_DATA_PATHS, &mut report.removable);
     Ok(())
 }
 
-/// Removes from `manual` the mounts to which one of these paths leads through a symbolic link, so that they must return.
+/// Removes the mounts to which one of these paths leads through a symbolic link, so that they must return.
 /// The service compares the other paths with the mount points itself, but it cannot follow a link.
-fn require_linked_mounts(data_paths: &[&str], manual: &mut Vec<String>) {
+fn require_linked_mounts(data_paths: &[&str], mounts: &mut Vec<String>) {
     for path in data_paths {
         let real = resolved((*path).to_owned());
         if real != *path {
-            manual.retain(|mount| !Path::new(&real).starts_with(mount));
+            mounts.retain(|mount| !Path::new(&real).starts_with(mount));
         }
     }
 }

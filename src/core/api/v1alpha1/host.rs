@@ -35,9 +35,12 @@ pub struct HostStatus {
     /// The last report after the node returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<HostReport>,
-    /// The mounts in `before.manual` that may hold data of the cluster. They must return like those of fstab.
+    /// The mounts that may hold data of the cluster. They must return even if a boot does not mount them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub needed: Vec<String>,
+    /// The mounts in `before.removable` that are known to hold no data of the cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unused: Vec<String>,
     /// How often the action was repeated because the host was busy.
     pub retries: i64,
     /// The installed kernel that this run or an earlier one has warned of.
@@ -79,7 +82,13 @@ pub struct HostReport {
     /// Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub manual: Vec<String>,
-    /// Those of them that are network shares, each with a digest of its server and directory.
+    /// Those of them that fstab lists, except the root and those that a default data path links to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removable: Vec<String>,
+    /// The paths that fstab or a mount unit lists and that are not in `mounts`. Absent if they are not all known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unmounted: Option<Vec<String>>,
+    /// Those of the mounts that are network shares, each with a digest of its server and directory.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shares: BTreeMap<String, String>,
     /// Whether the kubelet delays a shutdown of the host in order to end its pods.
@@ -143,18 +152,24 @@ impl HostReport {
             &mut self.mounts,
             &mut self.read_only,
             &mut self.manual,
+            &mut self.removable,
             &mut self.without_device,
             &mut self.active,
             &mut self.starting,
             &mut self.failed,
         ];
         let texts = [&mut self.boot_id, &mut self.unsupported, &mut self.kernel, &mut self.newer_kernel];
-        for text in lists.into_iter().flatten().chain(texts) {
+        for text in lists.into_iter().chain(self.unmounted.as_mut()).flatten().chain(texts) {
             *text = shorten(&sanitize(text), Self::MAX_TEXT_CHARS);
         }
         let is_digest = |text: &str| text.len() <= 16 && text.chars().all(|digit| digit.is_ascii_hexdigit());
         self.shares.retain(|point, digest| self.mounts.contains(point) && is_digest(digest));
 
+        // These only excuse a lost mount, so they give way first.
+        if self.to_json().len() > Self::MAX_BYTES {
+            self.removable.clear();
+            self.unmounted = None;
+        }
         while self.to_json().len() > Self::MAX_BYTES && self.omit_one() {}
         self
     }
@@ -204,6 +219,7 @@ mod tests {
             inhibitors: vec![format!("\u{1b}[2J{}", "é".repeat(9000)); 50],
             mounts: many("/mnt/disk", mounts),
             read_only: many("/mnt/disk", mounts),
+            unmounted: Some(many("/mnt/other", mounts)),
             active: many("some.service", units),
             ..HostReport::default()
         };
@@ -211,6 +227,7 @@ mod tests {
             let bounded = report(mounts, units).bounded();
             assert!(bounded.to_json().len() <= HostReport::MAX_BYTES);
             assert_eq!((bounded.omits_mounts, bounded.omits_units), omitted);
+            assert_eq!(bounded.unmounted.is_none(), bounded.omits_units);
             assert_eq!(bounded.mounts, bounded.read_only);
             assert!(!bounded.inhibitors.is_empty() && !bounded.inhibitors.concat().contains('\u{1b}'));
             assert_eq!(bounded.clone().bounded(), bounded);

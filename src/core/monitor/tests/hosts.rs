@@ -17,6 +17,8 @@ struct Site {
     needs_reboot: bool,
     /// Whether `/srv` was mounted by hand, so that it must return only if it holds data.
     is_manual: bool,
+    /// The paths of fstab that are not mounted, if known.
+    unmounted: Option<Vec<String>>,
     examinations: usize,
     bound: Vec<String>,
     is_lifted: bool,
@@ -47,6 +49,7 @@ impl Site {
             mounts: Some(ALL),
             needs_reboot: false,
             is_manual: false,
+            unmounted: None,
             examinations: 0,
             bound: Vec::new(),
             is_lifted: false,
@@ -90,10 +93,20 @@ impl Site {
         let (phase, terminated) = match if node == "worker2" { self.mounts } else { Some(ALL) } {
             Some(mounts) => {
                 let manual = mounts.iter().skip(1).filter(|_| self.is_manual).map(|&path| path.to_owned()).collect();
+                let removable = mounts.iter().skip(1).map(|&path| path.to_owned()).collect();
+                let unmounted = self.unmounted.clone();
                 let mounts = mounts.iter().map(|&path| path.to_owned()).collect();
                 let reboot_required =
                     Some(HostFile { written_at: (self.needs_reboot && node == "worker2").then_some(1) });
-                let report = HostReport { boot_id, mounts, manual, reboot_required, ..HostReport::default() };
+                let report = HostReport {
+                    boot_id,
+                    mounts,
+                    manual,
+                    removable,
+                    unmounted,
+                    reboot_required,
+                    ..HostReport::default()
+                };
                 ("Succeeded", json!({"exitCode": 0, "message": report.to_json()}))
             }
             None => ("Failed", json!({"exitCode": 1, "reason": "Error"})),
@@ -418,6 +431,34 @@ fn the_post_check_fails_for_a_manual_mount_that_only_a_stopped_pod_used() {
     site.wait(10);
     let post_check = site.leader.reports.iter().find(|report| report.spec.kind == "post-check").unwrap();
     assert!(post_check.status.as_ref().unwrap().message.contains("HostMountMissing"), "{:?}", post_check.status);
+}
+
+#[test]
+fn a_lost_disk_passes_only_if_it_is_unused_and_removed_from_fstab() {
+    let rows = [
+        ("removed", Some(vec![]), false, false),
+        ("still listed", Some(vec!["/srv".to_owned()]), false, true),
+        ("fstab is unknown", None, false, true),
+        ("a stopped pod uses it", Some(vec![]), true, true),
+    ];
+    for (name, unmounted, is_used, blocks) in rows {
+        let mut site = Site::new();
+        if is_used {
+            site.shut_down();
+        }
+        site.unmounted = unmounted;
+        site.power_cycle(Some(&["/"]));
+        site.wait(10);
+
+        if is_used {
+            site.state()["shutdown-ended"] = json!(ago(100));
+            site.leader.seconds = 0;
+        }
+        site.wait(10);
+        let post_check = site.leader.reports.iter().find(|report| report.spec.kind == "post-check").unwrap();
+        let status = post_check.status.as_ref().unwrap();
+        assert_eq!(status.message.contains("HostMountMissing"), blocks, "{name}: {status:?}");
+    }
 }
 
 #[test]

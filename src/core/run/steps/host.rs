@@ -8,6 +8,7 @@
 //! Any other failure is an unknown.
 
 pub mod examined;
+pub mod removable;
 pub mod request;
 pub mod storage;
 

@@ -172,6 +172,22 @@ fn a_mount_that_no_boot_restores_holds_the_run_only_if_it_is_in_use() {
 }
 
 #[test]
+fn a_disk_that_is_removed_from_fstab_must_return_only_if_it_holds_data() {
+    for (path, is_held) in [("/mnt/usb", false), ("/var/lib/rancher", true)] {
+        let mut sim = examining(reboot());
+        report(&mut sim).mounts.push(path.into());
+        report(&mut sim).removable.push(path.into());
+        sim.run_until(Returning, 0);
+
+        sim.scene.cluster.host = FakeHost::default();
+        report(&mut sim).unmounted = Some(Vec::new());
+        sim.run();
+        assert_eq!(sim.phase() == Held, is_held, "{path}: {}", sim.describe());
+        assert_eq!(sim.status().warnings.concat().contains("fstab no longer lists it"), !is_held, "{}", sim.describe());
+    }
+}
+
+#[test]
 fn no_pod_is_created_on_a_node_that_is_off() {
     let mut sim = examining(reboot());
     sim.run_until(Returning, 0);

@@ -136,7 +136,7 @@ pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostRep
     for mount in mountinfo.lines().filter_map(Mount::parse) {
         automounts.extend((mount.kind == "autofs").then(|| mount.point.clone()));
         let at_boot = configured.get(&mount.point).copied();
-        let is_virtual = VOLATILE.contains(&mount.kind) || VIRTUAL.iter().any(|root| mount.point.starts_with(root));
+        let is_virtual = VOLATILE.contains(&mount.kind) || is_virtual(&mount.point);
         if is_virtual || (at_boot.is_none() && mount.is_managed(&automounts)) {
             continue;
         }
@@ -159,6 +159,23 @@ pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostRep
         report.manual.extend((!is_restored).then(|| point.clone()));
         report.mounts.push(point);
     }
+}
+
+/// Adds what tells a disk that was removed on purpose from one that has failed. An fstab without entries may be damaged, so
+/// it tells nothing.
+pub(super) fn add_listed(in_fstab: &BTreeSet<String>, configured: &Configured, report: &mut HostReport) {
+    if in_fstab.is_empty() {
+        return;
+    }
+
+    report.removable =
+        report.mounts.iter().filter(|point| *point != "/" && in_fstab.contains(*point)).cloned().collect();
+    let points = configured.keys().filter(|point| !is_virtual(point) && !report.mounts.contains(point));
+    report.unmounted = Some(points.cloned().collect());
+}
+
+fn is_virtual(point: &str) -> bool {
+    VIRTUAL.iter().any(|root| point.starts_with(root))
 }
 
 #[cfg(test)]
@@ -227,6 +244,21 @@ mod tests {
         ] {
             assert_eq!(share_of(none), None, "{none}");
         }
+    }
+
+    #[test]
+    fn only_a_mount_of_fstab_can_be_removed() {
+        let in_fstab = BTreeSet::from(["/", "/failed", "/proc/x", "/usb"].map(str::to_owned));
+        let configured = in_fstab.iter().cloned().chain(["/unit".to_owned()]).map(|point| (point, true)).collect();
+        let mut report =
+            HostReport { mounts: ["/", "/tank", "/usb"].map(str::to_owned).into(), ..HostReport::default() };
+
+        add_listed(&BTreeSet::new(), &configured, &mut report);
+        assert_eq!(report.unmounted, None);
+
+        add_listed(&in_fstab, &configured, &mut report);
+        assert_eq!(report.removable, ["/usb"]);
+        assert_eq!(report.unmounted.unwrap(), ["/failed", "/unit"]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::{
     EXAMINING, MAX_PAUSE_SECONDS, RENEW_SECONDS, TIMEOUT_SECONDS, active, blocker, examine, forget_result, initialize,
-    is_in_progress, is_newer_than, pause_after, skip, storage, warn_of_skip,
+    is_in_progress, is_newer_than, pause_after, removable, skip, storage, warn_of_skip,
 };
 use crate::api::{Finding, Moment, Time};
 use crate::facts::Node;
@@ -54,4 +54,5 @@ pub fn start(run: &mut Run<'_>, node: &Node) {
     }
     warn_of_skip(run);
     storage::note_needed_mounts(run, node);
+    removable::note_use(run, node);
 }
