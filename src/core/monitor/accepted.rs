@@ -49,9 +49,10 @@ pub(super) fn add(accepted: &mut Accepted, report: &MaintenanceReport, found: &P
     });
 }
 
-/// Whether an accepted post-check fails only for what its acceptance does not name.
-pub(super) fn has_only_new_faults(accepted: &Accepted, report: &MaintenanceReport, found: &PostCheck) -> bool {
-    let source = source_of(report);
+/// Whether an accepted post-check fails only for what its acceptance does not name. That is false until the acceptance is
+/// stored, because it cannot be read from the report once the next round has begun.
+pub(super) fn has_only_new_faults(report: &MaintenanceReport, found: &PostCheck, input: &Input<'_>) -> bool {
+    let (accepted, source) = (Accepted::stored(input.facts, input.settings), source_of(report));
     let Some(own) = accepted.acceptances.iter().find(|known| Some(&known.source) == source.as_ref()) else {
         return false;
     };

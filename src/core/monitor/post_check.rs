@@ -137,7 +137,7 @@ fn evaluate(
     }
 
     accepted::add(accepted, &update.report, &found, input);
-    if accepted::has_only_new_faults(accepted, &update.report, &found) && !input.is_run_active() {
+    if accepted::has_only_new_faults(&update.report, &found, input) && !input.is_run_active() {
         end_acceptance(input, update, check);
         return None;
     }

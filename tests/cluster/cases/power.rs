@@ -171,10 +171,9 @@ async fn acceptance(cluster: Arc<Cluster>) -> Result<()> {
 
     let pods = client.list(&format!("{PODS}?fieldSelector=spec.nodeName%3Dworker3")).await?;
     let pod = format!("{PODS}/{}", pods.first().and_then(|pod| pod["metadata"]["name"].as_str()).context("no pod")?);
-    let readiness = |ready: &str| json!({ "metadata": { "annotations": { "test/ready": ready } } });
     maint.create_run("accepted", "worker3", "reboot", "external", json!({})).await?;
     maint.wait_phase("accepted", "Returning", VERDICT).await?;
-    client.merge(&pod, &readiness("false")).await?;
+    client.merge(&pod, &json!({ "metadata": { "annotations": { "test/ready": "false" } } })).await?;
     cluster.reboot("worker3", 3).await?;
     maint.wait_phase("accepted", "Held", VERDICT).await?;
 
@@ -194,7 +193,7 @@ async fn acceptance(cluster: Arc<Cluster>) -> Result<()> {
         anyhow::Ok(String::from_utf8_lossy(&status.stdout).contains(&format!("NOT RECOVERED: {NAMED}")))
     };
     ensure!(is_shown().await?, "status does not show {NAMED}");
-    client.merge(&pod, &readiness("true")).await?;
+    client.delete(PODS, None).await?;
     wait::until(VERDICT, "the end of the acceptance", || async { Ok((!is_shown().await?).then_some(())) }).await
 }
 

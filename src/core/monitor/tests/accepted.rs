@@ -71,6 +71,7 @@ fn it_covers_no_fault_that_the_report_did_not_show() {
     assert_eq!((leader.finish_check().as_str(), leader.control()), ("blocked", Status::Block));
     let failed = leader.notifications().pop().unwrap();
     assert!(failed.contains("home/ingress"), "{failed}");
+    assert!(leader.notifications()[1].starts_with("post-check was accepted"), "{:?}", leader.notifications());
     assert!(leader.verified_nodes().is_empty());
 }
 
