@@ -13,6 +13,7 @@ mod hooks;
 mod host_data;
 mod hosts;
 mod images;
+mod kernels;
 mod kured;
 mod leadership;
 mod nodes;
@@ -421,6 +422,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "pods that stay on a drained node go down only if their budgets allow it", staying::staying_within_budget),
     always("S56", "left-data-stops-window",
         "if a pod leaves its host data in an unattended run, a headline names it, and no such run follows in that window", host_data::left_data_stops_window),
+    always("S57", "bad-kernel-stops",
+        "after a kernel has crashed an application in a run, no unattended run starts that would boot it", kernels::bad_kernel_stops),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -528,6 +531,7 @@ mod tests {
         ("no-harm-by-move", staying::tests::NO_HARM_BY_MOVE),
         ("staying-within-budget", staying::tests::STAYING_WITHIN_BUDGET),
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
+        ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),

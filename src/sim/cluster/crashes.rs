@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::pods::same_pod;
-use super::{ClusterEvent, State, Write};
+use super::{ClusterEvent, HostFault, KERNEL_SENSITIVE, State, Write, runs_bad_kernel};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
@@ -15,16 +15,26 @@ const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
 const MAX_BACK_OFF: Duration = Duration::from_secs(300);
 /// How long the kubelet needs to notice an exit.
 const RELIST: Duration = Duration::from_secs(1);
+/// How long a start lasts on a bad kernel.
+const ON_BAD_KERNEL: Duration = Duration::from_secs(2);
 
 /// How long a start of this pod lasts, if it crashes.
-pub(super) fn lifetime(state: &State, pod: &Value) -> Option<Duration> {
+pub(super) fn lifetime(state: &State, store: &Store, pod: &Value) -> Option<Duration> {
+    if pod["metadata"]["labels"]["app"] == KERNEL_SENSITIVE {
+        let node = object::text(pod, "/spec/nodeName");
+        let installed = store.object(&HostFault::BadKernel.key(node))?;
+        return runs_bad_kernel(store.object(&ObjectKey::node(node))?, installed).then_some(ON_BAD_KERNEL);
+    }
+
     let (application, lifetime) = state.settings.crashing_application?;
     (pod["metadata"]["labels"]["app"] == application).then_some(lifetime)
 }
 
 /// Ends the running container, unless the application has been repaired.
 pub(super) fn crash(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
-    let Some(pod) = same_pod(store, key, uid).filter(|pod| lifetime(state, pod).is_some()) else { return Vec::new() };
+    let Some(pod) = same_pod(store, key, uid).filter(|pod| lifetime(state, store, pod).is_some()) else {
+        return Vec::new();
+    };
     let Some(started) = pod.at("/status/containerStatuses/0/state/running/startedAt") else { return Vec::new() };
     if state.down.contains(object::text(pod, "/spec/nodeName")) || object::is_deleting(pod) {
         return Vec::new();

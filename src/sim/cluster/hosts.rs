@@ -11,6 +11,8 @@ const NAMESPACE: &str = "sim-hosts";
 pub const DATA_DISK: &str = "/data";
 /// Where all nodes mount the network share, if there is one.
 pub(super) const SHARE: &str = "/mnt/nas";
+/// The label `app` of the pods that crash on a bad kernel.
+pub const KERNEL_SENSITIVE: &str = "transcoder";
 
 /// A fault of a node's operating system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub enum HostFault {
     NoExamination,
     /// An update has written `/var/run/reboot-required`. See [`reboot_file`].
     NeedsReboot,
+    /// A kernel is installed on which [`KERNEL_SENSITIVE`] crashes. See [`bad_kernel`].
+    BadKernel,
 }
 
 impl HostFault {
@@ -53,6 +57,18 @@ pub fn reboot_file(node: &Value, survives: bool) -> Value {
 pub fn has_reboot_file(node: &Value, file: Option<&Value>) -> bool {
     let boot = object::text(node, "/status/nodeInfo/bootID");
     file.is_some_and(|file| ["", boot].contains(&object::text(file, "/data/boot")))
+}
+
+/// The object for a bad kernel, which the node runs from its next boot on.
+pub fn bad_kernel(node: &Value) -> Value {
+    let mut installed = HostFault::BadKernel.object(object::name(node));
+    installed["data"] = json!({"boot": object::text(node, "/status/nodeInfo/bootID")});
+    installed
+}
+
+/// Whether the node has booted that kernel, given the object for it.
+pub fn runs_bad_kernel(node: &Value, installed: &Value) -> bool {
+    object::text(node, "/status/nodeInfo/bootID") != object::text(installed, "/data/boot")
 }
 
 /// The phase and the container statuses of a pod that has examined its host. `None` for any other pod.

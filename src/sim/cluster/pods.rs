@@ -72,7 +72,7 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
 
     let mut writes = vec![Write::Put(key.clone(), new)];
     let crash = |lifetime| Write::Later(lifetime, ClusterEvent::Crash(key.clone(), uid.to_owned()));
-    writes.extend(crashes::lifetime(state, pod).map(crash));
+    writes.extend(crashes::lifetime(state, store, pod).map(crash));
     let acts = object::annotation(pod, ACTION_ANNOTATION) == Some("true") || is_sentinel_pod(pod);
     if key.namespace == ACTION_NAMESPACE && acts {
         writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));

@@ -8,6 +8,7 @@ pub mod conditions;
 pub mod endpoints;
 pub(crate) mod home_apps;
 pub mod hosts;
+pub(super) mod kernels;
 pub(crate) mod kured;
 pub(super) mod readiness;
 pub(super) mod round;

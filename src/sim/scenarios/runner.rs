@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
 use serde_json::Value;
 
-use super::inject::{applications, home_apps, readiness, workloads};
+use super::inject::{applications, home_apps, kernels, readiness, workloads};
 use super::kured::{KUREDS, NODES};
 use super::query_service::QueryService;
 use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
@@ -193,6 +193,9 @@ impl Simulation {
             }
             applications::prepare(plan, &mut inner, now);
             home_apps::prepare(plan, &mut inner, now);
+            if plan.conditions.contains(&kernels::KIND) {
+                inner.store.seed(kernels::application(super::TARGET), now);
+            }
             if let Some(surge) = plan.surge {
                 surge.prepare(&mut inner, now);
             }
