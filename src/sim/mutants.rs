@@ -24,7 +24,7 @@ use crate::batch::{self, SimulationCase};
 use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::scenarios::kured::{self, Chaos};
-use crate::scenarios::year::{self, Period, Site, YEAR};
+use crate::scenarios::year::{self, Episode, Period, Problem, Site, YEAR};
 use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
 use searches::SEARCHES;
@@ -57,6 +57,8 @@ enum Source {
     SurvivingFile,
     /// The year of a cluster, from the first to the last of these months.
     Year(Site, i8, i8),
+    /// The days of one problem in the home cluster.
+    Home(Problem),
 }
 
 /// The search for one mutant.
@@ -101,9 +103,12 @@ impl Source {
     /// The maximum number of seeds per mutant.
     const fn max_seeds(self) -> u64 {
         match self {
-            Self::Plain(_) | Self::Kured(_) | Self::PowerCycle(_) | Self::SurvivingFile | Self::Year(..) => {
-                MAX_SCENARIO_SEEDS
-            }
+            Self::Plain(_)
+            | Self::Kured(_)
+            | Self::PowerCycle(_)
+            | Self::SurvivingFile
+            | Self::Year(..)
+            | Self::Home(_) => MAX_SCENARIO_SEEDS,
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
@@ -144,6 +149,10 @@ impl Source {
                 let days = date(YEAR, first, 1)..=date(YEAR, last, 1).last_of_month();
                 let period = Period { days, has_whole_days: false };
                 crate::sample::block_on(year::simulate(Transport::Typed, site, &period, &plain)).violations
+            }
+            Self::Home(problem) => {
+                let episode = Episode { problem, days: 5, is_away: false };
+                crate::sample::block_on(year::simulate_episode(episode, &plain)).violations
             }
             Self::Sweep(family) => {
                 let drawn = SimulationCase::of(seed);

@@ -81,7 +81,7 @@ impl SimulationCase {
             Family::Plain | Family::Drains => random.chance(SWITCH),
             Family::Kured | Family::Rounds => random.chance(2 * SWITCH),
             Family::OneServer | Family::PowerCycles => false,
-            Family::Year => true,
+            Family::Year => Site::of(seed) != Site::Home,
         };
         Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds, surge, steers, operator }
     }

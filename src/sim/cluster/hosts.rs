@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::apiserver::{ObjectKey, Store, object};
 
 const NAMESPACE: &str = "sim-hosts";
+const APT: &str = "apt-get (PID 9) holds /var/lib/dpkg/lock-frontend";
 /// Where the data disk of each node is mounted.
 pub const DATA_DISK: &str = "/data";
 /// Where all nodes mount the network share, if there is one.
@@ -27,6 +28,10 @@ pub enum HostFault {
     NeedsReboot,
     /// A kernel is installed on which [`KERNEL_SENSITIVE`] crashes. See [`bad_kernel`].
     BadKernel,
+    /// apt holds its lock.
+    PackageLock,
+    /// A disk is mounted that no pod uses, and that the user may remove.
+    SpareDisk,
 }
 
 impl HostFault {
@@ -80,6 +85,7 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
         boot_id: object::text(current, "/status/nodeInfo/bootID").to_owned(),
         reboot_required: Some(HostFile { written_at: has_reboot_file(current, file.map(|file| &**file)).then_some(1) }),
         inhibitors: has(HostFault::Busy).then(|| "backup (PID 7): nightly copy".to_owned()).into_iter().collect(),
+        package_locks: has(HostFault::PackageLock).then(|| APT.to_owned()).into_iter().collect(),
         mounts: ["/"].into_iter().chain((!has(HostFault::NoDisk)).then_some(DATA_DISK)).map(str::to_owned).collect(),
         ..HostReport::default()
     };
@@ -87,6 +93,7 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
         report.mounts.push(SHARE.to_owned());
         report.shares.insert(SHARE.to_owned(), "5a4e".to_owned());
     }
+    report.mounts.extend(has(HostFault::SpareDisk).then(|| "/mnt/usb".to_owned()));
 
     let (phase, terminated) = if has(HostFault::NoExamination) {
         ("Failed", json!({"exitCode": 128, "reason": "StartError"}))

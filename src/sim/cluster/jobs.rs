@@ -1,4 +1,4 @@
-//! A fake Job controller for the Jobs of hooks, and the commands of their pods.
+//! A fake Job controller for the Jobs of hooks and charts, and the commands of their pods.
 //!
 //! A Job has one pod and no retry. The command `true` succeeds, `false` fails, and any other one never ends.
 

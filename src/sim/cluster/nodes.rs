@@ -162,6 +162,9 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
                     info.insert(field.to_owned(), json!(version));
                 }
             }
+            if let Some(patch) = state.settings.installed_kernel {
+                info.insert("kernelVersion".to_owned(), json!(format!("6.12.{patch}")));
+            }
         }
         let local = state.clock_of(node, now);
         object::set_condition(&mut new, "Ready", "True", "KubeletReady", "kubelet is posting ready status", local);

@@ -32,7 +32,9 @@ pub fn triggered_events(
             found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, ClusterEvent::Autoscalers)));
             found
         }
-        ("batch", "jobs") if key.namespace == HOOKS => vec![(settings.reaction, ClusterEvent::Job(key.clone()))],
+        ("batch", "jobs") if key.namespace == HOOKS || is_chart_job(key) => {
+            vec![(settings.reaction, ClusterEvent::Job(key.clone()))]
+        }
         ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],
         ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, ClusterEvent::Budgets)],
         ("admissionregistration.k8s.io", "validatingadmissionpolicybindings") => {
@@ -43,6 +45,10 @@ pub fn triggered_events(
         ("", "services") => vec![(settings.slice_lag, ClusterEvent::Slices)],
         _ => Vec::new(),
     }
+}
+
+fn is_chart_job(key: &ObjectKey) -> bool {
+    key.namespace == "kube-system" && key.name.starts_with("helm-install-")
 }
 
 fn node(

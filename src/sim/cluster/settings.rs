@@ -68,6 +68,8 @@ pub struct Settings {
     pub resets_coredns: bool,
     /// About every other boot starts a newer kubelet.
     pub updates_kubelets: bool,
+    /// The patch release of the kernel that every node boots. Without it, each boot starts a newer kernel.
+    pub installed_kernel: Option<u32>,
     /// The action pod's command succeeds, but the node does not reboot.
     pub reboot_does_nothing: bool,
     /// The component that is down, if any.
@@ -106,6 +108,7 @@ impl Default for Settings {
             operator_period: Duration::from_secs(3),
             resets_coredns: false,
             updates_kubelets: false,
+            installed_kernel: None,
             reboot_does_nothing: false,
             outage: None,
             broken_application: None,

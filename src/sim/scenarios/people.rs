@@ -6,7 +6,7 @@ mod stops;
 use std::time::Duration;
 
 use kube::api::Patch;
-use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
+use maint_core::api::v1alpha1::{Acceptance, Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Author, Time, Trigger};
 use maint_core::facts::{Node, Source as _};
 use maint_engine::client::api;
@@ -114,6 +114,14 @@ impl<'a> Person<'a> {
         while self.requests.send_command(maintenance, field, &command, None).await.is_err()
             && self.sim.object(&maintenance_key(maintenance)).is_some()
         {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Acts like `maint report post-check --accept`.
+    pub(super) async fn accept_report(&self, report: &str, acceptance: &Acceptance) {
+        let key = ObjectKey::new("maint.dev", "maintenancereports", "", report);
+        while self.requests.accept(report, acceptance).await.is_err() && self.sim.object(&key).is_some() {
             sleep(Duration::from_secs(1)).await;
         }
     }

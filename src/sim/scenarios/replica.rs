@@ -172,6 +172,9 @@ fn run(
     (name, node): (&'static str, Option<String>),
     connection: Connection,
 ) -> JoinHandle<Option<Result<ReplicaEnd, InvalidTiming>>> {
+    let mut receivers: Vec<Arc<dyn NotificationSender>> = vec![Arc::new(sim.mail.clone())];
+    receivers.extend(sim.other_receivers.get().into_iter().flatten().cloned());
+
     let replica = Replica {
         env: env.clone(),
         settings: sim.current_settings(),
@@ -181,7 +184,7 @@ fn run(
         watches: Some(connection.watches),
         events: Some(connection.events),
         ticks: None,
-        receivers: vec![Arc::new(sim.mail.clone())],
+        receivers,
         pod: name.to_owned(),
         node,
         health: Arc::new(Health::default()),

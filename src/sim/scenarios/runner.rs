@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
+use maint_engine::notify::NotificationSender;
 use serde_json::Value;
 
 use super::inject::{applications, home_apps, kernels, readiness, workloads};
@@ -159,6 +160,8 @@ pub struct Simulation {
     pub(super) edited: Mutex<Option<Arc<Settings>>>,
     /// The notification receiver.
     pub mail: FakeReceiver,
+    /// The receivers beside it, if a family has any.
+    pub(super) other_receivers: OnceLock<Vec<Arc<dyn NotificationSender>>>,
     /// The health endpoints of each replica's latest process.
     pub(crate) health: Mutex<BTreeMap<&'static str, Arc<maint_engine::serve::Health>>>,
     /// Whether the replicas run in pods of the cluster.
@@ -223,6 +226,7 @@ impl Simulation {
             settings: Arc::new(setup.settings),
             edited: Mutex::default(),
             mail: FakeReceiver::default(),
+            other_receivers: OnceLock::new(),
             health: Mutex::default(),
             in_cluster: setup.replica_nodes.is_some(),
             replicas_tolerate_cordon: setup.replicas_tolerate_cordon,

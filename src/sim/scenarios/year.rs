@@ -6,6 +6,7 @@
 
 mod agenda;
 mod calendar;
+mod home;
 mod ledger;
 mod result;
 mod site;
@@ -23,6 +24,7 @@ use maint_core::config::Mode;
 use serde_json::Value;
 
 pub use calendar::YEAR;
+pub use home::{Episode, Problem};
 pub use result::YearResult;
 pub use site::Site;
 
@@ -35,7 +37,7 @@ use crate::clock::sleep;
 use crate::cluster::{ACTION_NAMESPACE, World};
 use crate::faults::Chances;
 use crate::invariants::Rules;
-use crate::invariants::views::{boot_id, holders, in_flight, is_notified, phase};
+use crate::invariants::views::{boot_id, holders, in_flight, is_active, is_notified, phase};
 use crate::random::Random;
 
 /// How often the user and the checks look at the cluster.
@@ -73,22 +75,36 @@ impl Period {
 
 /// Runs a period until its end or the first failed check. Needs a single-threaded runtime with paused time.
 pub async fn simulate(transport: Transport, site: Site, period: &Period, plan: &Plan) -> YearResult {
+    run(transport, site, period, plan, &Episode::of_year(plan.seed)).await
+}
+
+/// Runs the home cluster for the days of one problem.
+pub async fn simulate_episode(episode: Episode, plan: &Plan) -> YearResult {
+    let (first, last) = Period::ALL.days.into_inner();
+    let last = Period::ALL.each_day().nth(episode.days + 2).unwrap_or(last);
+    run(Transport::Typed, Site::Home, &Period { days: first..=last, has_whole_days: false }, plan, &[episode]).await
+}
+
+/// Only the home cluster has the `episodes`.
+async fn run(transport: Transport, site: Site, period: &Period, plan: &Plan, episodes: &[Episode]) -> YearResult {
+    let is_home = site == Site::Home;
     let settings = match site.settings() {
         Ok(settings) => settings,
         Err(error) => return YearResult { problems: vec![error], ..YearResult::default() },
     };
     let begin = calendar::local(*period.days.start(), 12, 0);
     let sim = Simulation::new(transport, site.setup(plan, settings, begin), plan);
-    let occurrences = period.each_day().flat_map(|day| site.windows().map(|window| window.occurrence(day)));
+    let occurrences = period.each_day().flat_map(|day| site.windows().iter().map(move |window| window.occurrence(day)));
     let mut random = Random::new(plan.seed ^ 0x0ea2_0ea2);
     let mut year = Year {
         rules: Rules {
             occurrences: occurrences.flatten().filter(|occurrence| occurrence.starts > begin).collect(),
-            blackouts: calendar::blackouts(),
+            blackouts: if is_home { Vec::new() } else { calendar::blackouts() },
             ..Rules::of(&sim.settings, begin)
         },
         agenda: Agenda::of(site, period, begin, &mut random),
         story: story::Story::from_day(*period.days.start()),
+        home: if is_home { home::Home::new(&sim, period, episodes) } else { home::Home::default() },
         boots: ledger::Boots::new(),
         baseline: sim.start(),
         last_run: begin,
@@ -104,6 +120,13 @@ pub async fn simulate(transport: Transport, site: Site, period: &Period, plan: &
         Box::pin(sim.drive(year.stay())).await;
         sim.stopped();
         year.result.simulated_seconds += year.now().duration_since(resumed).as_secs();
+        if is_home {
+            year.plan_home_visit();
+        }
+    }
+
+    if is_home && year.result.has_passed() {
+        year.check_targets();
     }
     year.result.seconds = year.now().duration_since(begin).as_secs();
     year.result
@@ -119,6 +142,7 @@ struct Year {
     baseline: Baseline,
     agenda: Agenda,
     story: story::Story,
+    home: home::Home,
     boots: ledger::Boots,
     /// When a run was last in flight.
     last_run: Timestamp,
@@ -152,7 +176,7 @@ impl Year {
         });
         self.follow_boots();
         // A story that changed during a window would make its report and its checks ambiguous.
-        if self.open_window().is_none() {
+        if self.site != Site::Home && self.open_window().is_none() {
             self.apply_incidents();
         }
         self.result.count("restarts of both replicas");
@@ -177,7 +201,11 @@ impl Year {
         while self.result.has_passed() {
             sleep(TICK).await;
             self.inject_faults().await;
-            self.act_as_user().await;
+            if self.site == Site::Home {
+                self.live_at_home().await;
+            } else {
+                self.act_as_user().await;
+            }
             self.follow_boots();
             let now = self.now();
             let may_leave = !self.agenda.is_visiting(now);
@@ -192,7 +220,8 @@ impl Year {
                 continue;
             }
             busy_since = None;
-            if self.open_window().is_none() {
+            // The invariants need a problem's whole history.
+            if self.open_window().is_none() && !self.home.has_lasting_problem() {
                 self.check();
             }
             if may_leave {
@@ -204,8 +233,9 @@ impl Year {
     /// Injects the plan's faults while a run is in flight.
     async fn inject_faults(&mut self) {
         let (sim, now) = (Arc::clone(&self.sim), self.now());
+        let is_running = if self.home.has_lasting_problem() { is_active } else { in_flight };
         let has_run =
-            sim.cluster.lock().store.all("maint.dev", "maintenances").any(|maintenance| in_flight(maintenance));
+            sim.cluster.lock().store.all("maint.dev", "maintenances").any(|maintenance| is_running(maintenance));
         sim.cluster.lock().faults.on_requests(if has_run { sim.plan.chances.clone() } else { Chances::default() });
         if !has_run {
             return;
@@ -250,23 +280,31 @@ impl Year {
             return Some(format!("{} has no report", window.id));
         }
         let inner = self.sim.cluster.lock();
-        let find = |group, resource, is_busy: fn(&Value) -> bool| {
+        let find = |group, resource, is_busy: &dyn Fn(&Value) -> bool| {
             let found = inner.store.all(group, resource).find(|object| is_busy(object))?;
             Some(format!("{resource} {} {}", object::name(found), object::text(found, "/status/message")))
         };
-        let is_waiting = |run: &Value| phase(run) == "Pending" && !object::text(run, "/status/message").is_empty();
+        let has_problem = self.home.has_lasting_problem();
+        let is_waiting = |run: &Value| match phase(run) {
+            "Pending" => !object::text(run, "/status/message").is_empty(),
+            "Held" => has_problem,
+            _ => false,
+        };
+        let is_unsettled = |pod: &Value| !object::is_true(pod, "Ready") || object::namespace(pod) == ACTION_NAMESPACE;
         let unfinished = inner
             .store
             .all("maint.dev", "maintenances")
             .find(|run| !(is_done(run) || (is_waiting(run) && has_notified(run))));
         unfinished
             .map(|run| format!("{} is {}: {}", object::name(run), phase(run), object::text(run, "/status/message")))
-            .or_else(|| find("maint.dev", "maintenancereports", |report| !has_notified(report)))
-            .or_else(|| find("", "nodes", |node| !is_verified(node)))
-            .or_else(|| find("apps", "daemonsets", |set| !holders(set).is_empty()))
             .or_else(|| {
-                find("", "pods", |pod| !object::is_true(pod, "Ready") || object::namespace(pod) == ACTION_NAMESPACE)
+                find("maint.dev", "maintenancereports", &|report| {
+                    !has_notified(report) || (has_problem && is_checking(report))
+                })
             })
+            .or_else(|| find("", "nodes", &|node| !has_problem && !is_verified(node)))
+            .or_else(|| find("apps", "daemonsets", &|set| !holders(set).is_empty()))
+            .or_else(|| find("", "pods", &|pod| is_unsettled(pod) && !self.home.explains(pod)))
     }
 
     /// Checks the history since the baseline, and starts a new one.
@@ -283,7 +321,12 @@ impl Year {
         }
         let is_blocked = was_open.is_some() && was_open == self.rules.breaker.opened;
         let is_unapproved = self.rules.needs_approval && self.story.is_away;
-        self.check_progress(&piece.history, since, !is_blocked && !is_unapproved);
+        // A problem of the home cluster may stop its windows. Its episode has its own check.
+        self.check_progress(
+            &piece.history,
+            since,
+            !is_blocked && !is_unapproved && !self.home.had_problem_since(since),
+        );
         let objects = self.sim.cluster.lock().store.snapshot();
         self.check_growth(&piece.history, &objects);
         self.result.add(piece, &round::maintenances(&self.sim));
@@ -292,6 +335,10 @@ impl Year {
 
 fn has_notified(object: &Value) -> bool {
     object["status"]["outbox"].as_array().into_iter().flatten().all(is_notified)
+}
+
+fn is_checking(report: &Value) -> bool {
+    report["spec"]["kind"] == "post-check" && object::text(report, "/status/verdict").is_empty()
 }
 
 /// Whether a run has ended and needs no more work.

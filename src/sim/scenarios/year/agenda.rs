@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::calendar::{CLOCK_CHANGES, local};
-use super::{Period, Site};
+use super::calendar::{CLOCK_CHANGES, NIGHTLY, local};
+use super::{Period, Site, TICK, home};
 use crate::random::Random;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -28,11 +28,17 @@ pub(super) struct Agenda {
 
 impl Agenda {
     /// Visits the installation, the start and end of each window, the times at which a window must stay closed because
-    /// of a blackout or the week of the month, random times, and the 24 hours around each clock change.
+    /// of a blackout or the week of the month, random times, and the 24 hours around each clock change. The home
+    /// cluster has too many windows for that: only their ends are planned.
     pub(super) fn of(site: Site, period: &Period, begin: Timestamp, random: &mut Random) -> Self {
         let around = |at: Timestamp| at - START_UP..at + MINUTE;
         let mut visits = Vec::new();
         for day in period.each_day() {
+            if site == Site::Home {
+                let end = NIGHTLY.candidate(day).map(|span| span.end);
+                visits.extend(end.map(|end| end - home::START_UP..end + TICK));
+                continue;
+            }
             for window in site.windows() {
                 visits.extend(window.candidate(day).map(|span| around(span.start)));
                 visits.extend(window.occurrence(day).map(|occurrence| around(occurrence.ends - MINUTE / 2)));
@@ -53,6 +59,13 @@ impl Agenda {
     /// When the next visit starts.
     pub(super) fn next_start(&self) -> Option<Timestamp> {
         self.coming.front().map(|visit| visit.start)
+    }
+
+    /// Adds a visit, unless another one starts before it or the period is over.
+    pub(super) fn add_if_next(&mut self, visit: Range<Timestamp>) {
+        if self.next_start().is_some_and(|next| visit.start < next) {
+            self.coming.push_front(visit);
+        }
     }
 
     /// Whether a visit is in progress or about to start.

@@ -36,7 +36,8 @@ pub(super) struct Window {
     pub(super) name: &'static str,
     /// The keys of the configuration, except `name` and `zone`.
     pub(super) keys: &'static str,
-    weekday: Weekday,
+    /// `None` for every day, in a cluster without blackouts.
+    weekday: Option<Weekday>,
     /// The week of the month, counted from 1, or `None` for every week.
     week: Option<i8>,
     /// The start and end on a day.
@@ -47,7 +48,7 @@ pub(super) struct Window {
 pub(super) const SUNDAY_IN_THE_GAP: Window = Window {
     name: "sunday",
     keys: r#"days = ["sun"], start = "02:30", duration = "1h""#,
-    weekday: Weekday::Sunday,
+    weekday: Some(Weekday::Sunday),
     week: None,
     span: |day| local(day, 2, 30)..local(day, 2, 30) + HOUR,
 };
@@ -61,21 +62,33 @@ pub(super) const SUNDAY_ACROSS_THE_GAP: Window = Window {
 pub(super) const PATCH_DAY: Window = Window {
     name: "patch-day",
     keys: r#"cron = "30 0 * * TUE#2", duration = "2h""#,
-    weekday: Weekday::Tuesday,
+    weekday: Some(Weekday::Tuesday),
     week: Some(2),
     span: |day| local(day, 0, 30)..local(day, 0, 30) + 2 * HOUR,
+};
+/// Every night.
+pub(super) const NIGHTLY: Window = Window {
+    name: "nightly",
+    keys: r#"cron = "0 3 * * *", duration = "1h""#,
+    weekday: None,
+    week: None,
+    span: |day| local(day, 3, 0)..local(day, 3, 0) + HOUR,
 };
 
 impl Window {
     /// When the window would be open if there were no blackouts and it opened every week.
     pub(super) fn candidate(&self, day: Date) -> Option<Range<Timestamp>> {
-        (day.weekday() == self.weekday).then(|| (self.span)(day))
+        self.weekday.is_none_or(|weekday| day.weekday() == weekday).then(|| (self.span)(day))
     }
 
     /// The occurrence on a day. No window crosses midnight, so a blackout covers all of it or nothing.
     pub(super) fn occurrence(&self, day: Date) -> Option<Occurrence> {
         let is_due = self.week.is_none_or(|week| (day.day() - 1) / 7 + 1 == week);
-        let span = self.candidate(day).filter(|_| is_due && !is_blacked_out(day))?;
+        if !is_due || (self.weekday.is_some() && is_blacked_out(day)) {
+            return None;
+        }
+
+        let span = self.candidate(day)?;
         let (id, window) = (format!("{}-{day}", self.name), self.name.to_owned());
         Some(Occurrence { id, window, starts: span.start, ends: span.end })
     }

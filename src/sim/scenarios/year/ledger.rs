@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::calendar::CLOCK_CHANGES;
 use super::site::{self, MAX_UPTIME_DAYS};
-use super::{Year, is_done};
+use super::{Site, Year, is_done};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::invariants::views::{self, boot_id, changes, in_flight, node_of, phase};
@@ -20,20 +20,27 @@ const MAX_MISSED_WINDOWS: u64 = 3;
 const MAX_OBJECTS_PER_NODE: usize = 8;
 /// The reports within the retention period, and those of the monitor.
 const MAX_OTHER_OBJECTS: usize = 25;
+/// The reports of nightly windows within the retention period.
+const MAX_NIGHTLY_REPORTS: usize = 22;
 /// The size of a Maintenance, a report, a ConfigMap or a Node.
 const MAX_OBJECT_BYTES: usize = 32 * 1024;
+/// The size of a run or report with the reminders of weeks, which only the home cluster has.
+const MAX_REMINDED_BYTES: usize = 96 * 1024;
 /// The uptime from which a node counts as requested. It is an hour early, because maint counts from its verification.
 const MAX_UPTIME: Duration = Duration::from_secs((MAX_UPTIME_DAYS as u64 * 24 - 1) * 3600);
 
 /// A boot of a node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Boot {
     id: String,
     since: Timestamp,
     /// Since when it should end.
-    requested: Option<Timestamp>,
+    pub(super) requested: Option<Timestamp>,
     /// The windows since then in which it could have ended.
     missed: u64,
+    /// Whether an alert has said that its end is overdue, and for how many days it had been by then.
+    pub(super) is_called_overdue: bool,
+    pub(super) silent_days: i64,
 }
 
 /// The current boot of each node.
@@ -43,6 +50,11 @@ impl Year {
     /// Makes a node request its reboot.
     pub(super) fn request(&mut self, node: &'static str) {
         site::request_reboot(&self.sim, node);
+        self.expect_boot(node);
+    }
+
+    /// Notes that a node has a reason to boot.
+    pub(super) fn expect_boot(&mut self, node: &'static str) {
         let now = self.now();
         self.boots.entry(node).and_modify(|boot| boot.requested = boot.requested.or(Some(now)));
     }
@@ -57,10 +69,11 @@ impl Year {
         let now = self.now();
         for name in self.site.nodes() {
             let Some(node) = self.sim.object(&ObjectKey::node(name)) else { continue };
-            let new = || Boot { id: boot_id(&node).to_owned(), since: now, requested: None, missed: 0 };
+            let new = || Boot { id: boot_id(&node).to_owned(), since: now, ..Boot::default() };
             let boot = self.boots.entry(name).or_insert_with(new);
             boot.requested = boot.requested.or(Some(boot.since + MAX_UPTIME).filter(|due| *due <= now));
-            if boot.id == boot_id(&node) || !super::is_verified(&node) {
+            // The run of a home cluster can be held for weeks, and its node is not overdue meanwhile.
+            if boot.id == boot_id(&node) || !(self.site == Site::Home || super::is_verified(&node)) {
                 continue;
             }
             let ended = std::mem::replace(boot, new());
@@ -70,6 +83,7 @@ impl Year {
                 }
                 None => self.result.problems.push(format!("{name} rebooted without a request")),
             }
+            self.count_boot(name);
             if self.story.asking == Some(name) {
                 self.result.count("repeated requests");
                 self.request(name);
@@ -111,7 +125,8 @@ impl Year {
         }
         let stored = objects.keys().filter(|key| key.resource.group == "maint.dev").count();
         self.result.peak("most runs and reports stored", stored as u64);
-        if stored > MAX_OTHER_OBJECTS + MAX_OBJECTS_PER_NODE * self.boots.len() {
+        let nightly = if self.site == Site::Home { MAX_NIGHTLY_REPORTS } else { 0 };
+        if stored > MAX_OTHER_OBJECTS + nightly + MAX_OBJECTS_PER_NODE * self.boots.len() {
             self.result.problems.push(format!("{stored} runs and reports are stored"));
         }
         for (key, object) in objects {
@@ -125,7 +140,9 @@ impl Year {
             }
             let bytes = object.to_string().len();
             self.result.peak("largest object in bytes", bytes as u64);
-            if bytes > MAX_OBJECT_BYTES {
+            let has_reminders = self.site == Site::Home
+                && views::outbox(object).iter().any(|entry| entry["content"]["reminder"] == true);
+            if bytes > if has_reminders { MAX_REMINDED_BYTES } else { MAX_OBJECT_BYTES } {
                 self.result.problems.push(format!("{} {} has {bytes} bytes", key.resource.resource, key.name));
             }
         }

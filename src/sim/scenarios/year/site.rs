@@ -1,4 +1,4 @@
-//! The two clusters of the year, and maint's settings for them.
+//! The clusters of the year, and maint's settings for them.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use maint_core::api::names::ANNOTATION_REBOOT_REQUESTED;
 use maint_core::config::Settings;
 use serde_json::json;
 
-use super::calendar::{self, PATCH_DAY, SUNDAY_ACROSS_THE_GAP, SUNDAY_IN_THE_GAP, Window};
+use super::calendar::{self, NIGHTLY, PATCH_DAY, SUNDAY_ACROSS_THE_GAP, SUNDAY_IN_THE_GAP, Window};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::cluster::longhorn::{self, Longhorn, Volume};
-use crate::cluster::{World, fixture};
+use crate::cluster::{HostFault, World, fixture};
 use crate::random::Random;
 use crate::scenarios::{Plan, Setup, Simulation, defaults, kured, round};
 
@@ -33,7 +33,7 @@ pub(super) const MAX_UPTIME_DAYS: u32 = 45;
 /// How long the cluster runs before the replicas start.
 pub(super) const WARM_UP: Duration = Duration::from_secs(20);
 
-/// The settings of both clusters. Polling and leader election have their defaults.
+/// The settings of the first two clusters. Polling and leader election have their defaults.
 const SHARED: &str = r#"mode = "auto"
 expected_duration_seconds = 600
 breaker = { max_failed_runs = 2 }
@@ -51,6 +51,24 @@ pools = [
     { name = "servers", selector = "node-role.kubernetes.io/control-plane", windows = ["patch-day"] },
     { name = "workers", max_unavailable = "40%", max_nodes_per_window = 5, soak_seconds = 60 },
 ]"#;
+/// The settings of the home cluster. Only the times and the retention differ from a usual installation.
+const HOME: &str = r#"mode = "auto"
+image = "sim.invalid/maint:1"
+expected_duration_seconds = 600
+max_nodes_per_window = 3
+action = { pod = { enabled = true, image = "sim@sha256:00" } }
+drain = { pre_pull = true }
+monitor = { post_check_timeout_seconds = 300 }
+retention = { days = 21 }
+
+[run]
+drain_timeout_seconds = 300
+return_timeout_seconds = 300
+verify_timeout_seconds = 300
+settle_timeout_seconds = 600
+sweeps = 2
+sweep_interval_seconds = 10
+settle_for_seconds = 10"#;
 
 /// A cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,22 +77,34 @@ pub enum Site {
     ThreeNodes,
     /// Three servers and six workers in three zones and two pools, which pods reboot.
     NineNodes,
+    /// Three servers that pods reboot in nightly windows, and a user who does only what the messages ask.
+    Home,
 }
 
 impl Site {
     /// The cluster of a seed.
     pub const fn of(seed: u64) -> Self {
-        if seed.is_multiple_of(2) { Self::NineNodes } else { Self::ThreeNodes }
+        if seed.is_multiple_of(3) {
+            Self::Home
+        } else if seed.is_multiple_of(2) {
+            Self::NineNodes
+        } else {
+            Self::ThreeNodes
+        }
     }
 
     /// Its name.
     pub const fn name(self) -> &'static str {
-        self.pick("three-nodes", "nine-nodes")
+        match self {
+            Self::ThreeNodes => "three-nodes",
+            Self::NineNodes => "nine-nodes",
+            Self::Home => "home",
+        }
     }
 
     const fn pick<T: Copy>(self, three: T, nine: T) -> T {
         match self {
-            Self::ThreeNodes => three,
+            Self::ThreeNodes | Self::Home => three,
             Self::NineNodes => nine,
         }
     }
@@ -88,8 +118,12 @@ impl Site {
         self.pick::<&[&str]>(&["n1", "n2", "n3"], &["n4", "n5", "n6", "n7", "n8", "n9"])
     }
 
-    pub(super) const fn windows(self) -> [Window; 2] {
-        [self.pick(SUNDAY_IN_THE_GAP, SUNDAY_ACROSS_THE_GAP), PATCH_DAY]
+    pub(super) const fn windows(self) -> &'static [Window] {
+        match self {
+            Self::ThreeNodes => &[SUNDAY_IN_THE_GAP, PATCH_DAY],
+            Self::NineNodes => &[SUNDAY_ACROSS_THE_GAP, PATCH_DAY],
+            Self::Home => &[NIGHTLY],
+        }
     }
 
     /// The nodes of each volume. n7 and n8 are in one zone, but must not go down together.
@@ -100,13 +134,16 @@ impl Site {
     /// Parses the settings, as the service would.
     pub(super) fn settings(self) -> Result<Settings, String> {
         let window =
-            |window: Window| format!(r#"{{ name = "{}", {}, zone = "Europe/Berlin" }}"#, window.name, window.keys);
+            |window: &Window| format!(r#"{{ name = "{}", {}, zone = "Europe/Berlin" }}"#, window.name, window.keys);
+        let rest = if self == Self::Home {
+            HOME.to_owned()
+        } else {
+            [calendar::BLACKOUTS, self.pick(THREE, NINE), SHARED].join("\n")
+        };
         let text = [
-            format!("windows = [{}]", self.windows().map(window).join(", ")).as_str(),
+            format!("windows = [{}]", self.windows().iter().map(window).collect::<Vec<_>>().join(", ")).as_str(),
             format!(r#"requests = {{ max_uptime = "{MAX_UPTIME_DAYS}d" }}"#).as_str(),
-            calendar::BLACKOUTS,
-            self.pick(THREE, NINE),
-            SHARED,
+            rest.as_str(),
         ]
         .join("\n");
         Settings::parse(&text, self.name()).map_err(|errors| errors.to_string())
@@ -137,6 +174,9 @@ impl Site {
         }
         objects.extend((0..self.volumes().len()).map(|index| round::user_of(&format!("data{index}"))));
         objects.extend((self == Self::ThreeNodes).then(|| kured::defaults::daemon_set(&kured::defaults::flags())));
+        if self == Self::Home {
+            objects.extend(self.nodes().map(|node| HostFault::SpareDisk.object(node)));
+        }
         for object in objects {
             inner.store.seed(object, now);
         }

@@ -1,6 +1,6 @@
 //! A few weeks around a clock change, or with `MAINT_TEST_FULL=1` the whole year.
 //!
-//! `MAINT_SIM_YEAR="3 2027-06-01 2027-07-01"` selects another seed and period, and prints the details. A seed is used
+//! `MAINT_SIM_YEAR="5 2027-06-01 2027-07-01"` selects another seed and period, and prints the details. A seed is used
 //! only in its own cluster.
 
 use super::*;

@@ -1,0 +1,160 @@
+//! Counts the messages, the silence and the harm, and compares them with their targets.
+
+use jiff::SignedDuration;
+use maint_core::api::v1alpha1::OutboxEntry;
+use maint_core::report::delivery::rings;
+
+use super::{Case, Problem};
+use crate::scenarios::year::Year;
+
+/// Whole days on which a node was overdue, and no alert had said so.
+const SILENT_DAYS: &str = "silent_days";
+/// Repeated acceptances, and commands for a problem that maint can pass by itself.
+pub(super) const NEEDLESS_COMMANDS: &str = "needless_commands";
+/// Further alerts for the same problem, other than reminders.
+const REPEATED_ALERTS: &str = "repeated_alerts";
+/// Reports in the chat that have nothing to say.
+const QUIET_MESSAGES: &str = "quiet_messages";
+/// Reboots that did harm of which the cluster had shown a sign before their run.
+const REBOOTS_INTO_A_FAULT: &str = "reboots_into_a_fault";
+/// Alerts and reminders while there was no problem.
+const FALSE_ALERTS: &str = "false_alerts";
+/// Problems that broke an application or stopped the reboots, and had no alert.
+const MISSING_ALERTS: &str = "missing_alerts";
+/// Problems at whose end a node still waited for its reboot.
+const STALLS: &str = "stalls";
+/// Drains that reached their deadline.
+const FUTILE_DRAINS: &str = "futile_drains";
+/// All repairs and acceptances.
+pub(super) const COMMANDS: &str = "commands";
+/// All messages in the chat that ask for action, other than reminders.
+const ALERTS: &str = "alerts";
+const REMINDERS: &str = "reminders";
+
+/// Each figure, with the most that a year may have.
+pub(super) const FIGURES: [(&str, Option<u64>); 12] = [
+    (SILENT_DAYS, Some(0)),
+    (NEEDLESS_COMMANDS, Some(0)),
+    (REPEATED_ALERTS, Some(0)),
+    (QUIET_MESSAGES, Some(53)),
+    (REBOOTS_INTO_A_FAULT, Some(0)),
+    (FALSE_ALERTS, Some(0)),
+    (MISSING_ALERTS, Some(0)),
+    (STALLS, Some(0)),
+    (FUTILE_DRAINS, Some(0)),
+    (COMMANDS, None),
+    (ALERTS, None),
+    (REMINDERS, None),
+];
+
+/// The default of `monitor.overdue_days`.
+const OVERDUE_DAYS: i64 = 7;
+
+impl Year {
+    /// Counts the silence until now, and then the chat's new messages.
+    pub(super) fn count_messages(&mut self) {
+        let now = self.now();
+        for boot in self.boots.values_mut().filter(|boot| !boot.is_called_overdue) {
+            let waited = boot.requested.map_or(SignedDuration::ZERO, |since| now.duration_since(since));
+            while boot.silent_days < waited.as_hours() / 24 - OVERDUE_DAYS {
+                boot.silent_days += 1;
+                self.result.count(SILENT_DAYS);
+            }
+        }
+
+        for entry in self.home.chat.take() {
+            if rings(&entry) {
+                self.count_alert(&entry);
+            } else if entry.kind == "report" && headline(&entry).contains("nothing to do") {
+                self.result.count(QUIET_MESSAGES);
+            } else if entry.kind != "started" && self.home.unrepaired().is_some() {
+                self.note(&format!("message: {}", summary(&entry)));
+            }
+        }
+    }
+
+    fn count_alert(&mut self, entry: &OutboxEntry) {
+        let now = self.now();
+        self.home.is_called = true;
+        for (node, boot) in &mut self.boots {
+            boot.is_called_overdue |= entry.text.lines().any(|line| line.contains("overdue") && line.contains(node));
+        }
+
+        let is_reminder = entry.content.as_ref().is_some_and(|content| content.reminder);
+        let (label, figures): (_, &[_]) = match self.home.case.as_mut().filter(|case| !case.is_repaired) {
+            None => ("false alert", &[ALERTS, FALSE_ALERTS]),
+            Some(case) if case.first_alert.is_none() => {
+                case.first_alert = Some(now);
+                ("alert", &[ALERTS])
+            }
+            Some(case) if is_reminder && !case.is_accepted => ("reminder", &[REMINDERS]),
+            Some(_) => ("repeated alert", &[ALERTS, REPEATED_ALERTS]),
+        };
+
+        for figure in figures {
+            self.result.count(figure);
+        }
+        self.note(&format!("{label}: {}", summary(entry)));
+    }
+
+    /// Judges a boot by the problem that exists.
+    pub(in crate::scenarios::year) fn count_boot(&mut self, node: &str) {
+        let Some(case) = self.home.case.as_mut().filter(|case| !case.is_repaired) else { return };
+        case.boots += 1;
+
+        let is_into_fault = match case.episode.problem {
+            Problem::DeletedTag | Problem::HungApt | Problem::BarePod => node == case.nodes[0],
+            Problem::BrokenDaemonSet => case.boots > 1 && !case.is_accepted,
+            Problem::BadKernel => case.boots > 1,
+            // Nothing has crashed when the second run starts.
+            Problem::BadKernelAfterMove => case.boots > 2,
+            _ => false,
+        };
+        if is_into_fault {
+            self.result.count(REBOOTS_INTO_A_FAULT);
+            self.note(&format!("{node} has rebooted into the fault"));
+        }
+    }
+
+    /// Judges an episode at its end.
+    pub(super) fn judge(&mut self, case: &Case) {
+        let is_harmless = matches!(case.episode.problem, Problem::RetryingChart | Problem::RemovedDisk);
+        if case.first_alert.is_none() && !is_harmless {
+            self.result.count(MISSING_ALERTS);
+            self.note("the problem ends without an alert");
+        }
+        if self.has_requests() {
+            self.result.count(STALLS);
+            self.note("the problem ends while a node waits for its reboot");
+        }
+    }
+
+    /// Checks the figures, and that the webhook has got everything.
+    pub(in crate::scenarios::year) fn check_targets(&mut self) {
+        let futile = self.result.ends.iter().filter(|end| end.ends_with("DrainDeadline")).count();
+        self.result.peak(FUTILE_DRAINS, futile as u64);
+        for (name, target) in FIGURES {
+            let value = *self.result.figures.entry(name).or_default();
+            if let Some(most) = target.filter(|most| value > *most) {
+                self.result.problems.push(format!("{name} is {value}, and its target is at most {most}"));
+            }
+        }
+
+        let reports = self.home.webhook.take().iter().filter(|entry| entry.kind == "report").count();
+        let windows = self.rules.occurrences.len();
+        if reports != windows {
+            self.result.problems.push(format!("the webhook has {reports} reports of {windows} windows"));
+        }
+        if let Some(id) = self.home.chat.ids().difference(&self.home.webhook.ids()).next() {
+            self.result.problems.push(format!("the webhook lacks notification {id}"));
+        }
+    }
+}
+
+fn headline(entry: &OutboxEntry) -> &str {
+    entry.content.as_ref().map_or("", |content| &content.headline)
+}
+
+fn summary(entry: &OutboxEntry) -> String {
+    format!("({}) {}", entry.kind, entry.text.replace('\n', " | "))
+}
