@@ -4,6 +4,7 @@ mod availability;
 mod kubelet;
 #[cfg(test)]
 pub(super) mod tests;
+mod unrelated;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,7 @@ use crate::trace::Step;
 use crate::truth::Truth;
 use availability::{Availability, Workload};
 use kubelet::Kubelets;
+use unrelated::Unrelated;
 
 /// The age of the pod list behind an eviction or a result, when responses are slow.
 pub(super) const LIST_AGE: SignedDuration = SignedDuration::from_secs(15);
@@ -33,6 +35,7 @@ const ROUNDING: i64 = 2;
 /// `result-is-true`: a workload that a run evicted works when the run ends, or else the result, the headline and the
 /// health verdict name it, and no other run starts. The headline also names any other workload that has stopped working.
 /// The time without a Ready pod is within the reported range, and a changed kubelet is named.
+/// After a day, a workload that no reboot has broken is only named.
 pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     let (pods, kubelets) = (Availability::of(history), Kubelets::of(history));
     let (mut runs, mut found) = (BTreeMap::<String, Run<'_>>::new(), Vec::new());
@@ -95,6 +98,7 @@ fn follow<'a>(
         let unnamed = run.broken_elsewhere(objects, step).into_iter().filter(|name| !headline_names(maintenance, name));
         wrong.extend(unnamed.map(|name| format!("ended while {name} was broken, and says: {}", headline(maintenance))));
         wrong.extend(run.false_downtime(maintenance, truth, step));
+        run.losses.retain(|loss| !run.unrelated.includes(objects, loss.workload, run.started, step.at));
     }
     if is_accepted(maintenance) {
         run.losses.clear();
@@ -159,6 +163,7 @@ struct Run<'a> {
     ended: Option<Timestamp>,
     terms: BTreeSet<i64>,
     losses: Vec<Loss<'a>>,
+    unrelated: Unrelated,
     /// The workloads that lost a pod, and the databases whose primary was on the node.
     evicted: BTreeSet<Workload<'a>>,
     /// The workloads with a pod on the node at its action or reboot. Such a pod appears Ready while it is down.
@@ -166,7 +171,7 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    const fn new(pods: &'a Availability<'a>, step: &Step) -> Self {
+    fn new(pods: &'a Availability<'a>, step: &Step) -> Self {
         Self {
             pods,
             first_step: step.number,
@@ -177,12 +182,14 @@ impl<'a> Run<'a> {
             ended: None,
             terms: BTreeSet::new(),
             losses: Vec::new(),
+            unrelated: Unrelated::default(),
             evicted: BTreeSet::new(),
             stayed: None,
         }
     }
 
     fn record_status(&mut self, objects: &Objects, maintenance: &Value, step: &Step) {
+        self.unrelated.observe(objects, maintenance, step.at);
         self.terms.extend(maintenance["status"]["term"].as_i64());
         let phase = views::phase(maintenance);
         if self.cordoned.is_none() {

@@ -28,7 +28,7 @@ pub(super) struct Workload<'a> {
 }
 
 impl<'a> Workload<'a> {
-    fn of(pod: &'a Value) -> Option<Self> {
+    pub fn of(pod: &'a Value) -> Option<Self> {
         let owner = pod.at("/metadata/ownerReferences/0")?;
         let name = object::text(owner, "/name");
         let (resource, name) = match object::text(owner, "/kind") {
