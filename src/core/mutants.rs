@@ -124,6 +124,7 @@ mutants! {
     StaysPastBudget, "stays-past-budget", "no budget applies to a pod that stays for the reboot";
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
     ReleasesAnyApplication, "releases-any-application", "after a day, reboots continue although one may have broken an application";
+    AcceptsAnyObject, "accepts-any-object", "an acceptance also covers objects that it does not name";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";
     IgnoresOtherWorkloads, "ignores-other-workloads", "a result omits a workload that broke on another node";
     ForgetsWorkloads, "forgets-workloads", "a rollback forgets the workloads that its drain took down";

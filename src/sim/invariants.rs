@@ -3,6 +3,7 @@
 //! A history consists of the initial objects and every step with its changes. Each check replays it and returns
 //! violations. [`INVARIANTS`] names and describes each check.
 
+mod acceptances;
 mod actions;
 mod canary;
 mod commands;
@@ -424,6 +425,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "if a pod leaves its host data in an unattended run, a headline names it, and no such run follows in that window", host_data::left_data_stops_window),
     always("S57", "bad-kernel-stops",
         "after a kernel has crashed an application in a run, no unattended run starts that would boot it", kernels::bad_kernel_stops),
+    always("S58", "acceptance-is-narrow",
+        "a boot in which a DaemonSet crashes is verified only if a user has accepted that DaemonSet", acceptances::acceptance_is_narrow),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -532,6 +535,7 @@ mod tests {
         ("staying-within-budget", staying::tests::STAYING_WITHIN_BUDGET),
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
+        ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),

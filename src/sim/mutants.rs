@@ -24,6 +24,7 @@ use crate::batch::{self, SimulationCase};
 use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::scenarios::kured::{self, Chaos};
+use crate::scenarios::round::{RequestMethod, Shape};
 use crate::scenarios::year::{self, Episode, Period, Problem, Site, YEAR};
 use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
@@ -55,6 +56,8 @@ enum Source {
     PowerCycle(bool),
     /// A round in which `/var/run/reboot-required` survives the reboot.
     SurvivingFile,
+    /// A round of manual reboots with one condition.
+    Round(FaultKind),
     /// The year of a cluster, from the first to the last of these months.
     Year(Site, i8, i8),
     /// The days of one problem in the home cluster.
@@ -108,7 +111,8 @@ impl Source {
             | Self::PowerCycle(_)
             | Self::SurvivingFile
             | Self::Year(..)
-            | Self::Home(_) => MAX_SCENARIO_SEEDS,
+            | Self::Home(_)
+            | Self::Round(_) => MAX_SCENARIO_SEEDS,
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
@@ -149,6 +153,16 @@ impl Source {
                 let days = date(YEAR, first, 1)..=date(YEAR, last, 1).last_of_month();
                 let period = Period { days, has_whole_days: false };
                 crate::sample::block_on(year::simulate(Transport::Typed, site, &period, &plain)).violations
+            }
+            Self::Round(condition) => {
+                let shape = Shape {
+                    method: RequestMethod::Reboot,
+                    reboot: Duration::from_secs(20),
+                    instances: 0,
+                    ..Shape::tight()
+                };
+                let plan = Plan { conditions: vec![condition], ..plain };
+                crate::sample::block_on(scenarios::round::simulate(Transport::Typed, &shape, &plan)).violations
             }
             Self::Home(problem) => {
                 let episode = Episode { problem, days: 5, is_away: false };

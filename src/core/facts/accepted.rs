@@ -7,6 +7,7 @@ use super::{Facts, Node};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults};
 use crate::api::{Document, Reason, names};
 use crate::config::Settings;
+use crate::mutant;
 
 /// How long the acceptance of a run counts although the leader has not copied it into its record.
 const RECENT_SECONDS: i64 = 86_400;
@@ -66,6 +67,7 @@ impl AcceptedFaults {
 
     /// Whether it names this fault, and the fault has not become worse.
     pub(crate) fn covers(&self, fault: &AcceptedFault) -> bool {
+        mutant!(AcceptsAnyObject => return !self.faults.is_empty());
         let is_same = |named: &&AcceptedFault| {
             named.reason == fault.reason && named.object == fault.object && named.node == fault.node
         };

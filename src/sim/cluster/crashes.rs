@@ -15,15 +15,18 @@ const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
 const MAX_BACK_OFF: Duration = Duration::from_secs(300);
 /// How long the kubelet needs to notice an exit.
 const RELIST: Duration = Duration::from_secs(1);
-/// How long a start lasts on a bad kernel.
-const ON_BAD_KERNEL: Duration = Duration::from_secs(2);
+/// How long a start lasts that crashes at once.
+const MOMENT: Duration = Duration::from_secs(2);
 
 /// How long a start of this pod lasts, if it crashes.
 pub(super) fn lifetime(state: &State, store: &Store, pod: &Value) -> Option<Duration> {
     if pod["metadata"]["labels"]["app"] == KERNEL_SENSITIVE {
         let node = object::text(pod, "/spec/nodeName");
         let installed = store.object(&HostFault::BadKernel.key(node))?;
-        return runs_bad_kernel(store.object(&ObjectKey::node(node))?, installed).then_some(ON_BAD_KERNEL);
+        return runs_bad_kernel(store.object(&ObjectKey::node(node))?, installed).then_some(MOMENT);
+    }
+    if state.settings.crashing_daemons.contains(&object::text(pod, "/metadata/labels/app")) {
+        return Some(MOMENT);
     }
 
     let (application, lifetime) = state.settings.crashing_application?;

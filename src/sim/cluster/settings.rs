@@ -78,6 +78,8 @@ pub struct Settings {
     pub broken_application: Option<&'static str>,
     /// The `app` label of the pods that crash, and for how long each start of one is Ready.
     pub crashing_application: Option<(&'static str, Duration)>,
+    /// The `app` labels of the DaemonSets whose pods crash at once, from their next start on.
+    pub crashing_daemons: &'static [&'static str],
     /// How long a node needs to pull [`super::LARGE_IMAGE`]. `None` if the registry does not have it.
     pub pull: Option<Duration>,
 }
@@ -113,6 +115,7 @@ impl Default for Settings {
             outage: None,
             broken_application: None,
             crashing_application: None,
+            crashing_daemons: &[],
             pull: Some(Duration::ZERO),
         }
     }

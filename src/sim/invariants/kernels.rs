@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::recovery::is_serving;
-use super::views::{self, changes, node_of};
+use super::views::{self, changes, has_crashed, node_of};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object;
 use crate::cluster::{HostFault, KERNEL_SENSITIVE, runs_bad_kernel};
@@ -45,10 +45,6 @@ pub fn bad_kernel_stops(_: &Rules, history: &History) -> Vec<Violation> {
 
 fn is_sensitive(pod: &Value) -> bool {
     views::label(pod, "app") == Some(KERNEL_SENSITIVE)
-}
-
-fn has_crashed(pod: &Value) -> bool {
-    object::text(pod, "/status/containerStatuses/0/state/waiting/reason") == "CrashLoopBackOff"
 }
 
 fn has_booted_it(objects: &Objects, node: &str) -> bool {

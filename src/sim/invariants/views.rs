@@ -73,6 +73,11 @@ pub fn taints(node: &Value) -> &[Value] {
     node.at("/spec/taints").and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
+/// Whether the pod waits for its restart after a crash.
+pub fn has_crashed(pod: &Value) -> bool {
+    object::text(pod, "/status/containerStatuses/0/state/waiting/reason") == "CrashLoopBackOff"
+}
+
 pub fn is_released(pod: &Value) -> bool {
     has_surge_label(pod) && label(pod, crate::cluster::HASH_LABEL).is_none()
 }

@@ -4,7 +4,7 @@ use maint_core::mutants::Mutant;
 
 use super::Search;
 use super::Source::{self, Crash, Kured, KuredRandom, Plain, Slow, Sweep, Year};
-use crate::faults::Family;
+use crate::faults::{Family, FaultKind};
 use crate::scenarios::year::Problem;
 use crate::scenarios::year::Site::{NineNodes, ThreeNodes};
 
@@ -80,6 +80,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::TrustsOneReady, Sweep(Family::Plain), 174),
     search(Mutant::IgnoresOtherWorkloads, Sweep(Family::Plain), 52),
     // After commit.
+    search(Mutant::AcceptsAnyObject, Source::Round(FaultKind::CrashingDaemons), 1),
     search(Mutant::ReleasesAnyApplication, Source::Home(Problem::BadKernel), 1),
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::IgnoresDnsEndpoints, Sweep(Family::Plain), 628),

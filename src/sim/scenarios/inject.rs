@@ -5,6 +5,7 @@
 
 pub(crate) mod applications;
 pub mod conditions;
+pub(super) mod daemons;
 pub mod endpoints;
 pub(crate) mod home_apps;
 pub mod hosts;

@@ -11,7 +11,7 @@ use maint_core::config::Settings;
 use maint_engine::notify::NotificationSender;
 use serde_json::Value;
 
-use super::inject::{applications, home_apps, kernels, readiness, workloads};
+use super::inject::{applications, daemons, home_apps, kernels, readiness, workloads};
 use super::kured::{KUREDS, NODES};
 use super::query_service::QueryService;
 use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
@@ -198,6 +198,11 @@ impl Simulation {
             home_apps::prepare(plan, &mut inner, now);
             if plan.conditions.contains(&kernels::KIND) {
                 inner.store.seed(kernels::application(super::TARGET), now);
+            }
+            if plan.conditions.contains(&daemons::KIND) {
+                for name in daemons::NAMES {
+                    inner.store.seed(cluster::fixture::daemon_set(name), now);
+                }
             }
             if let Some(surge) = plan.surge {
                 surge.prepare(&mut inner, now);

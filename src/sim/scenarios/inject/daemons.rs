@@ -1,0 +1,42 @@
+//! Injects a DaemonSet that crashes after each boot, a user who accepts that, and then a second such DaemonSet.
+
+use std::time::Duration;
+
+use maint_core::api::Reason;
+use maint_engine::request::Field;
+
+use super::readiness::reaches;
+use crate::apiserver::object;
+use crate::clock::sleep;
+use crate::faults::FaultKind;
+use crate::scenarios::round::maintenances;
+use crate::scenarios::{Person, Simulation};
+
+/// The condition that this module injects.
+pub const KIND: FaultKind = FaultKind::CrashingDaemons;
+/// The DaemonSet that the user accepts, and the other one.
+pub const NAMES: &[&str] = &["exporter", "collector"];
+/// How long it waits for each phase of the target's run.
+const MAX_WAIT: Duration = Duration::from_secs(240);
+/// The time for a post-check and the run of the next node.
+const AFTER_ACCEPTANCE: Duration = Duration::from_secs(300);
+
+/// Injects [`KIND`] if the plan has it, and repairs both DaemonSets.
+pub(super) async fn run(sim: &Simulation) {
+    if !sim.plan.conditions.contains(&KIND) || !reaches(sim, &["Returning"], MAX_WAIT).await {
+        return;
+    }
+    let set_crashing = |names| sim.with(|world, _, _| world.settings().crashing_daemons = names);
+    set_crashing(&NAMES[..1]);
+
+    reaches(sim, &["Held", "Succeeded"], MAX_WAIT).await;
+    let runs = maintenances(sim);
+    let held = runs.iter().find(|run| run["status"]["outcome"] == Reason::DaemonSetPodNotReady.as_str());
+    sim.record_fault(KIND, held.is_some());
+    if let Some(run) = held {
+        Person::new(sim, "person").send_to(object::name(run), Field::Resume, true).await;
+        set_crashing(NAMES);
+        sleep(AFTER_ACCEPTANCE).await;
+    }
+    set_crashing(&[]);
+}
