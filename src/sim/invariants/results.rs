@@ -224,7 +224,10 @@ impl<'a> Run<'a> {
         } else {
             since >= Some(self.started)
         };
-        if was_working {
+        // A pod that was Ready only between two crashes has not worked either.
+        let was_crashing = views::has_crashed(pod)
+            && self.pods.most_working(workload, (self.first_step, step.number), Timestamp::MIN) == 0;
+        if was_working && !was_crashing {
             let before = self.pods.ready(workload, self.first_step).min(self.pods.ready(workload, step.number - 1));
             // Another run may have taken the other pods.
             let ready = if rules.max_unavailable > 1 { 1 } else { before.max(1) };
