@@ -19,6 +19,8 @@ pub(super) struct Wait {
     pub(super) text: String,
     /// Whether another text means progress, and not merely another age.
     shows_progress: bool,
+    /// The object that the text names.
+    object: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,6 +55,7 @@ fn of_finding(finding: &FindingStatus) -> Wait {
         subject: Subject::Finding { gate: gate.clone(), reason: reason.to_string() },
         text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),
         shows_progress: finding.shows_progress(),
+        object: finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default(),
     }
 }
 
@@ -69,7 +72,7 @@ fn stability(phase: Phase, status: &MaintenanceStatus, settings: Option<&RunSett
         }
         _ => return None,
     };
-    Some(Wait { subject: Subject::Stability, text, shows_progress: true })
+    Some(Wait { subject: Subject::Stability, text, shows_progress: true, object: String::new() })
 }
 
 /// The waits that were printed in the current phase.
@@ -82,6 +85,7 @@ pub(super) struct PrintedWaits {
 #[derive(Debug, Clone)]
 struct PrintedLine {
     at: Timestamp,
+    object: String,
     text: String,
     /// The wait has ended at least once since.
     has_ended: bool,
@@ -98,12 +102,13 @@ impl PrintedWaits {
             line.has_ended |= waits.iter().all(|wait| wait.subject != *subject);
         }
         let mut texts = Vec::new();
-        for Wait { subject, text, shows_progress } in waits {
+        for Wait { subject, text, shows_progress, object } in waits {
             let is_due = self.lines.get(&subject).is_none_or(|line| {
-                now.duration_since(line.at) >= REPEAT_AFTER && (line.has_ended || (shows_progress && line.text != text))
+                let has_advanced = line.object != object || (shows_progress && line.text != text);
+                now.duration_since(line.at) >= REPEAT_AFTER && (line.has_ended || has_advanced)
             });
             if is_due {
-                self.lines.insert(subject, PrintedLine { at: now, text: text.clone(), has_ended: false });
+                self.lines.insert(subject, PrintedLine { at: now, object, text: text.clone(), has_ended: false });
                 texts.push(text);
             }
         }
@@ -121,6 +126,17 @@ mod tests {
     use crate::report::testing::{at, maintenance};
 
     const REBUILDING: &str = "LonghornVolumeRebuilding";
+
+    #[test]
+    fn a_wait_for_another_object_is_printed() {
+        let mut follow = Follow::from_start(at("01:00:00"));
+        for (object, time, lines) in [("a", "01:00:00", 1), ("a", "01:00:20", 0), ("b", "01:00:40", 1)] {
+            let mut run = blocked("Settling", &[("WorkloadNotRecovered", object)]);
+            let evidence = crate::api::v1alpha1::EvidenceStatus { object: object.into(), ..Default::default() };
+            run.status.get_or_insert_default().findings[0].evidence = vec![evidence];
+            assert_eq!(follow.new_lines(&run, at(time)).len(), lines, "{time}");
+        }
+    }
 
     fn blocked(phase: &str, findings: &[(&str, &str)]) -> Maintenance {
         let finding = |(reason, message): &(&str, &str)| FindingStatus {
