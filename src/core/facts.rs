@@ -81,7 +81,7 @@ pub use image::{ImageName, LocalImages};
 pub use job::{ChartRelease, Job};
 pub use kured_pod::{KuredPod, Resolver};
 pub use lease::{Leadership, Lease};
-pub use maintenance::{MaintenanceReport, MaintenanceSummary, Unrecovered};
+pub use maintenance::{LastWait, MaintenanceReport, MaintenanceSummary, Unrecovered};
 pub use manager::Manager;
 pub use metrics::{NodeMetrics, PodMetrics};
 pub use mirror_pod::MirrorPod;

@@ -41,6 +41,8 @@ pub struct MaintenanceSummary {
     pub blocked: bool,
     /// For a pending run, the reasons of the findings that block it.
     pub blockers: Vec<String>,
+    /// `status.waited` of a pending run.
+    pub last_wait: Option<Box<LastWait>>,
     /// For a pending run, the pulls that have failed.
     pub failed_pulls: Vec<PullStatus>,
     /// `status.podsWithOutage` of a pending run.
@@ -79,6 +81,17 @@ pub struct MaintenanceSummary {
     pub surges: usize,
     /// The pods, as `namespace/name`, whose surge the drain waited for when it failed.
     pub failed_surges: Vec<String>,
+}
+
+/// The finding that has kept a request from starting in its latest window.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastWait {
+    /// When that window closes.
+    pub window_ends: Timestamp,
+    /// The reason.
+    pub reason: Reason,
+    /// The object of its first evidence.
+    pub object: String,
 }
 
 /// A workload that keeps other runs from starting.
@@ -124,6 +137,16 @@ fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Time
 fn blocker(finding: &Fields<'_>) -> Option<String> {
     let blocks = matches!(finding.str("status").ok()?.parse(), Ok(Status::Block | Status::Unknown));
     blocks.then_some(finding.str("reason").ok()?.to_owned())
+}
+
+/// Reads `waited` of a status. An invalid one is skipped, because no gate depends on it.
+fn last_wait(status: &Fields<'_>) -> Option<LastWait> {
+    let waited = status.object("waited").ok()?;
+    Some(LastWait {
+        window_ends: waited.optional_time("endsAt").ok()??,
+        reason: waited.str("reason").ok()?.parse().ok()?,
+        object: waited.optional_str("object").ok()?.unwrap_or_default().to_owned(),
+    })
 }
 
 /// Reads a stored pull, if it has failed.
@@ -253,6 +276,7 @@ impl Source for MaintenanceSummary {
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
             blocked: status.optional_time("blockedSince")?.is_some(),
             blockers: findings.iter().filter_map(blocker).collect(),
+            last_wait: waiting.and_then(last_wait).map(Box::new),
             failed_pulls: pulls.iter().filter_map(failed_pull).collect(),
             // These only affect the order, so an invalid one does not make the run unreadable.
             pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),

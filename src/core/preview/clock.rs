@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::{Finding, GateId};
+use crate::api::{Finding, GateId, Reason};
 use crate::facts::{Facts, Item, Lease, Listed, Observation};
 use crate::gates::BatchEvaluation;
 
@@ -23,6 +23,9 @@ pub(super) fn findings_at(
     for finding in all.iter_mut().flatten() {
         // The finding is still based on current observations.
         finding.observed_at = finding.observed_at.and_then(|observed| observed.checked_sub(by).ok());
+        if matches!(finding.reason, Reason::PostCheckRunning | Reason::PostCheckRed) {
+            finding.since = finding.since.and_then(|since| since.checked_sub(by).ok());
+        }
     }
     all
 }
@@ -37,7 +40,7 @@ pub(super) fn replace(findings: &mut [Finding], later: &[Vec<Finding>], target: 
 }
 
 /// The facts that these gates read, with observation times and Lease renewals shifted by `by`, so that they do not
-/// appear stale.
+/// appear stale. A post-check keeps its age too, because one that has lasted for a day needs the user.
 fn shift_facts(facts: &Facts, by: SignedDuration) -> Facts {
     let mut leases = shift_observation(&facts.leases, by);
     if let Observation::Known { value, .. } = &mut leases {
@@ -47,12 +50,22 @@ fn shift_facts(facts: &Facts, by: SignedDuration) -> Facts {
             }
         }
     }
+
+    let mut maintenance_reports = shift_observation(&facts.maintenance_reports, by);
+    if let Observation::Known { value, .. } = &mut maintenance_reports {
+        for item in value {
+            if let Item::Valid(report) = item {
+                report.created = report.created.saturating_add(by).unwrap_or(report.created);
+            }
+        }
+    }
+
     Facts {
         leases,
         nodes: shift_observation(&facts.nodes, by),
         config_maps: shift_observation(&facts.config_maps, by),
         maintenances: shift_observation(&facts.maintenances, by),
-        maintenance_reports: shift_observation(&facts.maintenance_reports, by),
+        maintenance_reports,
         ..Facts::default()
     }
 }

@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::blocker::{Blocker, heals, is_about_windows, wait_ends};
-use crate::api::{Action, Evidence, Finding, GateId, Moment, Reason, RequestCause, SelfResolving, Status, Trigger};
+use crate::api::{
+    Action, Evidence, Finding, GateId, Moment, Policy, Reason, RequestCause, SelfResolving, Status, Trigger,
+};
 use crate::code;
 use crate::config::{Mode, Scope, Zone};
-use crate::facts::{KuredPod, Observation};
+use crate::facts::{KuredPod, LastWait, Observation};
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
 use crate::kured;
 use crate::preview::night::{Entry, NightWindow, Obstacle};
@@ -89,6 +91,9 @@ impl Evaluator {
             let is_of_run = self.busy_since.is_some_and(|since| may_follow_from_run(&finding, since));
             outlook.add(finding, is_of_run);
         }
+        if let Some(wait) = need.and_then(|need| last_wait(&query, need)) {
+            outlook.expect_again(&query, wait);
+        }
         outlook
     }
 }
@@ -151,6 +156,36 @@ impl Outlook {
             self.entry.earliest = self.entry.earliest.map(|earliest| ends.map_or(earliest, |ends| ends.max(earliest)));
         }
         self.blockers.push(Blocker { finding, heals, ends_in_time });
+    }
+
+    /// Promises no start if what has prevented it in an earlier window is still there, or shows only in a window.
+    fn expect_again(&mut self, query: &GateInput<'_>, wait: &LastWait) {
+        if self.window.as_ref().is_none_or(|window| window.starts_at < wait.window_ends) {
+            return;
+        }
+        if let Some(same) = self.blockers.iter_mut().find(|blocker| blocker.finding.reason == wait.reason) {
+            let is_same_object = same.finding.evidence.iter().any(|evidence| evidence.object == wait.object);
+            if is_same_object && wait_ends(&same.finding).is_none() {
+                (same.heals, same.ends_in_time) = (same.heals.max(SelfResolving::Perhaps), false);
+            }
+            return;
+        }
+
+        let gate = match wait.reason {
+            Reason::BackupRunning | Reason::BackupPodOnTarget => GateId::Backups,
+            reason if gates::host::GATE.reasons.contains(&reason) => GateId::Host,
+            _ => return,
+        };
+        if gates::spec_of(gate).is_some_and(|gate| gate.policy(query.settings) == Policy::Require) {
+            let message =
+                format!("this prevented the reboot in the last window, and may again; see {}", code!("maint report"));
+            let evidence = Evidence::new(&wait.object, "last window", wait.reason.as_str(), "no obstacle");
+            let mut finding = finding(query, gate, |draft| draft.block(wait.reason, message, evidence));
+            finding.outlook = finding.outlook.map(|outlook| outlook.with_resolution(SelfResolving::Perhaps, None));
+            if finding.blocks() {
+                self.add(finding, false);
+            }
+        }
     }
 
     /// Evaluates gate `kured` for the node's start, which waits for kured's own window if that opens in time.
@@ -295,6 +330,11 @@ fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
     let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
     Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
+}
+
+fn last_wait<'a>(query: &GateInput<'a>, need: &Need) -> Option<&'a LastWait> {
+    let name = need.maintenance.as_deref()?;
+    query.facts.maintenances.valid().find(|run| run.metadata.name == name)?.last_wait.as_deref()
 }
 
 /// Only the leader examines a host.

@@ -452,3 +452,28 @@ fn in_an_open_window_a_node_that_must_wait_is_not_said_to_reboot_now() {
         "Now, until Mon 23:30 UTC: worker3 reboots. worker2 is expected to start after a wait."
     );
 }
+
+#[test]
+fn no_reboot_is_promised_after_an_obstacle_that_shows_only_in_a_window() {
+    let rows = [("PackageManagerRunning", false), ("BackupRunning", false), ("LonghornVolumeRebuilding", true)];
+    for (reason, starts) in rows {
+        let found = forecast_of(AUTO, |world| {
+            let waited = json!({"endsAt": "2026-11-29T23:30:00Z", "reason": reason, "object": "Node worker2"});
+            world.named(Maintenances, "worker2-1")["status"]["waited"] = waited;
+        });
+
+        let blocked = format!("worker3 22:00, worker2 {reason}");
+        assert_eq!(summary(&found), if starts { "worker2 22:00, worker3 22:10" } else { &blocked });
+    }
+}
+
+#[test]
+fn a_post_check_is_as_old_as_it_is_now_and_not_as_in_the_window() {
+    for (hours, needs_user) in [(5, false), (25, true)] {
+        let found = forecast_of(AUTO, |world| {
+            let metadata = json!({"name": "p", "creationTimestamp": crate::gates::testing::ago(hours * 3_600)});
+            world.of(SourceId::MaintenanceReports).push(json!({"metadata": metadata, "spec": {"kind": "post-check"}}));
+        });
+        assert_eq!(found.headline.contains("need you"), needs_user, "{}", found.headline);
+    }
+}
