@@ -40,9 +40,9 @@ fn prints_the_full_timeline() {
         "maint explain KubeletUnreachable",
         "restarts k3s on n1",
         "maint n1  Uncordoning: verified; working paths from API servers to kubelets: 9/9",
-        "maint n1  Succeeded: boot",
+        "maint n1  Succeeded: kernel",
         "kured n3  Triggering reboot for node n3",
-        "maint n3  Succeeded: boot",
+        "maint n3  Succeeded: kernel",
         "window report: n1, n3 verified; n2 waiting",
     ] {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place: {run}")).1;

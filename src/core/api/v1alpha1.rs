@@ -21,6 +21,7 @@ mod message;
 mod other_workloads;
 mod outbox;
 mod pre_pull;
+mod prediction;
 mod regression;
 mod report;
 mod roll;
@@ -54,6 +55,7 @@ pub use message::MessageTopic;
 pub use other_workloads::OtherWorkloads;
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
 pub use pre_pull::{PrePullStatus, PullState, PullStatus};
+pub use prediction::Prediction;
 pub use regression::{Regression, Remedy};
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
@@ -382,6 +384,9 @@ pub struct MaintenanceStatus {
     /// Problems that did not block the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The warnings about what may happen. The end of the run keeps only what has happened.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub predictions: Vec<Prediction>,
     /// The enabled checks that the run went without. `warnings` has their messages too.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped_checks: Vec<SkippedCheck>,

@@ -113,6 +113,7 @@ impl Run<'_> {
     }
 
     fn end(&mut self, phase: Phase, outcome: Lenient<Outcome>, why: String) {
+        self.drop_predictions();
         self.end_downtime();
         other_workloads::compare(self);
         let unrecovered = workloads::conclude(self);

@@ -115,10 +115,10 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             "n1 rebooted, but API server n2 cannot reach it",
             "reconnects the tunnel",
             "Uncordoning: verified; working paths from API servers to kubelets: 9/9",
-            "Succeeded: boot",
+            "Succeeded: kernel",
             "maint reboot n3",
             "Draining node n3",
-            "Succeeded: boot",
+            "Succeeded: kernel",
             "window report: n1, n3 verified; n2 waiting",
         ],
         ..BASE
@@ -195,7 +195,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
             report_contains: &["was held (NodeNotBack)", "n2, n3 skipped (WindowStopped)"],
             ..BASE.simulation
         },
-        expected_output: &["NodeNotBack", "Verifying: the node is back", "power-cycled", "Succeeded: boot"],
+        expected_output: &["NodeNotBack", "Verifying: the node is back", "power-cycled", "Succeeded: kernel"],
         ..BASE
     },
     DemoScenario {

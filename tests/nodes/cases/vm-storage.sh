@@ -27,7 +27,7 @@ run_has "$VM" '.outcome == "HostMountMissing" and .host.needed == ["/var/lib/lon
 run_has "$VM" '.host.before.manual == ["/mnt/backup", "/var/lib/longhorn"]'
 assert_equal "$(cordoned_nodes)" "node/$VM"
 
-# The run warns of both mounts before the reboot, and of the one that has not returned.
+# The result warns only of the mount that has not returned.
 on_vm 'mv /etc/fstab.saved /etc/fstab && mount /var/lib/longhorn'
-has_succeeded 3
-run_has "$VM" '.warnings[2] | test("/mnt/backup is no longer mounted")'
+has_succeeded 1
+run_has "$VM" '.warnings[0] | test("/mnt/backup is no longer mounted")'

@@ -16,7 +16,7 @@ vm_boot_id() { on_vm cat /proc/sys/kernel/random/boot_id; }
 # has_succeeded WARNINGS: the latest run has examined the host, and has so many warnings.
 has_succeeded() {
   wait_until 900 run_has "$VM" '.phase | IN("Succeeded", "Failed", "Cancelled")'
-  run_has "$VM" ".outcome == \"Proven\" and (.message | test(\"host examined\")) and (.warnings | length) == $1"
+  run_has "$VM" ".outcome == \"Proven\" and any(.timeline[]; .message | test(\"host examined\")) and (.warnings | length) == $1"
   wait_until 300 is_clear
 }
 

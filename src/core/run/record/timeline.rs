@@ -1,7 +1,7 @@
 //! The timeline, the warnings and the message of a run.
 
-use crate::api::v1alpha1::{MessageTopic, TimelineEntry};
-use crate::api::{Finding, Reason, Time, stored_text};
+use crate::api::v1alpha1::{MessageTopic, Prediction, TimelineEntry};
+use crate::api::{Finding, FindingPart, Reason, Time, stored_text};
 use crate::mutant;
 use crate::run::state::Run;
 
@@ -10,6 +10,15 @@ const MAX_TIMELINE: usize = 60;
 const MAX_WARNINGS: usize = 20;
 /// The most warnings about lasting effects, so that the list keeps room for what happens later.
 const MAX_LASTING_EFFECTS: usize = 5;
+/// The risks of a move whose harm the run would find: a pod that is away from its data, or a workload that is not back.
+const CHECKED_LATER: [Reason; 6] = [
+    Reason::HostPathDataLeftBehind,
+    Reason::HostDeviceLeftBehind,
+    Reason::ImageMissingElsewhere,
+    Reason::VolumeDriverMissing,
+    Reason::ClaimShared,
+    Reason::PodSecurityViolated,
+];
 
 impl Run<'_> {
     pub fn note(&mut self, message: impl Into<String>) {
@@ -32,6 +41,32 @@ impl Run<'_> {
         }
     }
 
+    /// Warns of a harm that the run checks for later. The warning lasts until the end of the run.
+    pub fn predict(&mut self, message: String) {
+        self.store_prediction(Prediction { message, follows_from_eviction: false });
+    }
+
+    fn predict_of_eviction(&mut self, message: String) {
+        self.store_prediction(Prediction { message, follows_from_eviction: true });
+    }
+
+    fn store_prediction(&mut self, prediction: Prediction) {
+        self.warn(&prediction.message);
+        if self.status.warnings.contains(&prediction.message) {
+            self.status.predictions.push(prediction);
+        }
+    }
+
+    /// Leaves the warnings about what has happened. The timeline keeps the others.
+    pub fn drop_predictions(&mut self) {
+        let has_stopped_pods = self.status.drain.is_some() || self.status.committed_at.is_some();
+        for prediction in std::mem::take(&mut self.status.predictions) {
+            if !(prediction.follows_from_eviction && has_stopped_pods) {
+                self.status.warnings.retain(|warning| *warning != prediction.message);
+            }
+        }
+    }
+
     /// Keeps the warnings that a confirmation shows, because nobody has confirmed an unattended run.
     pub fn warn_of_lasting_effects(&mut self, findings: &[Finding]) {
         // The first is a skipped check, and the second a regression if it comes true.
@@ -40,11 +75,24 @@ impl Run<'_> {
         let mut effects = effects.filter(|part| !reported_elsewhere.contains(&part.reason));
 
         for part in effects.by_ref().take(MAX_LASTING_EFFECTS) {
-            self.warn(&part.message);
+            match part.reason {
+                Reason::EmptyDirDataLost | Reason::PodAddressChanges => self.predict_of_eviction(part.message.clone()),
+                reason if CHECKED_LATER.contains(&reason) => self.predict(part.message.clone()),
+                _ => self.warn(&part.message),
+            }
         }
-        let others: Vec<&String> = effects.filter_map(|part| Some(&part.evidence.as_ref()?.object)).collect();
-        if !others.is_empty() {
-            self.warn(format!("the gates also warned of {}", crate::text::list(others, MAX_LASTING_EFFECTS)));
+
+        let (checked, others): (Vec<_>, Vec<_>) = effects.partition(|part| CHECKED_LATER.contains(&part.reason));
+        let summary = |parts: &[&FindingPart]| {
+            let objects = parts.iter().filter_map(|part| Some(&part.evidence.as_ref()?.object));
+            let objects = crate::text::list(objects, MAX_LASTING_EFFECTS);
+            (!objects.is_empty()).then(|| format!("the gates also warned of {objects}"))
+        };
+        if let Some(message) = summary(&checked) {
+            self.predict(message);
+        }
+        if let Some(message) = summary(&others) {
+            self.warn(message);
         }
     }
 

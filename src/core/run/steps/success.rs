@@ -6,11 +6,12 @@ use super::{cordon, hooks, host, workloads};
 use crate::api::v1alpha1::DowntimeStatus;
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
-use crate::notification::kubelet_change;
+use crate::notification::{kernel_change, kubelet_change};
 use crate::run::effect::Effect;
 use crate::run::ownership;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::{Flow, Next, end};
+use crate::text::count;
 
 /// Marks the current boot as verified. The step ends while the write is pending. A boot that an operator accepted is
 /// not marked.
@@ -36,44 +37,25 @@ pub fn succeed(run: &mut Run<'_>) -> Next {
         Outcome::Proven
     };
     run.end_downtime();
+    run.note(host::summary(&run.status));
     host::warn_of_changes(run);
     end(Phase::Succeeded, outcome, summary(run))
 }
 
-/// Summarizes the evidence for a successful run.
+/// What a successful run has changed and cost. `maint show` has the evidence.
 fn summary(run: &Run<'_>) -> String {
+    let status = &run.status;
     let mut parts = Vec::new();
-    if let Some(node) = &run.status.node {
-        if run.status.reboots {
-            parts.push(format!(
-                "boot {} -> {}",
-                short_boot_id(&node.boot_id_before),
-                short_boot_id(&node.boot_id_after)
-            ));
-        }
-        if node.kernel_before != node.kernel_after && !node.kernel_after.is_empty() {
-            parts.push(format!("kernel {} -> {}", node.kernel_before, node.kernel_after));
-        }
+    if status.reboots {
+        parts.extend(kernel_change(status));
     }
-    parts.extend(kubelet_change(&run.status));
-    if let Some(matrix) = &run.status.matrix {
-        parts.push(format!("paths to kubelets {} -> {}", matrix.before, matrix.after));
-    }
-    if let Some(drain) = &run.status.drain {
-        parts.push(format!("{} {} evicted", drain.evicted, if drain.evicted == 1 { "pod" } else { "pods" }));
-    }
-    if let Some(dns) = &run.status.dns {
-        parts.push(dns.to_string());
-    }
-    parts.push(host::summary(&run.status));
-    parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
-    parts.extend(run.status.reported_downtime().and_then(DowntimeStatus::summary));
-    parts.extend(workloads::failing_before(&run.status));
-    parts.join(", ")
-}
+    parts.extend(kubelet_change(status));
 
-fn short_boot_id(boot_id: &str) -> &str {
-    boot_id.split('-').next().unwrap_or(boot_id)
+    parts.push(format!("{} evicted", count(status.drain.as_ref().map_or(0, |drain| drain.evicted), "pod")));
+    parts.extend(status.dns.iter().filter(|dns| dns.had_outage()).map(ToString::to_string));
+    parts.extend(status.reported_downtime().and_then(DowntimeStatus::summary));
+    parts.extend(workloads::failing_before(status));
+    parts.join(", ")
 }
 
 /// Ends a manual run on a previously cordoned node after Verifying, and leaves that cordon in place.

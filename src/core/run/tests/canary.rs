@@ -113,7 +113,7 @@ pub(super) const PASSES: &[Row] = &[case("the canary passes")
     .setup(|scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)))
     .succeeds()
     .effects(then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"))
-    .says(", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200")];
+    .says("- canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200")];
 
 const ROWS: &[Row] = &[
     case("lost queries hold the run although the gates pass")

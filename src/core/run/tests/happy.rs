@@ -25,9 +25,7 @@ fn new_kubelet(sim: &mut Simulation) {
 }
 
 pub(super) const ROWS: &[Row] = &[
-    case("drain, action pod").succeeds().says(
-        "boot boot -> boot, paths to kubelets 9/9 -> 9/9, 2 pods evicted, DNS had at least 2 ready pods at each successful check",
-    ),
+    case("drain, action pod").succeeds().says("2 pods evicted"),
     case("drain that takes a while")
         .setup(|scene| scene.cluster.pods = Pods::GoAfter(30))
         .succeeds()
@@ -57,7 +55,7 @@ pub(super) const ROWS: &[Row] = &[
         .events(&[(Phase::Verifying, 1, new_kubelet)])
         .succeeds()
         .effects(CORDON_ONLY)
-        .says("kubelet v1.34.3 -> v1.34.4, paths to kubelets"),
+        .says("kubelet v1.34.3 -> v1.34.4, 0 pods evicted"),
     case("a new kubelet reports its version after the uncordon")
         .spec(program_restart)
         .setup(has_old_kubelet)
@@ -80,7 +78,7 @@ pub(super) const ROWS: &[Row] = &[
         .succeeds()
         .effects(EXTERNAL)
         .messages("started:info go:info finished:info")
-        .says("boot boot -> boot"),
+        .says("is rebooted and verified"),
     case("the operator upgrades the strategy")
         .spec(|| {
             let mut spec = restart();
@@ -120,12 +118,7 @@ pub(super) const ROWS: &[Row] = &[
         .node("cordoned by maint")
         .messages("started:info finished:warning")
         .says("was cordoned before the run and stays cordoned"),
-    case("kured's own request")
-        .spec(by_kured)
-        .setup(with_kured)
-        .succeeds()
-        .effects(EXTERNAL)
-        .says("boot boot -> boot, paths to kubelets 9/9 -> 9/9, 2 pods evicted"),
+    case("kured's own request").spec(by_kured).setup(with_kured).succeeds().effects(EXTERNAL).says("2 pods evicted"),
     case("manual reboot through kured")
         .spec(manual_by_kured)
         .setup(quiet_kured)

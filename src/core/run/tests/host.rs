@@ -168,6 +168,7 @@ fn a_mount_that_no_boot_restores_holds_the_run_only_if_it_is_in_use() {
         sim.scene.cluster.host = FakeHost::default();
         sim.run();
         assert_eq!(sim.phase() == Held, is_held, "{path}: {}", sim.describe());
+        assert_eq!(sim.status().warnings.concat().contains("neither fstab"), is_held, "a result predicts nothing");
     }
 }
 

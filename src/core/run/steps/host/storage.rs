@@ -19,7 +19,7 @@ pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
         let consequence =
             if needed.contains(mount) { "; it may hold data, so the node stays cordoned until it is back" } else { "" };
         let name = &node.metadata.name;
-        run.warn(format!("neither fstab nor an enabled unit mounts {mount} when node {name} boots{consequence}"));
+        run.predict(format!("neither fstab nor an enabled unit mounts {mount} when node {name} boots{consequence}"));
     }
 }
 
