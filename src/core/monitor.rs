@@ -5,7 +5,8 @@
 //! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
 //! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
 //! the node conditions. `working` and `hosts` record the workloads and the disks for a later post-check, and `shutdown`
-//! ends a shutdown. `accepted` follows the faults that a user has accepted.
+//! ends a shutdown. `overdue` reports the nodes that have waited too long.
+//! `accepted` follows the faults that a user has accepted.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -20,6 +21,7 @@ mod expected;
 mod halts;
 mod hosts;
 mod outages;
+mod overdue;
 mod post_check;
 mod reboots;
 mod reports;
@@ -215,7 +217,16 @@ impl MonitorState {
         let step = Step {
             reports: reports::changed(
                 input,
-                [checked, shutdown.report, swept, halts::step(input), breaker_report, dns_report.flatten(), resolved],
+                [
+                    checked,
+                    shutdown.report,
+                    swept,
+                    halts::step(input),
+                    breaker_report,
+                    dns_report.flatten(),
+                    resolved,
+                    overdue::step(input),
+                ],
             ),
             state: record
                 .iter()

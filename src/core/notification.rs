@@ -3,6 +3,7 @@
 //! A warning or critical notification is *open* until a later one lists it in `resolves`. A reminder repeats an open
 //! notification under a new ID and replaces it, so an outbox has one open notification for each problem.
 
+mod calls;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,8 @@ use crate::config::{Settings, Severity, Zone};
 use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
+pub(crate) use calls::{Calls, ProblemKey};
+
 /// Maximum number of entries in an outbox.
 const MAX_OUTBOX: usize = 40;
 /// Maximum number of lines in a notification, and of characters in a line.
@@ -23,6 +26,8 @@ const MAX_LINES: usize = 16;
 const MAX_LINE_CHARS: usize = 400;
 /// Maximum number of workloads in a notification's `downtime`.
 const MAX_WORKLOADS: usize = 20;
+/// The second line of the text of a notification that needs the user.
+pub(crate) const ACTION_NEEDED: &str = "Action needed";
 /// The interval between reminders grows up to this, in seconds.
 const DAY_SECONDS: i64 = 86_400;
 
@@ -45,7 +50,7 @@ impl Notification {
         let Some(content) = entry.content.clone() else {
             return Some(restored.lines(entry.text.lines().map(str::to_owned)).needs_action(true));
         };
-        restored.content = Content { resolves: Vec::new(), reminder: false, ..content };
+        restored.content = Content { resolves: Vec::new(), reminder: false, known_to: Vec::new(), ..content };
         if is_reminder(entry) {
             let Content { headline, lines, .. } = &mut restored.content;
             headline.truncate(stored_text::without_reminder(headline).len());
@@ -138,7 +143,7 @@ impl Notification {
             .map(|explanation| explanation.map(sanitize).bounded().map(|part| plain(part).into_owned()));
 
         let mut text = vec![content.headline.clone()];
-        text.extend(content.needs_action.then(|| "Action needed".to_owned()));
+        text.extend(content.needs_action.then(|| ACTION_NEEDED.to_owned()));
         text.extend(content.lines.iter().map(|line| format!("- {line}")));
         text.extend(Some(content.command.clone()).filter(|command| !command.is_empty()));
         OutboxEntry {
@@ -168,6 +173,7 @@ impl Notification {
             outbox.iter_mut().filter(|entry| self.content.reminder && self.content.resolves.contains(&entry.id));
         for content in replaced.filter_map(|entry| entry.content.as_mut()) {
             content.explanation = None;
+            content.problems.clear();
         }
         let id = format!("{owner}/{next}/{}", self.kind);
         outbox.push(self.into_entry(id, now));

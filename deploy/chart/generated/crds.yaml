@@ -2100,6 +2100,13 @@ spec:
                           default: ""
                           description: The node and the verdict, such as `worker2 rebooted and verified`.
                           type: string
+                        knownTo:
+                          description: >-
+                            The receivers that an earlier notification has recently called for all these
+                            problems.
+                          items:
+                            type: string
+                          type: array
                         lines:
                           description: The cause or the details, one statement per line.
                           items:
@@ -2111,9 +2118,26 @@ spec:
                         node:
                           description: The node of the run, if the notification is about one.
                           type: string
+                        omittedFor:
+                          description: >-
+                            The receivers that have had a quiet report this week. Those that are chats do
+                            not get this one.
+                          items:
+                            type: string
+                          type: array
                         outcome:
                           description: The outcome of the run, if it has one.
                           type: string
+                        problems:
+                          description: >-
+                            Keys of the problems for which it needs the user, by which a later notification
+                            recognizes them.
+                          items:
+                            type: string
+                          type: array
+                        quiet:
+                          description: Whether it is a window report with nothing new to say.
+                          type: boolean
                         reason:
                           description: The reason of the finding that caused the notification.
                           type: string
@@ -2280,6 +2304,24 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              predictions:
+                description: >-
+                  The warnings about what may happen. The end of the run keeps only what has
+                  happened.
+                items:
+                  description: A warning about what the run may cause.
+                  properties:
+                    followsFromEviction:
+                      description: >-
+                        The eviction itself makes it true. Otherwise the run checks for the harm, and
+                        reports what it finds.
+                      type: boolean
+                    message:
+                      default: ""
+                      description: Its entry in `warnings`.
+                      type: string
+                  type: object
+                type: array
               primaries:
                 description: >-
                   How many databases with a standby have their primary on an unattended request's
@@ -2697,7 +2739,7 @@ spec:
                 - round
                 type: object
               kind:
-                description: "`window`, `post-check`, `sweep`, `halt`, `dns`, `breaker` or `forecast`."
+                description: "`window`, `post-check`, `sweep`, `halt`, `dns`, `breaker`, `forecast`, `shutdown` or `overdue`."
                 type: string
               window:
                 description: The window occurrence that the report covers. Set for kind `window`.
@@ -3115,6 +3157,13 @@ spec:
                           default: ""
                           description: The node and the verdict, such as `worker2 rebooted and verified`.
                           type: string
+                        knownTo:
+                          description: >-
+                            The receivers that an earlier notification has recently called for all these
+                            problems.
+                          items:
+                            type: string
+                          type: array
                         lines:
                           description: The cause or the details, one statement per line.
                           items:
@@ -3126,9 +3175,26 @@ spec:
                         node:
                           description: The node of the run, if the notification is about one.
                           type: string
+                        omittedFor:
+                          description: >-
+                            The receivers that have had a quiet report this week. Those that are chats do
+                            not get this one.
+                          items:
+                            type: string
+                          type: array
                         outcome:
                           description: The outcome of the run, if it has one.
                           type: string
+                        problems:
+                          description: >-
+                            Keys of the problems for which it needs the user, by which a later notification
+                            recognizes them.
+                          items:
+                            type: string
+                          type: array
+                        quiet:
+                          description: Whether it is a window report with nothing new to say.
+                          type: boolean
                         reason:
                           description: The reason of the finding that caused the notification.
                           type: string
@@ -3349,7 +3415,7 @@ spec:
                       description: Message of that finding, or what the node was waiting for.
                       type: string
                     needsAction:
-                      description: The cause does not resolve by itself.
+                      description: The cause does not resolve by itself, or the node is overdue.
                       type: boolean
                     node:
                       description: Name of the node.

@@ -160,6 +160,8 @@ names! {
         Forecast = "forecast",
         /// The cluster is shut down, or its applications did not start as planned.
         Shutdown = "shutdown",
+        /// A node has waited too long for its reboot, or no longer does.
+        Overdue = "overdue",
     }
 }
 

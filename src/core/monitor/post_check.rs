@@ -11,21 +11,21 @@ use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, accepted, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
 use crate::api::{
-    Attention, CheckStatus, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving, Time, Verdict,
-    after,
+    Attention, CheckStatus, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving, Status, Time,
+    Verdict, after,
 };
-use crate::command;
 use crate::config::Severity;
 use crate::facts::accepted::Accepted;
 use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{self, Notification};
+use crate::notification::{self, Calls, Notification, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, pods_away_from_data,
 };
 use crate::text::{list, plural};
 use crate::working::Fault;
+use crate::{code, command};
 
 /// Maximum evidence entries that a report stores per finding.
 const MAX_EVIDENCE: usize = 5;
@@ -165,7 +165,9 @@ fn evaluate(
         let passed = match found.damage.headline() {
             Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
                 .needs_action(true)
-                .attention(Attention::Tomorrow),
+                .attention(Attention::Tomorrow)
+                .about(damage(check, &found))
+                .following(&Calls::default().and(&update.status.outbox), input.now),
             None => Notification::new(MessageKind::PostCheck, Severity::Info, headline),
         };
         let passed = passed
@@ -206,6 +208,12 @@ fn headline(result: &str, check: &CheckStatus, found: &PostCheck) -> String {
     let started = check.after_shutdown.then(|| "the shutdown has ended".to_owned());
     let parts = [Some(result.to_owned()), found.damage.headline(), started, reboots::headline(check)];
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
+}
+
+/// What an unclean stop has done, as one problem that changes with each affected volume or database.
+fn damage(check: &CheckStatus, found: &PostCheck) -> Option<ProblemKey> {
+    let objects = list(check.faulted.iter().chain(&check.failed_over), SHOWN);
+    Some(ProblemKey::new(&found.damage.headline()?, &objects))
 }
 
 /// Adds the remedy if kured rebooted a node and can do so again.
@@ -275,7 +283,16 @@ fn handle_failure(
     .line(format!("trigger: {}", check.cause))
     .line(format!("maint restarted nothing{meanwhile}"))
     .needs_action(acceptance(&update.report).is_none());
-    let failed = reports::with_failures(failed, update, &failures);
+    let way_out = format!("to let runs start despite this: {}", code!("maint report post-check --accept WHY"));
+    let mut failed = reports::with_failures(failed.lines(blocks_runs.then_some(way_out)), update, &failures);
+
+    let blocking = found.lines.iter().filter(|line| line.status >= Status::Unknown);
+    let problems = ProblemKey::of_parts(blocking.map(|line| &line.parts[..]));
+    let are_all_named = !problems.is_empty();
+    failed = failed.about(problems.into_iter().chain(damage(check, found)));
+    if is_new && are_all_named {
+        failed = failed.following(&Calls::default().and(&update.status.outbox), input.now);
+    }
     reports::notify_failure(update, failed, is_new, input);
 }
 
@@ -325,6 +342,7 @@ fn notify_of_broken_workloads(
         .lines(broken.iter().take(SHOWN).map(|(workload, cause)| format!("{workload}: {cause}")))
         .line(format!("trigger: {}", check.cause))
         .reason(Reason::WorkloadNotRecovered.as_str())
+        .about(broken.iter().map(|(workload, _)| ProblemKey::new(Reason::WorkloadNotRecovered.as_str(), workload)))
         .needs_action(true)
         .next_step(NextStep::required("To see what fails", command!("maint post-check --timeout 0s")));
     check.told.push(CheckStatus::TOLD_BROKEN.to_owned());

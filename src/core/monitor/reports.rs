@@ -11,7 +11,7 @@ use crate::command;
 use crate::notification::{self, Notification};
 
 /// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 7] = [
+const KINDS: [ReportKind; 8] = [
     ReportKind::PostCheck,
     ReportKind::Sweep,
     ReportKind::Halt,
@@ -19,6 +19,7 @@ const KINDS: [ReportKind; 7] = [
     ReportKind::Breaker,
     ReportKind::Forecast,
     ReportKind::Shutdown,
+    ReportKind::Overdue,
 ];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;

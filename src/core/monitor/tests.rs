@@ -5,6 +5,7 @@ mod breaker;
 mod conditions;
 mod dns;
 mod hosts;
+mod overdue;
 mod reboots;
 mod shutdown;
 mod warnings;

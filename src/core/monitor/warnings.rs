@@ -14,7 +14,7 @@ use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep,
 use crate::command;
 use crate::config::{Mode, Severity};
 use crate::facts::Facts;
-use crate::notification::Notification;
+use crate::notification::{Calls, Notification, ProblemKey};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};
@@ -45,6 +45,11 @@ impl Cause<'_> {
     /// The entry in `status.check.told`. It has no message or object, because those change with ages and pod names.
     fn key(&self) -> String {
         format!("{} {}", self.node, self.finding.reason)
+    }
+
+    fn problem(&self) -> ProblemKey {
+        let object = self.finding.evidence.first().map_or(self.node, |evidence| evidence.object.as_str());
+        ProblemKey::new(self.finding.reason.as_str(), object)
     }
 
     /// A problem of the whole cluster is the same cause for every node.
@@ -180,7 +185,8 @@ fn blocked(input: &Input<'_>, forecast: &Forecast, causes: &[Cause<'_>], mut kno
     let headline =
         format!("{} cannot reboot in the next window", list(causes.iter().map(|cause| cause.node), MAX_LISTED));
     if let Some(new) = causes.iter().find(|cause| !cause.is_in(&known)) {
-        reports::queue(&mut update, warning(&headline, forecast, new, causes), input);
+        let warning = warning(&headline, forecast, new, causes).about(causes.iter().map(Cause::problem));
+        reports::queue(&mut update, warning.following(&Calls::of_reports(input.reports), input.now), input);
     }
     known.extend(causes.iter().map(Cause::key));
     known.sort();

@@ -18,8 +18,9 @@ mod title;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::api::v1alpha1::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
-use crate::api::{MessageKind, Reason, Time};
+use crate::api::{Attention, MessageKind, Reason, Time};
 use crate::config::Severity;
+use crate::notification::ACTION_NEEDED;
 
 pub use crate::notification::is_resolved;
 pub use alerts::{AlertState, alerts, repeat_until};
@@ -38,6 +39,8 @@ const ERROR_CHARACTERS: usize = 200;
 pub enum Subscription {
     /// Those of at least this severity, and those that resolve one of them.
     Messages(Severity),
+    /// The same for a receiver that people read. It is called once for a problem, and gets one quiet report a week.
+    Chat(Severity),
     /// Those of at least this severity, and all that follow one, since each may end an alert.
     Alerts(Severity),
     /// Window reports, as a sign of life. A cluster that is shut down sends none.
@@ -45,9 +48,11 @@ pub enum Subscription {
 }
 
 impl Subscription {
-    fn includes(self, entry: &OutboxEntry, earlier: &[OutboxEntry]) -> bool {
+    fn includes(self, receiver: &str, entry: &OutboxEntry, earlier: &[OutboxEntry]) -> bool {
+        let mut omitted_for = entry.content.iter().flat_map(|content| &content.omitted_for);
         match self {
-            Self::Messages(min) => {
+            Self::Chat(_) if omitted_for.any(|name| name == receiver) => false,
+            Self::Messages(min) | Self::Chat(min) => {
                 urgency(entry) >= min || earlier.iter().any(|other| urgency(other) >= min && resolves(entry, other))
             }
             Self::Alerts(min) => earlier.iter().chain([entry]).any(|other| urgency(other) >= min),
@@ -107,7 +112,7 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
         let is_settled = is_delivered(entry, receiver) || pending.is_some_and(|pending| pending.given_up);
         // Later news does not say that a run is held, so it must not overtake that.
         let is_critical = urgency(entry) == Severity::Critical || entry.kind == MessageKind::Held.as_str();
-        if is_settled || !subscription.includes(entry, earlier) || (routine_retry.is_some() && !is_critical) {
+        if is_settled || !subscription.includes(receiver, entry, earlier) || (routine_retry.is_some() && !is_critical) {
             continue;
         }
         let first = pending.is_none().then(|| first_attempt(entry, now));
@@ -165,9 +170,24 @@ pub fn queued<'a>(
             Some(pending) => !pending.given_up,
             None => !matches!(first_attempt(entry, now), FirstAttempt::Settled),
         };
-        is_open && !is_delivered(entry, receiver) && subscription.includes(entry, &outbox[..*index])
+        is_open && !is_delivered(entry, receiver) && subscription.includes(receiver, entry, &outbox[..*index])
     };
     outbox.iter().enumerate().filter(is_queued).map(|(_, entry)| entry).collect()
+}
+
+/// The entry as a receiver gets it. In a chat, it does not ask again for what an earlier notification has asked for.
+pub fn as_sent(entry: &OutboxEntry, receiver: &str, subscription: Subscription) -> OutboxEntry {
+    let mut sent = entry.clone();
+    let Some(content) = &mut sent.content else { return sent };
+    content.known_to.retain(|name| name == receiver);
+    content.quiet &= !content.needs_action || entry.is_known_to(receiver);
+
+    if matches!(subscription, Subscription::Chat(_)) && entry.is_known_to(receiver) {
+        (content.needs_action, content.attention) = (false, Attention::Never.into());
+        sent.severity = Severity::Info.to_string();
+        sent.text = entry.text.replacen(&format!("\n{ACTION_NEEDED}"), "", 1);
+    }
+    sent
 }
 
 /// The entry's severity, but at least a warning if the user has to act. An unknown severity counts as critical.

@@ -219,6 +219,7 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
             | ReportKind::Dns
             | ReportKind::Breaker
             | ReportKind::Forecast
+            | ReportKind::Overdue
             | ReportKind::Shutdown,
             _,
         ) => {

@@ -5,6 +5,7 @@
 //! The verdict counts nodes, each with the result of its last run.
 
 mod databases;
+mod news;
 pub mod schedule;
 mod skipped;
 mod summary;
@@ -151,7 +152,10 @@ pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
 
 /// Whether the report of an occurrence depends on this Maintenance.
 pub fn affects_report(span: &WindowSpan, maintenance: &Maintenance) -> bool {
-    !maintenance.phase().is_terminal() || belongs_to(span, maintenance) || was_evaluated_in(span, maintenance)
+    !maintenance.phase().is_terminal()
+        || !maintenance.unrecovered().is_empty()
+        || belongs_to(span, maintenance)
+        || was_evaluated_in(span, maintenance)
 }
 
 /// Whether the request started or waited in this occurrence.
@@ -163,18 +167,24 @@ fn was_evaluated_in(span: &WindowSpan, maintenance: &Maintenance) -> bool {
 }
 
 /// Builds the report status. It includes the queued notification, so that one write stores both. `facts` has
-/// [`WINDOW_READS`].
-pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport, facts: &Facts) -> MaintenanceReportStatus {
+/// [`WINDOW_READS`]. `earlier` has the stored reports of all kinds.
+pub fn window_report(
+    input: &WindowInput<'_>,
+    report: &MaintenanceReport,
+    earlier: &[MaintenanceReport],
+    facts: &Facts,
+) -> MaintenanceReportStatus {
     let runs = runs(input);
     let notes = if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() };
     let is_shut_down = facts.is_shut_down(input.settings);
     let unread = unread_hosts(facts, input.settings).into_iter().map(|(node, why)| (node.to_owned(), why)).collect();
-    let results = Results { runs, skipped: skipped::find(input), notes, is_shut_down, unread };
+    let results = Results { runs, skipped: skipped::find(input, facts), notes, is_shut_down, unread };
     let verdict = results.verdict(input.settings.mode);
     let next = input.settings.schedule().next(input.now, 1).pop();
     let mut outbox = Vec::new();
     let uid = report.metadata.uid.as_deref().unwrap_or_default();
-    summary::notification(input, &results, verdict, next.as_ref()).queue(&mut outbox, uid, input.now);
+    let notification = summary::notification(input, &results, verdict, next.as_ref());
+    news::mark(notification, input, &results, earlier).queue(&mut outbox, uid, input.now);
     MaintenanceReportStatus {
         verdict: verdict.as_str().to_owned(),
         message: summary::verdict_line(input, &results, verdict),

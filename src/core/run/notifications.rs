@@ -8,8 +8,8 @@ use super::steps::workloads::MAX_IN_HEADLINE;
 use super::steps::{hooks, host, host_data, other_workloads, workloads};
 use crate::api::v1alpha1::{Content, SkippedCheck};
 use crate::api::{
-    Attention, Author, Circumstances, Explanation, MessageKind, NextStep, Outcome, POWER_OFF_SCOPE, Phase, Reason,
-    Strategy, Time, Trigger, explain_run, next_steps,
+    Attention, Author, Circumstances, Explanation, MessageKind, Moment, NextStep, Outcome, POWER_OFF_SCOPE, Phase,
+    Reason, Strategy, Time, Trigger, accept_command, explain_run, next_steps,
 };
 use crate::command;
 use crate::command::Command;
@@ -17,9 +17,9 @@ use crate::config::{Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{self, Notification};
+use crate::notification::{self, Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
-use crate::text::{count, duration, list, plural};
+use crate::text::{count, duration, list, lowercase_first, plural};
 
 /// Seconds until the first reminder of a go, which is valid only for the return timeout.
 const GO_REMINDER_SECONDS: i64 = 600;
@@ -157,10 +157,42 @@ impl Run<'_> {
             .explained(MessageKind::Held, severity, explanation)
             .needs_action(true)
             .resolves(self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go)));
+        // Any other hold leaves the node cordoned or has a cause besides its findings, which is news.
+        if self.status.outcome == Outcome::NotSettled {
+            let blocking = self.evaluated_at(Moment::Settle).into_iter().flatten().filter(|finding| finding.blocks());
+            held = self.with_way_out(held).about(ProblemKey::of_parts(blocking.map(|finding| &finding.parts[..])));
+        }
+
         if let Some(since) = self.repeated_hold_since() {
-            held = held.reminder(since, self.input.now);
+            held = self.with_way_out(held).reminder(since, self.input.now);
+        } else if self.status.heard_resume.is_none() {
+            held = held.following(&Calls::default().and(&self.status.outbox), self.input.now);
         }
         self.notify(held);
+    }
+
+    /// Adds the command that ends a hold whose cause the user does not want to repair.
+    fn with_way_out(&self, held: Notification) -> Notification {
+        let accept = accept_command(self.name());
+        if self.status.phase != Phase::Held || held.content.lines.iter().any(|line| line.contains(accept.line())) {
+            return held;
+        }
+
+        let steps = next_steps(self.name(), &self.input.maintenance.spec, &self.status);
+        let step = steps.iter().find(|step| step.command.line() == accept.line());
+        held.lines(step.map(|step| format!("{}: {}", lowercase_first(&step.advice), accept.code())))
+    }
+
+    /// All that the result of the run can need the user for.
+    fn problems_left(&self, phase: Phase) -> Vec<ProblemKey> {
+        let found = self.status.unrecovered.iter().chain(&self.status.regressions);
+        let mut keys: Vec<_> = found.map(|one| ProblemKey::new(&one.reason, &one.object)).collect();
+
+        let is_cordoned = matches!(self.target(), Target::Found(node) if node.unschedulable);
+        if phase != Phase::Succeeded || is_cordoned || !self.status.newly_failing().is_empty() {
+            keys.push(ProblemKey::new(phase.as_str(), self.name()));
+        }
+        keys
     }
 
     /// When the user was first told of this cause, if the run has only been held for it since. A resume gets a new
@@ -210,6 +242,8 @@ impl Run<'_> {
         if !alerts.is_empty() {
             ended = ended.attention(Attention::Now);
         }
+        let calls = Calls::default().and(&self.status.outbox);
+        let ended = ended.about(self.problems_left(phase)).following(&calls, self.input.now);
         let ended = ended.resolves(notification::open(&self.status.outbox).filter(|entry| !alerts.contains(entry)));
         self.notify(ended);
     }
@@ -322,7 +356,7 @@ impl Run<'_> {
         if notification::is_reminder_due(&last, since, first, now)
             && let Some(again) = Notification::of(&last, &format!("{} is held", self.node_name()))
         {
-            self.notify(again.reminder(since, now).resolves([&last]));
+            self.notify(self.with_way_out(again).reminder(since, now).resolves([&last]));
         }
     }
 

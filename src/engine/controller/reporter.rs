@@ -80,7 +80,6 @@ impl Reporter {
             return Ok(());
         }
         let mut known = self.context.reports.list().await?;
-        known.retain(|report| report.spec.window.is_some());
         outboxes.retain_existing(&known);
         let is_complete =
             |report: &MaintenanceReport| report.status.as_ref().is_some_and(|status| !status.verdict.is_empty());
@@ -97,13 +96,13 @@ impl Reporter {
                 let (term, now) = (self.context.guard.term().0, self.context.clock.now());
                 let input = WindowInput { span, settings: &self.settings, maintenances: &maintenances, term, now };
                 if find(span).is_some() || schedule::was_covered(&input, coverage.since) {
-                    self.create_report(&input, find(span), outboxes).await?;
+                    self.create_report(&input, find(span), &known, outboxes).await?;
                 } else if coverage.is_complete {
                     coverage.excluded.insert(span.occurrence.clone());
                 }
             }
         }
-        for report in known.iter_mut().filter(|report| is_complete(report)) {
+        for report in known.iter_mut().filter(|report| report.spec.window.is_some() && is_complete(report)) {
             outboxes.deliver(&self.context, report).await?;
         }
         Ok(())
@@ -139,6 +138,7 @@ impl Reporter {
         &self,
         input: &WindowInput<'_>,
         existing: Option<&MaintenanceReport>,
+        earlier: &[MaintenanceReport],
         outboxes: &mut ReportOutboxes,
     ) -> Result<(), WriteError> {
         let span = input.span;
@@ -150,7 +150,7 @@ impl Reporter {
             None => self.context.reports.create(&self.context.guard, &schedule::new_report(span)).await?,
         };
         let wanted = Wanted { sources: WINDOW_READS.into(), target: None, all_paths: false };
-        let status = window_report(input, &report, &self.ports.observe.observe(&wanted).await);
+        let status = window_report(input, &report, earlier, &self.ports.observe.observe(&wanted).await);
         tracing::info!(
             report = window_report_name(span),
             verdict = status.verdict,

@@ -175,8 +175,10 @@ impl ReceiverQueue {
             return QueueAction::Wait(Some(self.not_before));
         }
         let best = due.into_iter().min_by_key(|(key, ..)| *key);
-        let mut notification =
-            best.map(|(_, record, submitted, entry)| Notification::of(record, submitted, entry, None));
+        let mut notification = best.map(|(_, record, submitted, entry)| {
+            let sent = delivery::as_sent(entry, self.receiver.name(), subscription);
+            Notification::of(record, submitted, &sent, None)
+        });
         if notification.is_none() && matches!(subscription, Subscription::Alerts(_)) {
             notification = self.next_renewal(state, now);
             waits.push(self.renew_at);

@@ -68,7 +68,8 @@ impl NotificationSender for Receiver {
         match self.kind {
             ReceiverKind::Alertmanager => Subscription::Alerts(min.max(Severity::Warning)),
             ReceiverKind::Heartbeat => Subscription::Reports,
-            _ => Subscription::Messages(min),
+            ReceiverKind::Webhook => Subscription::Messages(min),
+            _ => Subscription::Chat(min),
         }
     }
 

@@ -25,6 +25,8 @@ names! {
         Forecast = "forecast",
         /// A shutdown, from `maint shutdown` until pods may start again.
         Shutdown = "shutdown",
+        /// The nodes that have waited too long for their reboot.
+        Overdue = "overdue",
     }
 }
 

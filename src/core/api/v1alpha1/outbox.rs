@@ -57,6 +57,11 @@ pub struct OutboxEntry {
 }
 
 impl OutboxEntry {
+    /// Whether an earlier notification has called the receiver for all the problems of this one.
+    pub fn is_known_to(&self, receiver: &str) -> bool {
+        self.content.as_ref().is_some_and(|content| content.known_to.iter().any(|name| name == receiver))
+    }
+
     /// Whether a receiver accepted the notification, or maint skipped it because it no longer applied.
     pub fn is_handled(&self) -> bool {
         !self.delivered_to.is_empty() || self.pending.iter().any(|pending| pending.obsolete)
@@ -87,6 +92,18 @@ pub struct Content {
     /// Whether it repeats an earlier notification.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reminder: bool,
+    /// Keys of the problems for which it needs the user, by which a later notification recognizes them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<String>,
+    /// The receivers that an earlier notification has recently called for all these problems.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub known_to: Vec<String>,
+    /// Whether it is a window report with nothing new to say.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub quiet: bool,
+    /// The receivers that have had a quiet report this week. Those that are chats do not get this one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub omitted_for: Vec<String>,
     /// The cause or the details, one statement per line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,

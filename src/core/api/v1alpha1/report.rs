@@ -30,7 +30,7 @@ use crate::api::{Lenient, Phase, Time};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MaintenanceReportSpec {
-    /// `window`, `post-check`, `sweep`, `halt`, `dns`, `breaker` or `forecast`.
+    /// `window`, `post-check`, `sweep`, `halt`, `dns`, `breaker`, `forecast`, `shutdown` or `overdue`.
     pub kind: String,
     /// The window occurrence that the report covers. Set for kind `window`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -152,7 +152,7 @@ pub struct SkippedNode {
     /// The run would have started if the mode had not been `observe`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub would_have_started: bool,
-    /// The cause does not resolve by itself.
+    /// The cause does not resolve by itself, or the node is overdue.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_action: bool,
 }

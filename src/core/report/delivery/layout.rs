@@ -65,7 +65,8 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
     }
     let node = entry.content.as_ref().map_or("", |content| content.node.as_str());
     let attention = (!resolved).then(|| attention(entry));
-    let (title, is_complete) = title(&inert(&origin.cluster), &inert(node), &inert(headline), attention);
+    let is_known = entry.content.as_ref().is_some_and(|content| !content.known_to.is_empty());
+    let (title, is_complete) = title(&inert(&origin.cluster), &inert(node), &inert(headline), attention, is_known);
     if !is_complete {
         lines.insert(0, headline);
     }

@@ -33,12 +33,20 @@ pub fn attention(entry: &OutboxEntry) -> Attention {
 
 /// The first line, and whether it has the entire headline. `attention` is `None` if a newer notification replaces this
 /// one. Whether to get up comes before the headline, so it is never cut.
-pub(super) fn title(cluster: &str, node: &str, headline: &str, attention: Option<Attention>) -> (String, bool) {
+/// With `is_known`, the receiver was called earlier.
+pub(super) fn title(
+    cluster: &str,
+    node: &str,
+    headline: &str,
+    attention: Option<Attention>,
+    is_known: bool,
+) -> (String, bool) {
     let message = match (attention, about(node, headline)) {
         (Some(Attention::Now), Some(rest)) => format!("{node} needs you: {rest}"),
         (Some(Attention::Now), None) => format!("needs you now: {headline}"),
         (Some(Attention::BeforeWindow), _) => format!("act before the window: {headline}"),
         (Some(Attention::Tomorrow), _) => format!("tomorrow is soon enough: {headline}"),
+        (Some(Attention::Never), _) if is_known => format!("already reported: {headline}"),
         (Some(Attention::Never), _) => format!("no action needed: {headline}"),
         (None, _) => format!("outdated: {headline}"),
     };

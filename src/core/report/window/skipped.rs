@@ -3,17 +3,26 @@
 use super::WindowInput;
 use crate::api::v1alpha1::{Maintenance, SkippedNode, WaitStatus};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
+use crate::facts::Facts;
 use crate::notification::earlier_hold;
+use crate::scheduling::backlog;
 
 /// A waiting node.
 pub(super) struct Skipped {
     pub(super) reported: SkippedNode,
     /// What the cause is about. Nodes with the same reason and object share their cause.
     pub(super) object: String,
+    /// The cause does not resolve by itself.
+    pub(super) is_stuck: bool,
+    /// The node has waited too long, and no user has decided that.
+    pub(super) is_overdue: bool,
 }
 
 /// The unattended requests that are still pending, oldest first.
-pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
+pub(super) fn find(input: &WindowInput<'_>, facts: &Facts) -> Vec<Skipped> {
+    let late = backlog::overdue(facts, input.settings, input.now);
+    let is_overdue = |name: &str| late.iter().any(|one| !one.is_intended && one.request.metadata.name == name);
+
     let (ends, stopped) = (input.span.ends_at.instant().unwrap_or(input.now), stopped_by(input));
     let mut found: Vec<Skipped> = input
         .maintenances
@@ -22,7 +31,9 @@ pub(super) fn find(input: &WindowInput<'_>) -> Vec<Skipped> {
         // A request created after the window closed does not belong to it.
         .filter(|maintenance| maintenance.created().is_none_or(|at| at < ends))
         .filter(|maintenance| uses_window(input, maintenance))
-        .map(|maintenance| skip(maintenance, cause(input, maintenance, stopped.as_deref())))
+        .map(|maintenance| {
+            skip(maintenance, cause(input, maintenance, stopped.as_deref()), is_overdue(maintenance.name()))
+        })
         .collect();
     found.sort_by_cached_key(|skipped| (skipped.reported.requested_at.clone(), skipped.reported.maintenance.clone()));
     found
@@ -84,7 +95,7 @@ fn cause(input: &WindowInput<'_>, maintenance: &Maintenance, stopped: Option<&st
     }
 }
 
-fn skip(maintenance: &Maintenance, cause: WaitStatus) -> Skipped {
+fn skip(maintenance: &Maintenance, cause: WaitStatus, is_overdue: bool) -> Skipped {
     let object = if cause.object.is_empty() { cause.message.clone() } else { cause.object };
     let reported = SkippedNode {
         maintenance: maintenance.name().to_owned(),
@@ -93,10 +104,10 @@ fn skip(maintenance: &Maintenance, cause: WaitStatus) -> Skipped {
         requested_at: maintenance.created().map(Time::from).unwrap_or_default(),
         blocked_since: maintenance.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
         would_have_started: cause.reason == Reason::ObserveMode.as_str(),
-        needs_action: cause.needs_action,
+        needs_action: cause.needs_action || is_overdue,
         gate: cause.gate,
         reason: cause.reason,
         message: cause.message,
     };
-    Skipped { reported, object }
+    Skipped { reported, object, is_stuck: cause.needs_action, is_overdue }
 }

@@ -11,7 +11,7 @@ use crate::command::Command;
 use crate::config::Severity;
 use crate::host::REBOOT_REQUIRED;
 use crate::notification::{Notification, earlier_hold, kernel_change, kubelet_change};
-use crate::text::{count, duration, list, sanitize};
+use crate::text::{count, duration, list, quoted, sanitize};
 use crate::windows::{self, Occurrence};
 
 /// Maximum number of names in a list, and of lines about nodes. A notification must be readable on a phone.
@@ -134,9 +134,9 @@ pub(super) fn notification(
         let age = age.map_or_else(String::new, |age| format!(", oldest request {} ago", duration(age)));
         format!("backlog: {}{age}", count(results.skipped.len(), "node"))
     });
-    let stuck = results.skipped.iter().map(|request| &request.reported).find(|request| request.needs_action);
+    let stuck = results.skipped.iter().find(|request| request.reported.needs_action);
     let step = others.iter().find_map(|run| run.maintenance.next_steps().into_iter().next());
-    let of_stuck = stuck.map(|request| NextStep::required("Fix the cause; see", Command::explain(&request.reason)));
+    let of_stuck = stuck.map(|request| way_out(input, request));
     let unapproved =
         results.skipped.iter().filter(|request| request.reported.reason == Reason::ApprovalRequired.as_str());
     let unapproved: Vec<String> = unapproved.map(|request| request.reported.node.clone()).collect();
@@ -155,6 +155,7 @@ pub(super) fn notification(
         .downtime(results.downtime().as_ref())
         .lines(results.notes.iter().take(MAX_NOTIFIED / 2).cloned())
         .lines(backlog)
+        .lines(overdue(results))
         .lines(next.map(|next| next_window(input, next)));
     let is_stranded = |run: &&WindowRun<'_>| {
         NodeResult::of(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
@@ -167,6 +168,25 @@ pub(super) fn notification(
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
         None => report.command(command!("maint report {}", window_report_name(input.span))),
+    }
+}
+
+fn overdue(results: &Results<'_>) -> Option<String> {
+    let late = results.skipped.iter().filter(|request| request.is_overdue);
+    let nodes = list(late.map(|request| &request.reported.node), MAX_NOTIFIED);
+    (!nodes.is_empty()).then(|| format!("overdue: {nodes}"))
+}
+
+/// The step for a request that needs the user.
+fn way_out(input: &WindowInput<'_>, request: &Skipped) -> NextStep {
+    let is_cause = |workload: &Regression| workload.object == request.object && !workload.is_away_from_data();
+    if let Some(run) = input.maintenances.iter().find(|run| run.unrecovered().iter().any(is_cause)) {
+        return NextStep::for_unrecovered(run.name(), run.unrecovered());
+    }
+
+    match request.reported.reason.as_str() {
+        "" => NextStep::required("To see what it waits for", command!("maint plan {}", quoted(&request.reported.node))),
+        reason => NextStep::required("Fix the cause; see", Command::explain(reason)),
     }
 }
 

@@ -3,6 +3,10 @@
 use super::super::testing::{at, maintenance};
 use super::*;
 use crate::api::v1alpha1::{NodeStatus, Roll, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
+use crate::api::{MessageKind, after};
+use crate::config::Severity;
+use crate::notification::Notification;
+use crate::report::delivery::{self, Next, Subscription};
 
 fn span() -> WindowSpan {
     WindowSpan {
@@ -77,7 +81,7 @@ fn report(mode: &str, maintenances: &[Maintenance]) -> MaintenanceReportStatus {
     let input = WindowInput { span: &span(), settings: &settings(mode), maintenances, term: 3, now: at("06:00:00") };
     let mut report = MaintenanceReport::default();
     report.metadata.uid = Some("u-9".into());
-    window_report(&input, &report, &Facts::default())
+    window_report(&input, &report, &[], &Facts::default())
 }
 
 /// The verdict, the severity, the verdict line, the headline and the lines before the next window.
@@ -97,7 +101,7 @@ fn the_report_names_a_blackout_that_delays_the_next_window() {
     let settings =
         Settings { blackouts: Settings::parse(text, "test").expect("settings").blackouts, ..settings("auto") };
     let input = WindowInput { span: &span(), settings: &settings, maintenances: &[], term: 3, now: at("06:00:00") };
-    let status = window_report(&input, &MaintenanceReport::default(), &Facts::default());
+    let status = window_report(&input, &MaintenanceReport::default(), &[], &Facts::default());
     assert_eq!(status.next_window_at.as_str(), "2027-01-04T01:00:00Z");
     let lines = status.outbox[0].content.clone().expect("content").lines;
     assert!(
@@ -114,7 +118,7 @@ fn a_window_that_ends_during_a_shutdown_needs_the_user() {
     let facts = Facts { config_maps: crate::testing::valid(&[control]), ..Facts::default() };
 
     let input = WindowInput { span: &span(), settings: &settings, maintenances: &[], term: 3, now: at("06:00:00") };
-    let status = window_report(&input, &MaintenanceReport::default(), &facts);
+    let status = window_report(&input, &MaintenanceReport::default(), &[], &facts);
     let content = status.outbox[0].content.clone().expect("content");
     assert_eq!(
         (status.verdict.as_str(), content.headline.as_str()),
@@ -342,4 +346,79 @@ fn stays_small_with_thousands_of_requests() {
     assert!(text.starts_with("window report: 3000 waiting\n") && text.contains("\n- and 2992 more\n"), "{text}");
     let size = serde_json::to_string(&status).expect("JSON").len();
     assert!(size < 64 * 1024, "{size} bytes");
+}
+
+/// What a chat gets of nightly reports from a Monday on: a call (C), a reminder (R), a message (m), or nothing.
+/// `runs` returns the Maintenances at a time. The chat is down on the first `outage` nights.
+fn nights(count: i64, outage: i64, facts: &Facts, runs: impl Fn(i64, Timestamp) -> Vec<Maintenance>) -> String {
+    let (settings, chat) = (settings("auto"), Subscription::Chat(Severity::Info));
+    let (mut earlier, mut got) = (Vec::new(), String::new());
+    for night in 0..count {
+        let [starts, now] = ["01:00:00", "05:00:00"].map(|time| after(at(time), night * 86_400));
+        let span = WindowSpan { occurrence: format!("n-{night}"), starts_at: starts.into(), ends_at: now.into() };
+        let mut maintenances = runs(night, now);
+        for waited in maintenances.iter_mut().filter_map(|run| run.status.as_mut()?.waited.as_mut()) {
+            waited.ends_at = now.into();
+        }
+
+        let input = WindowInput { span: &span, settings: &settings, maintenances: &maintenances, term: 3, now };
+        let mut report = schedule::new_report(&span);
+        let status = window_report(&input, &report, &earlier, facts);
+        let outbox = &mut report.status.insert(status).outbox;
+        for machine in [Subscription::Messages(Severity::Info), Subscription::Reports] {
+            assert_eq!(delivery::next(outbox, "chat", machine, now), Next::Send(0));
+        }
+
+        if night >= outage && delivery::next(outbox, "chat", chat, now) == Next::Send(0) {
+            let shown = delivery::as_sent(&outbox[0], "chat", chat);
+            let call = if crate::notification::is_reminder(&shown) { 'R' } else { 'C' };
+            got.push(if delivery::rings(&shown) { call } else { 'm' });
+            outbox[0].delivered_to.push("chat".to_owned());
+        } else {
+            got.push('-');
+        }
+        earlier.push(report);
+    }
+    got
+}
+
+#[test]
+fn a_chat_gets_one_quiet_report_a_week() {
+    assert_eq!(nights(9, 2, &Facts::default(), |_, _| Vec::new()), "--m----m-");
+    assert_eq!(nights(365, 0, &Facts::default(), |_, _| Vec::new()).replace('-', ""), "m".repeat(53));
+}
+
+#[test]
+fn a_lasting_blocker_calls_once_and_is_then_a_reminder() {
+    let stuck = || request("n1", Some("KuredLockHeld"));
+    assert_eq!(nights(5, 0, &Facts::default(), |_, _| vec![stuck()]), "CmR-R");
+    assert_eq!(nights(3, 1, &Facts::default(), |_, _| vec![stuck()]), "-Cm");
+    assert_eq!(nights(3, 0, &Facts::default(), |night, _| Vec::from_iter((night != 1).then(stuck))), "CmC");
+}
+
+#[test]
+fn a_held_run_with_its_own_reminders_hides_no_other_problem() {
+    let runs = |night, now| {
+        let mut held = started_run("n1", "01:10:00", "Held", "NotSettled");
+        let outbox = &mut held.status.get_or_insert_default().outbox;
+        Notification::new(MessageKind::Held, Severity::Critical, "held").needs_action(true).queue(outbox, "u", now);
+        outbox[0].delivered_to.push("chat".to_owned());
+
+        let mut waiting = request("n2", Some("KuredLockHeld"));
+        if night < 4 {
+            waiting.status.get_or_insert_default().waited.get_or_insert_default().object = "Maintenance n1-10".into();
+        }
+        vec![held, waiting]
+    };
+    assert_eq!(nights(5, 0, &Facts::default(), runs), "mm--C");
+}
+
+#[test]
+fn an_overdue_node_needs_the_user_whatever_blocks_it() {
+    let mut waiting = request("worker2", Some("PackageManagerRunning"));
+    waiting.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at("00:00:00")));
+    let mut facts = crate::gates::testing::World::healthy().case().facts;
+    facts.maintenances = crate::testing::valid(&[serde_json::json!(waiting)]);
+
+    assert_eq!(nights(8, 0, &facts, |_, _| vec![waiting.clone()]), "mmmmmmmC");
 }

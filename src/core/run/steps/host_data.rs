@@ -12,7 +12,7 @@ use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replace
 use crate::facts::{Facts, Pod};
 use crate::gates::recovery::{self, Workload};
 use crate::host_data::{self, AwayFromData, Comparison, Place};
-use crate::notification::{Notification, started_at};
+use crate::notification::{Notification, ProblemKey, started_at};
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAwayFromData;
@@ -225,7 +225,8 @@ fn report(run: &mut Run<'_>, new: Vec<String>) {
 
     let headline = format!("{} on {}", headline(&run.status).unwrap_or_default(), run.node_name());
     let described = run.status.away_from_data().map(|entry| (entry.message.clone(), entry.next_step()));
-    let alert = host_data::alert(MessageKind::Incident, headline, described.collect());
+    let alert = host_data::alert(MessageKind::Incident, headline, described.collect())
+        .about(run.status.away_from_data().map(|entry| ProblemKey::new(&entry.reason, &entry.object)));
     run.notify(alert.resolves(&open_alerts(run)));
 }
 

@@ -12,7 +12,7 @@ use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::Pod;
 use crate::gates::recovery;
-use crate::notification::{Notification, started_at};
+use crate::notification::{Notification, ProblemKey, started_at};
 use crate::run::state::Run;
 use crate::text::{list, plural};
 use crate::working::{self, Fault};
@@ -134,6 +134,7 @@ fn describe(node: &str, failing: &[(&WorkloadStatus, (&Pod, Fault))]) -> Notific
     .lines(causes)
     .lines((!others.is_empty()).then(|| format!("also down: {}", list(others.iter().map(name), MAX_DESCRIBED))))
     .lines(faults.into_iter().map(|fault| remedy(fault, node)))
+    .about(failing.iter().map(|(workload, _)| ProblemKey::new(REASON.as_str(), &workload.to_string())))
     .reason(REASON.as_str())
     .next_step(NextStep::required("For more, see", Command::explain(REASON)))
 }

@@ -481,3 +481,24 @@ fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
     assert!(status.outbox[0].text.contains("uses host path /srv/web"), "{}", sim.describe());
     assert!(status.warnings.iter().any(|warning| warning.contains("/srv/web")), "{}", sim.describe());
 }
+
+#[test]
+fn a_hold_does_not_call_again_for_a_reported_workload_and_its_reminder_does() {
+    for receivers in [vec!["chat".to_owned()], Vec::new()] {
+        let (mut sim, pods) = draining();
+        (sim.scene.cluster.away_for, sim.scene.settings.monitor.reminder_seconds) = (Some(700), 60);
+        let broken = replacement(&sim, &pods[0], "ImagePullBackOff");
+        set_pods(&mut sim, &[broken]);
+        sim.run_until(Settling, 0);
+        for entry in &mut sim.scene.maintenance.as_mut().unwrap().status.as_mut().unwrap().outbox {
+            entry.delivered_to.clone_from(&receivers);
+        }
+
+        sim.run_until(Held, 0);
+        advance_for(&mut sim, 90);
+        let holds: Vec<_> = sim.status().outbox.into_iter().filter(|entry| entry.kind == "held").collect();
+        let known: Vec<bool> = holds.iter().map(|entry| entry.is_known_to("chat")).collect();
+        assert_eq!(known, [!receivers.is_empty(), false], "{}", sim.describe());
+        assert!(holds.iter().all(|entry| entry.text.matches("maint resume worker2-1 --accept").count() == 1));
+    }
+}

@@ -88,6 +88,7 @@ async fn the_reference_library_verifies_the_webhook() {
             "attention": "now", "headline": "worker2 <!channel> & more",
             "cause": "a; b", "effect": "@\u{200b}c\\n", "remedy": "d", "evidence": ["e"],
             "outcome": "NotVerified", "reason": "KubeletUnreachable", "needsAction": true,
+            "reminder": false, "alreadyReported": false, "quiet": false,
             "command": "maint show worker2-a", "resolves": [], "downtime": null,
         },
     });

@@ -1,0 +1,157 @@
+//! Tells the user of the nodes that are overdue for their reboot, whatever blocks them.
+//!
+//! A report of kind `overdue` stores the reported nodes, so that no new leader or request repeats the call.
+
+use super::Input;
+use super::reports::{self, Update};
+use crate::api::v1alpha1::SkippedNode;
+use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, ReportKind, Verdict, accept_command, after};
+use crate::command;
+use crate::command::Command;
+use crate::config::{Mode, Severity};
+use crate::facts::MaintenanceSummary;
+use crate::notification::{self, Notification, ProblemKey};
+use crate::scheduling::backlog::{self, Overdue};
+use crate::text::{duration, list, plural, quoted};
+
+/// The most nodes that a notification describes.
+const MAX_LISTED: usize = 3;
+const WEEK_SECONDS: i64 = 7 * 86_400;
+
+/// The update of the report, if a node is or was overdue.
+pub(super) fn step(input: &Input<'_>) -> Option<Update> {
+    if !input.facts.maintenances.is_complete() || !input.facts.nodes.is_complete() {
+        return None;
+    }
+    let late = backlog::overdue(input.facts, input.settings, input.now);
+    if late.is_empty() {
+        reports::open(input.reports, ReportKind::Overdue)?;
+    }
+
+    let mut update = reports::open_or_new(input, ReportKind::Overdue);
+    let told = &mut update.status.check.get_or_insert_default().told;
+    let new: Vec<&Overdue<'_>> = late.iter().filter(|one| !told.contains(&one.request.node_name)).collect();
+    told.retain(|node| is_between_requests(input, node));
+    told.extend(late.iter().map(|one| one.request.node_name.clone()));
+    told.sort();
+    told.dedup();
+    if told.is_empty() {
+        return Some(closed(update, input));
+    }
+    let Some(oldest) = late.first() else { return Some(update) };
+
+    let alert = alert(input, oldest, &late);
+    (update.status.verdict, update.status.message) = (Verdict::Blocked.to_string(), alert.content.headline.clone());
+    if new.iter().any(|one| !was_cause_reported(input, one)) {
+        reports::queue(&mut update, alert, input);
+    } else if !new.is_empty() || is_reminder_due(&update, input, &late) {
+        reports::queue(&mut update, alert.reminder(oldest.since, input.now), input);
+    }
+    Some(update)
+}
+
+/// Whether the node has not rebooted, and its latest attempt is in flight or has failed.
+/// kured can take a week to ask again.
+fn is_between_requests(input: &Input<'_>, node: &str) -> bool {
+    let Some(boot) = input.facts.nodes.named(node).map(|node| &node.boot_id) else { return false };
+    let runs = || input.facts.maintenances.valid().filter(|run| run.node_name == node);
+
+    runs().any(|run| run.request.boot_id == *boot)
+        && runs().max_by_key(|run| run.created).is_some_and(|run| {
+            let is_withdrawn = run.outcome == Outcome::WishWithdrawn || run.request.is_cancelled;
+            let is_manual_request = run.phase == Phase::Pending && run.request.boot_id.is_empty();
+            let is_recent = run.ended() > Some(after(input.now, -WEEK_SECONDS));
+            run.in_flight() || is_manual_request || (is_recent && !is_withdrawn)
+        })
+}
+
+/// Reminders are daily, or weekly if a user has decided that all these nodes wait.
+fn is_reminder_due(update: &Update, input: &Input<'_>, late: &[Overdue<'_>]) -> bool {
+    notification::open(&update.status.outbox).next_back().is_none_or(|last| {
+        let mut seconds = notification::first_reminder_seconds(last, input.settings);
+        if seconds > 0 && late.iter().all(|one| one.is_intended) {
+            seconds = seconds.max(WEEK_SECONDS);
+        }
+        notification::is_reminder_due(last, input.now, seconds, input.now)
+    })
+}
+
+/// Why the latest window that the request has waited in did not serve it.
+fn last_skip<'a>(input: &Input<'a>, request: &MaintenanceSummary) -> Option<&'a SkippedNode> {
+    let statuses = reports::of_kind(input.reports, ReportKind::Window).flat_map(|report| &report.status);
+    let skips = statuses.filter_map(|status| {
+        let skip = status.skipped.iter().find(|skip| skip.maintenance == request.metadata.name)?;
+        Some((status.made_at.instant(), skip))
+    });
+    skips.max_by_key(|(at, _)| *at).map(|(_, skip)| skip)
+}
+
+/// Whether a window report has asked the user to help this node. The alert then counts as a reminder, which calls too.
+fn was_cause_reported(input: &Input<'_>, late: &Overdue<'_>) -> bool {
+    last_skip(input, late.request).is_some_and(|skip| skip.needs_action)
+}
+
+fn alert(input: &Input<'_>, oldest: &Overdue<'_>, late: &[Overdue<'_>]) -> Notification {
+    let nodes = || late.iter().map(|one| one.request.node_name.as_str());
+    let state = plural(late.len(), "is overdue for its reboot", "are overdue for their reboots");
+    let waits = late.iter().take(MAX_LISTED).filter_map(|one| last_wait(input, one.request));
+    let reason = last_skip(input, oldest.request).map(|skip| skip.reason.as_str()).unwrap_or_default();
+
+    Notification::new(MessageKind::Overdue, Severity::Warning, format!("{} {state}", list(nodes(), MAX_LISTED)))
+        .lines(late.iter().take(MAX_LISTED).map(|one| describe(input, one)))
+        .reason(reason)
+        .about(nodes().map(ProblemKey::overdue).chain(waits))
+        .next_step(way_out(input, oldest, reason.parse().ok()))
+}
+
+/// The problem that [`describe`] names, unless the request has met another one since.
+fn last_wait(input: &Input<'_>, request: &MaintenanceSummary) -> Option<ProblemKey> {
+    let wait = request.last_wait.as_ref().filter(|wait| wait.window_ends <= input.now)?;
+    let reason = wait.reason.as_str();
+    (last_skip(input, request)?.reason == reason).then(|| ProblemKey::new(reason, &wait.object))
+}
+
+fn describe(input: &Input<'_>, late: &Overdue<'_>) -> String {
+    let request = late.request;
+    let cause = match last_skip(input, request) {
+        _ if request.is_finished() => format!("; its last run ended with {}", request.outcome),
+        Some(skip) => format!("; in the last window: {}", skip.message),
+        None => String::new(),
+    };
+
+    let age = duration(input.now.duration_since(late.since).as_secs());
+    format!("{} first requested it {age} ago{cause}", request.node_name)
+}
+
+fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> NextStep {
+    let node = quoted(&late.request.node_name);
+    let is_blocked_by = |reason: Reason| late.request.blockers.iter().any(|blocker| blocker == reason.as_str());
+    let mut runs = input.facts.maintenances.valid();
+
+    if input.settings.mode == Mode::Observe {
+        NextStep::required("Leave mode observe, or reboot it yourself", command!("maint reboot {node}"))
+    } else if late.is_intended {
+        NextStep::required("To end its hold", command!("maint release {node}"))
+    } else if is_blocked_by(Reason::Halted) {
+        NextStep::required("To end the halt", command!("maint unhalt"))
+    } else if let Some(run) = runs.find(|run| run.phase == Phase::Held || !run.unrecovered.is_empty()) {
+        let (name, accept) = (quoted(&run.metadata.name), accept_command(&run.metadata.name).code());
+        let advice = format!("Fix what the run of {} waits for, or accept it with {accept}; see", run.node_name);
+        NextStep::required(advice, command!("maint show {name}"))
+    } else if let Some(reason) = reason {
+        NextStep::required("Fix the cause; see", Command::explain(reason))
+    } else {
+        NextStep::required("To see what it waits for", command!("maint plan {node}"))
+    }
+}
+
+fn closed(mut update: Update, input: &Input<'_>) -> Update {
+    let message = "no node is overdue for its reboot";
+    (update.status.verdict, update.status.message) = (Verdict::Clear.to_string(), message.to_owned());
+
+    if !update.status.outbox.is_empty() {
+        let resolved = Notification::new(MessageKind::Overdue, Severity::Info, format!("resolved: {message}"));
+        reports::queue(&mut update, resolved, input);
+    }
+    update
+}

@@ -1,0 +1,136 @@
+//! Calls the user once for each problem, although several notifications can describe it.
+//!
+//! A notification that needs the user lists its problems. It does not call a receiver that has recently *accepted* a
+//! call for each of them. One problem more, a higher severity or a failed delivery makes it a call of its own.
+
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::{Notification, open};
+use crate::api::v1alpha1::{Content, MaintenanceReport, OutboxEntry};
+use crate::api::{FindingPart, MessageKind, Status, after};
+use crate::config::Severity;
+
+/// Seconds after which a call is repeated as a reminder. A problem with daily reminders of its own never reaches it.
+const RECENT_SECONDS: i64 = 36 * 3_600;
+/// A notification with more problems lists none, and so always calls.
+const MAX_PROBLEMS: usize = 20;
+
+/// What identifies a problem across notifications.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ProblemKey(String);
+
+impl ProblemKey {
+    /// `object` is `Kind namespace/name`, as in evidence.
+    pub(crate) fn new(reason: &str, object: &str) -> Self {
+        Self(format!("{reason} {object}"))
+    }
+
+    pub(crate) fn overdue(node: &str) -> Self {
+        Self::new(MessageKind::Overdue.as_str(), node)
+    }
+
+    /// Whatever the latest open call of an outbox is about.
+    pub(crate) fn of_outbox(outbox: &[OutboxEntry]) -> Option<Self> {
+        open(outbox).rfind(|entry| call(entry).is_some()).map(|entry| Self(entry.id.clone()))
+    }
+
+    /// One for each problem that blocks, from the parts of each blocking finding. Empty unless all name their object.
+    pub(crate) fn of_parts<'a>(findings: impl Iterator<Item = &'a [FindingPart]>) -> Vec<Self> {
+        let of_finding = |parts: &[FindingPart]| {
+            let blocking = parts.iter().filter(|part| part.status >= Status::Unknown);
+            let keys = blocking.map(|part| Some(Self::new(part.reason.as_str(), &part.evidence.as_ref()?.object)));
+            keys.collect::<Option<Vec<_>>>().filter(|keys| !keys.is_empty())
+        };
+        findings.map(of_finding).collect::<Option<Vec<_>>>().unwrap_or_default().concat()
+    }
+}
+
+/// The earlier notifications whose problems may still last.
+#[derive(Debug, Default)]
+pub(crate) struct Calls<'a> {
+    open: Vec<&'a OutboxEntry>,
+    /// Those of window reports, newest first. Nothing resolves them: a problem has ended when a report lacks it.
+    windows: Vec<&'a OutboxEntry>,
+}
+
+impl<'a> Calls<'a> {
+    pub(crate) fn of_reports(reports: &'a [MaintenanceReport]) -> Self {
+        let mut calls = Self::default();
+        for report in reports {
+            let Some(status) = &report.status else { continue };
+            if report.spec.window.is_some() {
+                calls.windows.extend(&status.outbox);
+            } else {
+                calls.open.extend(open(&status.outbox));
+            }
+        }
+
+        calls.windows.sort_by_cached_key(|entry| Reverse(entry.created_at.instant()));
+        calls
+    }
+
+    pub(crate) fn and(mut self, outbox: &'a [OutboxEntry]) -> Self {
+        self.open.extend(open(outbox));
+        self
+    }
+
+    /// The delivered calls for a problem that had at least this severity.
+    fn about(&self, problem: &String, severity: Severity) -> Vec<&'a OutboxEntry> {
+        let is_about = |entry: &&OutboxEntry| {
+            call(entry).is_some_and(|content| entry.id == *problem || content.problems.contains(problem))
+        };
+        let is_as_severe = |entry: &&OutboxEntry| severity != Severity::Critical || entry.severity == severity.as_str();
+
+        let all = self.open.iter().copied().filter(is_about).chain(self.windows.iter().copied().take_while(is_about));
+        all.filter(is_as_severe).filter(|entry| !entry.delivered_to.is_empty()).collect()
+    }
+}
+
+fn call(entry: &OutboxEntry) -> Option<&Content> {
+    entry.content.as_ref().filter(|content| content.needs_action)
+}
+
+/// A window report that only repeated a call does not count, or nightly reports would put off the reminder for ever.
+fn was_recently_called(receiver: &String, entries: &[&OutboxEntry], now: Timestamp) -> bool {
+    entries.iter().any(|entry| {
+        let only_repeated = entry.kind == MessageKind::Report.as_str() && entry.is_known_to(receiver);
+        let is_recent = entry.created_at.instant() > Some(after(now, -RECENT_SECONDS));
+        is_recent && !only_repeated && entry.delivered_to.contains(receiver)
+    })
+}
+
+impl Notification {
+    /// Lists all the problems for which the notification needs the user.
+    pub(crate) fn about(mut self, problems: impl IntoIterator<Item = ProblemKey>) -> Self {
+        let problems: BTreeSet<ProblemKey> = problems.into_iter().collect();
+        if problems.len() <= MAX_PROBLEMS {
+            self.content.problems = problems.into_iter().map(|key| key.0).collect();
+        }
+        self
+    }
+
+    /// Notes the receivers that need no further call. For one whose call was long ago, it is a reminder.
+    pub(crate) fn following(mut self, calls: &Calls<'_>, now: Timestamp) -> Self {
+        let earlier: Vec<_> = self.content.problems.iter().map(|problem| calls.about(problem, self.severity)).collect();
+        if !self.content.needs_action || self.content.reminder || earlier.iter().any(Vec::is_empty) {
+            return self;
+        }
+
+        let mut told: BTreeSet<&String> = earlier.iter().flatten().flat_map(|entry| &entry.delivered_to).collect();
+        told.retain(|name| earlier.iter().all(|entries| entries.iter().any(|entry| entry.delivered_to.contains(name))));
+        let is_recent = |name: &String| earlier.iter().all(|entries| was_recently_called(name, entries, now));
+        let (recent, due): (Vec<String>, Vec<String>) = told.into_iter().cloned().partition(is_recent);
+
+        self.content.known_to = recent;
+        match earlier.iter().flatten().filter_map(|entry| entry.created_at.instant()).min() {
+            Some(since) if !due.is_empty() => self.reminder(since, now),
+            _ => self,
+        }
+    }
+}

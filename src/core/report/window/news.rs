@@ -1,0 +1,100 @@
+//! What a window report adds to the notifications that the receivers already have.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::skipped::Skipped;
+use super::{NodeResult, Results, WindowInput, belongs_to};
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
+use crate::api::{Phase, Reason};
+use crate::config::Zone;
+use crate::host::REBOOT_REQUIRED;
+use crate::notification::{Calls, Notification, ProblemKey};
+
+/// Marks the receivers that the report does not call again, and the chats that do not need it at all.
+pub(super) fn mark(
+    report: Notification,
+    input: &WindowInput<'_>,
+    results: &Results<'_>,
+    earlier: &[MaintenanceReport],
+) -> Notification {
+    let outboxes = input.maintenances.iter().flat_map(|run| &run.status).map(|status| status.outbox.as_slice());
+    let calls = outboxes.fold(Calls::of_reports(earlier), Calls::and);
+    let mut report = report.about(problems(input, results, earlier)).following(&calls, input.now);
+
+    let content = &mut report.content;
+    let has_new_run = results.runs.iter().any(|run| belongs_to(input.span, run.maintenance));
+    let is_empty = !content.needs_action && results.runs.is_empty() && results.skipped.is_empty();
+    content.quiet = is_empty || (!has_new_run && !content.known_to.is_empty());
+    if content.quiet {
+        let served = served_this_week(input, earlier).into_iter();
+        content.omitted_for = served.filter(|name| is_empty || content.known_to.contains(name)).collect();
+    }
+    report
+}
+
+/// Everything for which the report can need the user.
+fn problems(input: &WindowInput<'_>, results: &Results<'_>, earlier: &[MaintenanceReport]) -> Vec<ProblemKey> {
+    let mut keys = Vec::new();
+    for run in &results.runs {
+        let has_step = NodeResult::of(&run.reported) != NodeResult::Verified
+            && run.maintenance.next_steps().iter().any(|step| step.required);
+        let mut status = run.maintenance.status.iter();
+        if has_step || status.any(|status| !status.unrecovered.is_empty() || !status.regressions.is_empty()) {
+            keys.push(of_run(run.maintenance));
+        }
+    }
+
+    let stuck = results.skipped.iter().filter(|request| request.is_stuck);
+    keys.extend(stuck.map(|request| of_wait(request, input, earlier)));
+    let overdue = results.skipped.iter().filter(|request| request.is_overdue);
+    keys.extend(overdue.map(|request| ProblemKey::overdue(&request.reported.node)));
+
+    keys.extend(results.unread.iter().map(|(node, _)| ProblemKey::new(REBOOT_REQUIRED, node)));
+    keys.extend(results.is_shut_down.then(|| ProblemKey::new(Reason::ClusterShutDown.as_str(), "cluster")));
+    keys
+}
+
+fn of_run(run: &Maintenance) -> ProblemKey {
+    let of_call = run.status.as_ref().and_then(|status| ProblemKey::of_outbox(&status.outbox));
+    of_call.unwrap_or_else(|| ProblemKey::new(run.phase().as_str(), run.name()))
+}
+
+/// A request that waits for a held run or a failed check has no problem of its own.
+fn of_wait(request: &Skipped, input: &WindowInput<'_>, earlier: &[MaintenanceReport]) -> ProblemKey {
+    let reason = request.reported.reason.as_str();
+    let mut held = input.maintenances.iter().filter(|run| run.phase() == Phase::Held);
+
+    let of_cause = match request.object.split_once(' ') {
+        Some(("Maintenance", name)) => held.find(|run| run.name() == name).map(of_run),
+        Some(("Node", name)) if reason == Reason::TooManyUnavailable.as_str() => {
+            held.find(|run| run.spec.node_name == name).map(of_run)
+        }
+        Some(("MaintenanceReport", name)) => {
+            let check = earlier.iter().find(|report| report.metadata.name.as_deref() == Some(name));
+            check.and_then(|check| ProblemKey::of_outbox(&check.status.as_ref()?.outbox))
+        }
+        _ => None,
+    };
+    of_cause.unwrap_or_else(|| ProblemKey::new(reason, &request.object))
+}
+
+/// The receivers that have got a quiet report in this calendar week.
+fn served_this_week(input: &WindowInput<'_>, earlier: &[MaintenanceReport]) -> BTreeSet<String> {
+    let zone = input.settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+    let week = |at: Timestamp| {
+        let date = at.to_zoned(zone.rules().clone()).date().iso_week_date();
+        (date.year(), date.week())
+    };
+
+    let mut served = BTreeSet::new();
+    for entry in earlier.iter().flat_map(|report| &report.status).flat_map(|status| &status.outbox) {
+        let Some(content) = &entry.content else { continue };
+        if content.quiet && entry.created_at.instant().map(week) == Some(week(input.now)) {
+            // A short retention deletes the first report of the week, so the later ones pass its receivers on.
+            served.extend(entry.delivered_to.iter().chain(&content.omitted_for).cloned());
+        }
+    }
+    served
+}
