@@ -1,15 +1,17 @@
 //! `maint explain`: describes a gate, reason, outcome, phase or operation, and what to do about it. Needs no cluster.
 
+mod answer;
 mod custom;
 mod guides;
 mod runbooks;
 mod search;
+mod sections;
 mod topics;
 
 use std::fmt::Write as _;
 
 use clap::{Args, CommandFactory as _};
-use maint_core::api::{GateId, Reason, UnknownName, names};
+use maint_core::api::{GateId, Reason, names};
 use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
 use maint_core::post_check::REASONS as POST_CHECK_REASONS;
@@ -17,13 +19,13 @@ use maint_core::run::CANARY_REASONS;
 use maint_core::setup::REASONS as SETUP_REASONS;
 use serde_json::{Value, json};
 
-use super::{Cli, Common, Exit, Failure, terminal};
+use super::{Cli, Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `explain`.
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes; any other word
-    /// lists the pages and guides that contain it
+    /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes; other words
+    /// print the section of the manual that fits best
     name: Vec<String>,
 }
 
@@ -45,18 +47,19 @@ impl Explain {
                 let gates: Vec<Value> = GATES.iter().map(describe).chain(own).collect();
                 (list() + &custom::list(&settings), json!({"kind": "GateList", "gates": gates}))
             }
-            Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) && find(name).is_err() => {
+            Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) && find(name).is_none() => {
                 custom::explain(name, &common.installation_if_reachable().await?.settings)?
             }
-            Some(name) => match find(name)? {
-                Subject::Gate(gate) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
-                Subject::Reason(reason) => {
+            Some(name) => match find(name) {
+                None => return print_answer(name, common),
+                Some(Subject::Gate(gate)) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
+                Some(Subject::Reason(reason)) => {
                     let gates = gates_of(reason);
                     let runbook = runbooks::of(reason, &gates);
                     let text = terminal::refill(&without_links(&format_reason(reason, &runbook)));
                     (text, json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbook}))
                 }
-                Subject::Topic(topics::Topic { group, name, text }) => {
+                Some(Subject::Topic(topics::Topic { group, name, text })) => {
                     let document = json!({"kind": "Topic", "group": group, "name": name, "runbook": text});
                     let help = subcommand_help(name).map(|help| format!("\nFor the subcommand, see {help}.\n"));
                     (terminal::refill(&(without_links(&text) + &help.unwrap_or_default())), document)
@@ -70,39 +73,27 @@ impl Explain {
 }
 
 /// Finds a gate, reason or topic, ignoring case.
-fn find(name: &str) -> Result<Subject, Failure> {
+fn find(name: &str) -> Option<Subject> {
     let reason = Reason::ALL.iter().copied().find(|reason| reason.as_str().eq_ignore_ascii_case(name));
     let gate = GateId::ALL.iter().copied().find(|gate| gate.as_str().eq_ignore_ascii_case(name)).and_then(spec_of);
-    if let Some(found) = gate.map(Subject::Gate).or(reason.map(Subject::Reason)) {
-        return Ok(found);
-    }
-    let topics = topics::all();
-    let known = GateId::ALL.iter().map(|gate| gate.as_str()).chain(Reason::ALL.iter().map(|reason| reason.as_str()));
-    let known = known.chain(topics.iter().map(|topic| topic.name)).map(str::to_owned).collect();
-    if let Some(topic) = topics.into_iter().find(|topic| topic.name.eq_ignore_ascii_case(name)) {
-        return Ok(Subject::Topic(topic));
-    }
-    Err(Failure::usage(not_found(name, known)))
+    let topic = || topics::all().into_iter().find(|topic| topic.name.eq_ignore_ascii_case(name)).map(Subject::Topic);
+    gate.map(Subject::Gate).or(reason.map(Subject::Reason)).or_else(topic)
 }
 
-/// The error for a word that is no name, with the places that have it.
-fn not_found(name: &str, known: Vec<String>) -> String {
-    let (pages, guides) = (search::pages_with(name), search::guides_with(name));
-    // What the guides say is no misspelling, unless it is the start of a name.
-    let is_word = !guides.is_empty() && !known.iter().any(|known| known.starts_with(name));
-    // A phrase resembles many names by its first letters alone.
-    let is_phrase = name.contains(' ');
-    let nearest = UnknownName::new("name", name, known).nearest.filter(|_| !is_word && !is_phrase);
-    let nearest = nearest.map(|nearest| format!(", did you mean `{nearest}`?")).unwrap_or_default();
+/// Prints what the manual has on words that are no name. The exit code tells a script that they are none.
+fn print_answer(phrase: &str, common: &Common) -> anyhow::Result<Exit> {
+    let known = GateId::ALL.iter().map(|gate| gate.as_str()).chain(Reason::ALL.iter().map(|reason| reason.as_str()));
+    let known = known.chain(topics::all().into_iter().map(|topic| topic.name)).map(str::to_owned).collect();
 
-    let mut lines = vec![format!("unknown name `{name}`{nearest}")];
-    lines.extend(subcommand_help(name).map(|help| format!("for the subcommand, see {help}")));
-    lines.extend(guides.iter().map(|guide| format!("in the manual, {guide}")));
-    if !pages.is_empty() {
-        lines.push(format!("pages that contain it: {}", pages.join(", ")));
-    }
-    lines.push("help: `maint explain` lists all names".to_owned());
-    lines.join("\n  ")
+    let nearest = match answer::to(phrase, known) {
+        Ok(text) if common.output == Output::Text => {
+            terminal::stdout(&terminal::refill(&text))?;
+            return Ok(Exit::Usage);
+        }
+        Ok(_) => String::new(),
+        Err(nearest) => format!(", did you mean `{nearest}`?"),
+    };
+    Err(Failure::usage(format!("unknown name `{phrase}`{nearest}\n  help: `maint explain` lists all names")).into())
 }
 
 /// The command that describes the subcommand of this name, if there is one.
@@ -113,15 +104,20 @@ fn subcommand_help(name: &str) -> Option<String> {
 }
 
 /// Replaces each link to another page of the manual with its text. A terminal cannot follow it.
-fn without_links(mut markdown: &str) -> String {
+fn without_links(markdown: &str) -> String {
+    replace_links(markdown, |label, _| label.to_owned())
+}
+
+/// Replaces each such link with what `replacement` makes of its text and its target.
+fn replace_links(mut markdown: &str, replacement: fn(&str, &str) -> String) -> String {
     let mut text = String::new();
     while let Some((before, rest)) = markdown.split_once("](") {
         let link = before.rsplit_once('[').zip(rest.split_once(')'));
         match link
             .filter(|(_, (target, _))| !target.contains("://") && (target.contains(".md") || target.starts_with('#')))
         {
-            Some(((start, label), (_, after))) => {
-                text.extend([start, label]);
+            Some(((start, label), (target, after))) => {
+                text.extend([start, replacement(label, target).as_str()]);
                 markdown = after;
             }
             None => {

@@ -62,33 +62,33 @@ fn ignores_case_and_suggests_the_nearest_name() {
     }
 }
 
-#[test]
-fn an_unknown_word_lists_the_pages_that_contain_it() {
-    let pages = |word: &str| -> Vec<String> {
-        let run = maint(&["explain", word]);
-        assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");
-        let list = run.stderr.lines().find_map(|line| line.strip_prefix("  pages that contain it: "));
-        list.map_or_else(Vec::new, |list| list.split(", ").map(str::to_owned).collect())
-    };
-    let rows =
-        [("longhorn", "longhorn-volumes"), ("LONGHORN", "LonghornVolumeRebuilding"), ("power-off", "UncleanStop")];
-    for (word, page) in rows {
-        assert!(pages(word).iter().any(|name| name == page), "{word}: {:?}", pages(word));
-    }
-    assert_eq!((pages("xylophone"), pages(" ")), (vec![], vec![]));
+/// The answer to words that are no name.
+fn search(words: &str) -> String {
+    let run = maint(&["explain", words]);
+    assert_eq!((run.code, run.stderr.as_str()), (2, ""), "{run}");
+    run.stdout
+}
 
-    let found = pages("surge");
-    assert!(!found.is_empty());
-    for name in found {
-        assert!(maint(&["explain", &name]).stdout.to_lowercase().contains("surge"), "{name}");
+#[test]
+fn a_search_prints_a_section_and_a_few_names_or_else_the_symptoms() {
+    let text = search("LONGHORN");
+    let (section, more) = text.split_once("has more on:").expect("suggestions");
+    let names = more.lines().filter(|line| line.split(' ').count() == 2 && line.contains("onghorn"));
+    assert!(section.starts_with("# ") && (1..=5).contains(&names.count()), "{text}");
+
+    for words in ["xylophone", " "] {
+        assert!(search(words).contains("with a symptom:\n- Why did my node not reboot?\n"));
     }
+
+    let run = maint(&["explain", "vacation", "-o", "json"]);
+    assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");
 }
 
 #[test]
 fn an_everyday_word_leads_to_its_guide() {
     let rows = [
         ("pause", "stopping"),
-        ("UPS", "power-off"),
+        ("UPS", "automate-power-off"),
         ("upgrade k3s", "updates"),
         ("slack", "notifications"),
         ("pre-pull", "drain"),
@@ -98,15 +98,19 @@ fn an_everyday_word_leads_to_its_guide() {
         ("node stuck cordoned", "symptoms"),
         ("replace disk", "nodes"),
         ("change window", "windows"),
+        ("drain", "drain"),
+        ("how do I stop reboots", "stopping"),
+        ("pausing", "stopping"),
+        ("how do I replace a disk", "nodes"),
     ];
     for (word, guide) in rows {
-        let run = maint(&["explain", word]);
-        assert!(run.stderr.contains(&format!("in the manual, runbooks/guide/{guide}.md: ")), "{run}");
-        assert!(!run.stderr.contains("did you mean") && !run.stderr.contains("BackupRunning"), "{run}");
+        let text = search(word);
+        assert!(text.contains(&format!("From runbooks/guide/{guide}.md.")), "{word}: {text}");
+        assert!(!text.contains("BackupRunning"), "{text}");
     }
-    assert!(maint(&["explain", "pause"]).stderr.contains("`maint help halt`"));
-    assert!(maint(&["explain", "uninstall"]).stderr.contains("in the manual, deploy/README.md: Uninstall"));
-    assert_eq!(maint(&["explain", "upgrade", "k3s"]).stderr, maint(&["explain", "upgrade k3s"]).stderr);
+    assert!(search("pause").contains("`maint help halt`"));
+    assert!(search("uninstall").starts_with("# Uninstall\n"));
+    assert_eq!(maint(&["explain", "upgrade", "k3s"]).stdout, search("upgrade k3s"));
 }
 
 #[test]

@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use maint_core::api::Reason;
 use maint_core::gates::GATES;
 
-use super::guides::GUIDES;
+use super::sections::Section;
 use super::{runbooks, topics, without_links};
 
-/// The most guides that are suggested.
-const MAX_GUIDES: usize = 3;
+/// The words of a question that say nothing about its subject.
+const FILLERS: &str = "a an and are can did do does for how i in is it maint my of the to was what when where why with";
 
-/// The words of a text in lower case, without a final `s`. A name such as `NodeNotReady` has three.
+/// The stems of the words of a text, in lower case. A name such as `NodeNotReady` has three.
 fn words(text: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut previous = ' ';
@@ -23,25 +23,33 @@ fn words(text: &str) -> Vec<String> {
         previous = character;
     }
 
-    // The plural of a short word would be another one, as with `UPS`.
-    let singular = |word: &str| word.strip_suffix('s').filter(|stem| stem.len() > 2).unwrap_or(word).to_owned();
     spaced
         .to_lowercase()
         .split(|character: char| !character.is_alphanumeric())
         .filter(|word| !word.is_empty())
-        .map(singular)
+        .map(stem)
         .collect()
+}
+
+/// A word without its ending, so that `pause`, `paused` and `pausing` are the same.
+fn stem(mut word: &str) -> String {
+    for ending in ["s", "ing", "ed", "e"] {
+        // The rest of a short word would be another one, as with `UPS`.
+        word = word.strip_suffix(ending).filter(|rest| rest.len() > 2).unwrap_or(word);
+    }
+
+    // An ending can double a letter, as in `stopped`.
+    let mut letters: Vec<char> = word.chars().collect();
+    if matches!(letters[..], [_, _, .., before, last] if before == last) {
+        letters.pop();
+    }
+    letters.into_iter().collect()
 }
 
 /// How often the text has these words in a row. A product's name, such as `CoreDNS`, also counts as one word.
 fn count(phrase: &[String], text: &str) -> usize {
     let among = |words: Vec<String>| words.windows(phrase.len()).filter(|part| *part == phrase).count();
     if phrase.is_empty() { 0 } else { among(words(text)).max(among(words(&text.to_lowercase()))) }
-}
-
-/// Whether the text has each of the words, in any order.
-fn has_all(phrase: &[String], text: &str) -> bool {
-    !phrase.is_empty() && phrase.chunks(1).all(|word| count(word, text) > 0)
 }
 
 /// The names of the pages that contain the phrase, ignoring case. Those with it in their name come first, and then
@@ -68,25 +76,34 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
     names
 }
 
-/// The guides that contain the phrase or have all its words in a heading, each with its best heading. Those with such a heading
-/// come first.
-pub(super) fn guides_with(phrase: &str) -> Vec<String> {
-    let phrase = words(&phrase.to_lowercase());
-    let mut found = Vec::new();
-    for (path, text) in GUIDES {
-        // Every second part is a block of code, in which `#` starts a comment.
-        let prose = text.split("\n```").step_by(2).flat_map(str::lines);
-        let headings: Vec<&str> =
-            prose.filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches(['#', ' '])).collect();
-        let exact = headings.iter().find(|heading| count(&phrase, heading) > 0);
-        let best = exact.or_else(|| headings.iter().find(|heading| has_all(&phrase, heading)));
+/// The sections about the phrase, best first. Each has all of its words, or most of them with one in its heading.
+pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'a Section> {
+    let (phrase, fillers) = (words(&phrase.to_lowercase()), words(FILLERS));
+    let subject: Vec<&String> = phrase.iter().filter(|word| !fillers.contains(word)).collect();
+    let both_ways = |text: &str| [words(text), words(&text.to_lowercase())].concat();
 
-        let uses = count(&phrase, &without_links(text));
-        if let Some(heading) = best.or_else(|| headings.first().filter(|_| uses > 0)) {
-            found.push((Reverse((exact.is_some(), best.is_some(), uses)), format!("{path}: {heading}")));
+    let mut found = Vec::new();
+    for section in sections {
+        let (mut heading, body) = (both_ways(section.heading), both_ways(&section.body));
+        // The name of a guide's file often has a synonym of its title.
+        if section.is_title {
+            heading.extend(words(section.path.rsplit('/').next().unwrap_or_default()));
         }
+
+        let in_heading = subject.iter().filter(|word| heading.contains(word)).count();
+        let anywhere = subject.iter().filter(|word| heading.contains(word) || body.contains(word)).count();
+        if anywhere * 2 <= subject.len() || (anywhere < subject.len() && in_heading == 0) {
+            continue;
+        }
+
+        let is_exact = count(&phrase, section.heading) > 0;
+        let is_whole_guide = section.is_title && in_heading == subject.len();
+        let uses = body.iter().filter(|word| subject.contains(word)).count();
+        let by_heading = (words(section.heading) == phrase, in_heading + anywhere, is_exact, is_whole_guide);
+        let rank = (by_heading, count(&phrase, &section.body), uses);
+        found.push((Reverse(rank), section));
     }
 
-    found.sort_unstable();
-    found.into_iter().take(MAX_GUIDES).map(|(_, line)| line).collect()
+    found.sort_by_key(|(rank, _)| *rank);
+    found.into_iter().map(|(_, section)| section).collect()
 }

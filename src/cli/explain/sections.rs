@@ -1,0 +1,88 @@
+//! The sections of the guides, and their form in a terminal.
+
+use super::guides::GUIDES;
+use super::replace_links;
+
+/// Each of its sections is a name, and is found as one.
+const NAMES: &str = "runbooks/guide/outcomes.md";
+
+/// A heading, and the text up to the next one.
+pub(super) struct Section {
+    /// The path of its guide.
+    pub path: &'static str,
+    pub heading: &'static str,
+    /// Whether the heading is that of the whole guide.
+    pub is_title: bool,
+    /// Markdown without links and tables.
+    pub body: String,
+}
+
+/// The sections of all guides, in order.
+pub(super) fn all() -> Vec<Section> {
+    GUIDES.iter().filter(|(path, _)| *path != NAMES).flat_map(|&(path, text)| of(path, text)).collect()
+}
+
+fn of(path: &'static str, text: &'static str) -> Vec<Section> {
+    let mut sections: Vec<Section> = Vec::new();
+    let (mut in_code, mut table_header) = (false, None);
+
+    for line in text.lines().filter(|line| !line.starts_with("<!--") && !line.starts_with("|--")) {
+        // In a block of code, `#` starts a comment.
+        in_code ^= line.trim_start().starts_with("```");
+        if !in_code && line.starts_with('#') {
+            let (heading, is_title) = (line.trim_start_matches(['#', ' ']), sections.is_empty());
+            sections.push(Section { path, heading, is_title, body: String::new() });
+            continue;
+        }
+
+        let Some(Section { body, .. }) = sections.last_mut() else { continue };
+        if in_code || !line.starts_with('|') {
+            table_header = None;
+            body.extend([line, "\n"]);
+        } else if let Some(header) = table_header {
+            body.push_str(&list_item(header, line));
+        } else {
+            table_header = Some(line);
+        }
+    }
+
+    for section in &mut sections {
+        section.body = replace_links(section.body.trim(), with_command);
+    }
+    sections
+}
+
+/// The text of a link, with the command that prints its page if that is a runbook.
+fn with_command(label: &str, target: &str) -> String {
+    let file = ["/operations/", "/reasons/"].iter().find_map(|folder| Some(target.split_once(folder)?.1));
+    match file.and_then(|file| file.split_once(".md")) {
+        Some((name, _)) if name != "README" => format!("{label} (`maint explain {name}`)"),
+        _ => label.to_owned(),
+    }
+}
+
+/// A row of a table as an item of a list, which can be wrapped.
+fn list_item(header: &'static str, row: &'static str) -> String {
+    let cells = |line: &'static str| line.trim_matches('|').split(" | ").map(str::trim);
+    let with_title =
+        |(title, cell): (&str, &str)| if title.is_empty() { cell.to_owned() } else { format!("{title}: {cell}") };
+
+    let lines: Vec<String> =
+        cells(header).zip(cells(row)).filter(|(_, cell)| !cell.is_empty()).map(with_title).collect();
+    format!("- {}\n", lines.join("\n  - "))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_table_becomes_a_list_and_code_stays() {
+        let text =
+            "# A\n```sh\n# no heading\n```\n## B\n| You see | Do |\n|---|---|\n| smoke | [run](../reasons/R.md) |\n";
+        let sections = super::of("a.md", text);
+        let found: Vec<_> = sections.iter().map(|section| (section.heading, section.body.as_str())).collect();
+        assert_eq!(
+            found,
+            [("A", "```sh\n# no heading\n```"), ("B", "- You see: smoke\n  - Do: run (`maint explain R`)")]
+        );
+    }
+}
