@@ -44,19 +44,20 @@ fn commands_of_json(value: &Value) -> BTreeSet<Vec<String>> {
 fn assert_same_as_in_a_pipe(kubeconfig: &str, line: &str) -> BTreeSet<Vec<String>> {
     // The values of `init` go to a file, as in the README.
     let file = if line.contains(" init ") { " >/dev/null" } else { "" };
-    let output = screen(kubeconfig, 80, &format!("{line} 2>&1{file} | cat"));
+    let output = screen(kubeconfig, 80, &format!("{line} -v 2>&1{file} | cat"));
     let piped = commands(&output);
+    let piped_short = commands(&screen(kubeconfig, 80, &format!("{line} 2>&1{file} | cat")));
 
     for columns in WIDTHS {
         let full = screen(kubeconfig, columns, &format!("{line} -v{file}"));
         assert_eq!(commands(&full), piped, "{line} at {columns} columns:\n{full}");
 
         let short = screen(kubeconfig, columns, &format!("{line}{file}"));
-        let others: Vec<_> = commands(&short).difference(&piped).cloned().collect();
+        let others: Vec<_> = commands(&short).difference(&piped_short).cloned().collect();
         assert!(others.is_empty(), "{line} at {columns} columns has {others:?}:\n{short}");
         assert!(!short.contains(|c| ('\u{2061}'..='\u{2064}').contains(&c)) && !short.contains("\\u{206"), "{short}");
     }
-    piped
+    &piped | &piped_short
 }
 
 fn assert_reaches_the_chosen_cluster(command: &[String]) {
