@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Command, CommandFactory as _};
+use clap::{Arg, Command, CommandFactory as _};
 use maint_core::api::UnknownName;
 
 use super::subcommands::{GROUPS, is_subcommand};
@@ -44,7 +44,6 @@ const EXAMPLES: &[&str] = &[
     "maint cancel worker2  cancel a run, and roll it back if it is not committed",
     "maint cancel --all  cancel every request, also those of a rolling reboot",
     "maint halt --reason 'switch upgrade' --for 8h  pause all maintenance for eight hours",
-    "maint start  let the applications start now, without waiting for the nodes",
     "maint skip worker2  keep a node up tonight",
     "maint hold worker2 --reason 'failing disk'  keep maint away from one node",
     "maint release worker2  allow maintenance of the node again",
@@ -55,6 +54,15 @@ const EXAMPLES: &[&str] = &[
     "maint completion zsh > ~/.zfunc/_maint  install for zsh, with ~/.zfunc in fpath",
     "maint completion fish > ~/.config/fish/completions/maint.fish  install for fish",
 ];
+
+/// Stands for the common options in the help of a subcommand.
+const COMMON_OPTIONS: &str = "`maint --help` lists the common options, such as --context, -o and -v.";
+
+/// The error for `--force`, which clap would advise to pass as a value.
+const NO_FORCE: &str = "\
+error: unexpected argument '--force' found
+  hint: --override GATE=WHY passes one gate, and --yes skips the question
+";
 
 /// Words from other tools, and what they are called here.
 const SYNONYMS: &[(&[&str], &str)] = &[
@@ -88,7 +96,16 @@ pub fn command() -> Command {
         heading("Options:"),
         layout(exit::HELP),
     );
-    command.help_template(template).mut_subcommands(with_examples)
+
+    let common: Vec<Arg> = command.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
+    command.help_template(template).mut_subcommands(|subcommand| with_hidden(with_examples(subcommand), &common))
+}
+
+/// clap copies a global option only to a subcommand that has none of that name, so a hidden copy takes its place.
+fn with_hidden(command: Command, common: &[Arg]) -> Command {
+    let is_missing = |option: &&Arg| command.get_arguments().all(|own| own.get_id() != option.get_id());
+    let hidden: Vec<Arg> = common.iter().filter(is_missing).map(|option| option.clone().hide(true)).collect();
+    command.args(hidden)
 }
 
 fn heading(text: &str) -> String {
@@ -119,19 +136,19 @@ fn with_examples(command: Command) -> Command {
     let listed: Vec<&str> = listed.copied().collect();
     let examples = (!listed.is_empty()).then(|| format!("Examples:\n  {}", listed.join("\n  ")));
     let parts: Vec<String> = examples.into_iter().chain(own).collect();
-    if parts.is_empty() { command.mut_subcommands(with_own_text) } else { with_text(command, &parts.join("\n\n")) }
+    with_text(command, &parts.join("\n\n"))
 }
 
 fn with_own_text(command: Command) -> Command {
-    match command.get_after_help().map(ToString::to_string) {
-        Some(text) => with_text(command, &text),
-        None => command,
-    }
+    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    with_text(command, &text)
 }
 
 fn with_text(command: Command, text: &str) -> Command {
     let head = "{about-with-newline}\n{usage-heading} {usage}\n\n{all-args}";
-    command.help_template(format!("{head}\n\n{}", layout(text))).mut_subcommands(with_own_text)
+    // clap fills in a text that only the long help has.
+    let tail = if text.is_empty() { "{after-help}".to_owned() } else { format!("\n\n{}", layout(text)) };
+    command.help_template(format!("{head}\n\n{COMMON_OPTIONS}{tail}")).mut_subcommands(with_own_text)
 }
 
 /// Styles the headings, and puts the purpose of each example in a comment above it, so that both can be copied.
@@ -165,6 +182,7 @@ pub fn report(error: &clap::Error) -> Exit {
     let is_nested = std::env::args_os().skip(1).any(|word| word.to_str().is_some_and(is_subcommand));
     let text = match error.get(ContextKind::InvalidSubcommand) {
         Some(word) if error.kind() == ErrorKind::InvalidSubcommand && !is_nested => unknown(&word.to_string()),
+        _ if is_forced_run(error) => NO_FORCE.to_owned(),
         _ if stream.has_color() => error.render().ansi().to_string(),
         _ => error.render().to_string(),
     };
@@ -172,6 +190,14 @@ pub fn report(error: &clap::Error) -> Exit {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Exit::Error,
         _ => exit,
     }
+}
+
+/// Whether the mistake is `--force` on a subcommand that requests a run.
+fn is_forced_run(error: &clap::Error) -> bool {
+    let subcommand = std::env::args_os().skip(1).find(|word| word.to_str().is_some_and(is_subcommand));
+    error.kind() == ErrorKind::UnknownArgument
+        && error.get(ContextKind::InvalidArg).is_some_and(|argument| argument.to_string() == "--force")
+        && subcommand.is_some_and(|name| name == "reboot" || name == "run")
 }
 
 fn unknown(word: &str) -> String {
@@ -220,6 +246,22 @@ mod tests {
             let parsed =
                 command().try_get_matches_from(words.iter().take_while(|word| !["|", ">"].contains(&word.as_str())));
             assert!(parsed.as_ref().err().is_none_or(|error| !error.use_stderr()), "{line}: {parsed:?}");
+        }
+    }
+
+    #[test]
+    fn the_common_options_are_listed_once_and_work_everywhere() {
+        command().debug_assert();
+        let parse = |line: &str| command().try_get_matches_from(line.split(' '));
+        let help = |line| parse(line).expect_err("the help").to_string();
+
+        assert!(help("maint --help").contains("--kubeconfig"));
+        for line in ["maint start --help", "maint help start", "maint lock show -h"] {
+            let text = help(line);
+            assert!(!text.contains("--kubeconfig") && text.matches("Examples:").count() <= 1, "{text}");
+        }
+        for line in ["maint --context a lock show", "maint lock --context a show", "maint lock show --context a"] {
+            assert_eq!(parse(line).expect("valid").get_one::<String>("context").expect("a context"), "a");
         }
     }
 
