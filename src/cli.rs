@@ -119,7 +119,7 @@ pub struct Common {
     /// Print OK, WARN, BLOCK and UNK instead of symbols
     #[arg(long, global = true, help_heading = "Common options")]
     pub ascii: bool,
-    /// List the checks that pass too, and log more to stderr (-v for info, -vv for debug)
+    /// Show all details, and log more to stderr (-v for info, -vv for debug)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Common options")]
     pub verbose: u8,
     /// Whether the subcommand writes to maint's namespace, which must then be certain. Set by [`Cli::checked`].
@@ -128,6 +128,9 @@ pub struct Common {
     /// Whether the subcommand waits for the first leader of a new installation. Set by [`Cli::checked`].
     #[arg(skip)]
     awaits_first_leader: bool,
+    /// Whether times are shown in the zone of the windows. Set by [`Cli::checked`].
+    #[arg(skip)]
+    shows_local_times: bool,
     #[arg(skip)]
     connection: tokio::sync::OnceCell<connection::Connection>,
 }
@@ -353,6 +356,9 @@ impl Cli {
                 | Command::PreDelete(_)
         );
         self.common.awaits_first_leader = matches!(self.verb, Command::Reboot(_) | Command::Run(_));
+        // The status page of these two also has JSON.
+        let has_page = matches!(self.verb, Command::Serve(_) | Command::Demo(_));
+        self.common.shows_local_times = self.common.format == Format::Text && !has_page;
         Ok(self)
     }
 }

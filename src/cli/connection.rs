@@ -174,6 +174,9 @@ impl Common {
 
     /// Reports once which settings this process uses: on stderr for text, and in each document for JSON.
     pub fn announce(&self, installation: &Installation) -> std::io::Result<()> {
+        if self.shows_local_times {
+            terminal::local_time::use_zone_of(&installation.settings);
+        }
         if terminal::SETTINGS_SOURCE.set(installation.source.clone()).is_ok() && self.output == Output::Text {
             terminal::stderr(&format!("settings: {}\n", sanitize(&installation.source.message)))?;
         }

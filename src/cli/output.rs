@@ -2,6 +2,7 @@
 
 mod brief;
 mod check;
+mod closed_window;
 mod details;
 mod dns;
 mod doctor;
@@ -29,6 +30,7 @@ mod window;
 mod windows;
 
 pub use check::{CheckParameters, CheckReport, Clock, Origin};
+pub use closed_window::MANUAL_HINT;
 pub use details::{RunDocument, details, severity_of as run_status, verdict};
 pub use doctor::{DoctorReport, doctor};
 pub use health::problems;

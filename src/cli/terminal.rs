@@ -6,6 +6,7 @@
 mod cluster_options;
 mod escape;
 mod live;
+pub mod local_time;
 mod settings_source;
 mod style;
 pub mod wrap;
@@ -136,9 +137,14 @@ fn options() -> Option<Options> {
     *OPTIONS.read().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Whether the user gave `-v`.
+pub fn is_verbose() -> bool {
+    options().is_some_and(|options| options.verbose)
+}
+
 /// Whether checks that passed are summarized in one line.
 pub fn folds() -> bool {
-    Stream::Stdout.is_terminal() && options().is_some_and(|options| !options.verbose)
+    Stream::Stdout.is_terminal() && !is_verbose()
 }
 
 /// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or

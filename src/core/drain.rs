@@ -81,7 +81,7 @@ pub use operator::Operator;
 pub use pin::pin_to_node;
 pub use pinning::{ReturnCause, has_no_other_node, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
-pub use protection::{pin_advice, protection};
+pub use protection::{Unpinned, pin_advice, protection};
 pub use pulls::{MAX_PULLING_NODES, NeededPull, images_without_space, needed_pulls};
 pub use release::{LEFTOVER_READS, LabelAction, LabelMove, Leftover, leftovers};
 pub use replacement::ReplacementCheck;

@@ -193,7 +193,7 @@ fn subcommands_work_on_the_served_cluster() {
         (&["matrix", "--node", "n2"], 0, "HEALTHY 5 of 5 paths reachable\n3 API servers x 3 nodes"),
         (&["matrix", "--node", "n22"], 2, "unknown node `n22`, did you mean `n2`?"),
         (&["post-check", "--settle", "1s", "--timeout", "1m"], 0, "CLEAR "),
-        (&["check", "n2"], 3, "n2 BLOCKED by window (OutsideWindow)"),
+        (&["check", "n2"], 3, "n2 WOULD WAIT for a window"),
         (&["doctor"], 0, "READY"),
         (&["history"], 0, "Succeeded"),
         (&["report"], 0, "3 nodes maintained and verified"),

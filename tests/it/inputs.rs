@@ -135,3 +135,34 @@ fn init_prints_a_configuration_and_its_obstacles() {
     assert_eq!(document["obstacles"][0]["nodes"], json!(["worker1"]), "{run}");
     assert!(document["config"].as_str().is_some_and(|text| text.contains("for k3s with 3 nodes")), "{run}");
 }
+
+#[test]
+fn init_has_a_command_for_each_workload_and_one_sentence_about_flux() {
+    let workload = |name: &str| {
+        let owner =
+            json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": name, "controller": true});
+        let container = json!({"name": "a", "image": "a", "volumeMounts": [{"name": "data", "mountPath": "/data"}]});
+        let volume = json!({"name": "data", "hostPath": {"path": format!("/srv/{name}")}});
+        let pod = format!("{name}-0");
+        [
+            json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": 1},
+                "metadata": {"namespace": "home", "name": name, "uid": name},
+                "status": {"replicas": 1, "readyReplicas": 1}}),
+            json!({"apiVersion": "v1", "kind": "Pod",
+                "metadata": {"namespace": "home", "name": pod, "uid": pod, "ownerReferences": [owner]},
+                "spec": {"nodeName": "worker2", "containers": [container], "volumes": [volume]},
+                "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}),
+        ]
+    };
+    let items = ["photos", "notes", "ledger"].map(workload).concat();
+    let (_folder, path) = crate::support::copied_dump();
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+    std::fs::write(path.join("home.json"), list.to_string()).expect("written");
+
+    let path = path.display().to_string();
+    for (options, sentences) in [(vec![], 1), (vec!["-v"], 3)] {
+        let run = maint(&[vec!["init", "--from", &path], options].concat());
+        let commands = run.stderr.lines().filter(|line| line.trim_start().starts_with("kubectl -n home patch "));
+        assert_eq!((commands.count(), run.stderr.matches("if Flux").count()), (3, sentences), "{run}");
+    }
+}

@@ -205,7 +205,7 @@ fn a_dump_brings_its_settings() {
     std::fs::write(path.join("state.json"), state("ops", Some(settings)).to_string()).expect("written");
     let run = maint(&["check", "worker2", "--from", &path.display().to_string()]);
     assert!(run.settings.contains("maint 0.7.0 in namespace ops"), "{}", run.settings);
-    for part in ["night opens", "condition not met: `false`", "add --manual"] {
+    for part in ["opens Sat 2026-12-05 01:00 UTC", "condition not met: `false`", "add --manual"] {
         assert!(run.code == 3 && run.stdout.contains(part), "{part}: {run}");
     }
 }
@@ -221,7 +221,7 @@ pub fn assert_works_with_only_a_kubeconfig(kubeconfig: &str) {
         maint_with(arguments, &[("LANG", "C.UTF-8"), ("HOME", &home), ("KUBECONFIG", kubeconfig)])
     };
     let rows: &[(&[&str], i32, &str)] = &[
-        (&["check", "n2"], 3, "n2 BLOCKED by window (OutsideWindow)"),
+        (&["check", "n2"], 3, "n2 WOULD WAIT for a window"),
         (&["config", "show"], 0, "mode = \"auto\""),
         (&["show", "n2"], 0, "n2-"),
         (&["history", "n2"], 0, "n2-"),

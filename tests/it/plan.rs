@@ -29,6 +29,40 @@ fn night() -> (tempfile::TempDir, String) {
 #[test]
 fn clear_node() {
     assert_run!("plan_worker2", maint(&["plan", "worker2", "--from", DUMP]));
+    assert_run!("plan_worker2_verbose", maint(&["plan", "worker2", "--from", DUMP, "-v"]));
+}
+
+#[test]
+fn the_downtime_is_unknown_without_the_workloads() {
+    let (_folder, path) = copied_dump();
+    fs::remove_file(path.join("replicasets.yaml")).expect("removed");
+    let run = maint(&["plan", "worker2", "--from", &path.display().to_string()]);
+    assert!(run.stdout.contains("downtime  unknown: ") && !run.stdout.contains("no workload"), "{run}");
+}
+
+#[test]
+fn a_closed_window_is_a_wait_unless_something_else_stops_the_node() {
+    let (_folder, path) = folder(&[("maint.toml", &NIGHT.replace("UTC", "America/New_York"))]);
+    let config = format!("{path}/maint.toml");
+    let (_dump, partial) = copied_dump();
+    fs::remove_file(partial.join("poddisruptionbudgets.yaml")).expect("removed");
+    let partial = partial.display().to_string();
+
+    let rows = [
+        ("worker2", DUMP, "worker2 WOULD WAIT for a window"),
+        ("worker1", DUMP, "worker1 BLOCKED by longhorn-volumes"),
+        ("worker2", partial.as_str(), "worker2 BLOCKED"),
+    ];
+    for subcommand in ["check", "plan"] {
+        for (node, dump, headline) in rows {
+            let run = maint(&[subcommand, node, "--from", dump, "--config", &config]);
+            assert!(run.code == 3 && run.stdout.starts_with(headline) && run.stdout.contains("--manual"), "{run}");
+            assert_eq!(run.stdout.matches("Mon 2026-11-30 00:30 EST").count(), 1, "{run}");
+        }
+
+        let run = maint(&[subcommand, "worker2", "--from", DUMP, "--config", &config, "-o", "json"]);
+        assert!(run.stdout.contains(r#""verdict": "blocked""#) && !run.stdout.contains("WOULD WAIT"), "{run}");
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 
 use crate::api::{Api, CONFIG_MAPS, LEASE, MAINTENANCES, config_map};
-use crate::support::{assert_run, maint};
+use crate::support::{assert_run, folder, maint};
 
 fn maintenance(phase: &str) -> Value {
     json!({
@@ -37,6 +37,7 @@ fn maintenance(phase: &str) -> Value {
 fn usage_errors_need_no_cluster() {
     let rows: &[(&str, &[&str], &str)] = &[
         ("no node", &["reboot"], "error: the following required arguments were not provided:\n  <NODE|"),
+        ("force", &["reboot", "w", "--force"], "error: unexpected argument '--force' found\n  hint: --override "),
         (
             "an unknown scope",
             &["reboot", "w", "--scope", "rebot", "--yes"],
@@ -221,6 +222,43 @@ fn lists_the_history() {
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     assert_eq!(api.maint(&["history", "--node", "worker1"]).stdout, "no maintenances found\n");
+}
+
+#[test]
+fn text_has_times_in_the_zone_of_the_window_and_json_in_utc() {
+    let window = "windows = [{ name = 'night', cron = '@daily', end = '04:00', zone = 'Europe/Berlin' }]";
+    let (_folder, path) = folder(&[("maint.toml", window)]);
+    let config = format!("{path}/maint.toml");
+    let api = Api::new().with_run(&maintenance("Draining"));
+
+    let rows: [(&[&str], &str); 3] = [
+        (&["history"], "2026-11-30 02:00 CET"),
+        (&["show", "worker2"], "Nov 30 02:00:01 CET"),
+        (&["halt", "--until", "2999-01-01T00:00:00Z"], "2999-01-01 01:00 CET"),
+    ];
+    for (arguments, time) in rows {
+        let output = |format| api.maint(&[arguments, &["--config", config.as_str(), "-o", format]].concat()).stdout;
+        let (text, json) = (output("text"), output("json"));
+        assert!(text.contains(time) && json.contains(":00Z") && !json.contains("CET"), "{text}{json}");
+    }
+}
+
+#[test]
+fn a_refused_resume_names_what_ends_a_halt_or_a_hold() {
+    let halt = json!({"halt": r#"{"by":"ben","reason":"storm","since":"2026-11-30T01:00:00Z"}"#});
+    let halted = || Api::new().with_objects([config_map("maint", "maint-control", halt.clone())]);
+
+    // Only worker2 is on hold.
+    let rows = [
+        (halted().with_run(&maintenance("Draining")), "worker2", (6, true, true)),
+        (Api::new().with_run(&maintenance("Succeeded")), "worker2", (6, false, true)),
+        (halted(), "worker1", (2, true, false)),
+    ];
+    for (api, node, expected) in rows {
+        let run = api.maint(&["resume", node]);
+        let found = (run.code, run.stderr.contains("maint unhalt"), run.stderr.contains("maint release"));
+        assert_eq!(found, expected, "{run}");
+    }
 }
 
 #[test]

@@ -15,6 +15,7 @@ use super::operator::send;
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Session, conflict};
 use crate::cli::confirmation::await_leader;
+use crate::cli::terminal::local_time;
 use crate::cli::{Common, Exit, terminal};
 
 /// Arguments of `approve`.
@@ -125,6 +126,7 @@ fn result(maintenance: &Maintenance, unconfirmed: Option<&str>) -> Approved {
             format!("recorded, but not confirmed: {why}; it is for the open window, or else the next one")
         }
         (None, Some(WindowSpan { occurrence, starts_at, ends_at })) if is_valid => {
+            let [starts_at, ends_at] = [starts_at, ends_at].map(local_time::stored);
             format!("approved for window {occurrence}, {starts_at} to {ends_at}; the gates still apply")
         }
         _ if maintenance.phase() != Phase::Pending => {

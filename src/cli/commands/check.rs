@@ -51,7 +51,7 @@ impl Check {
             && common.output == Output::Text
             && findings.any(|finding| finding.id == GateId::Window && finding.status == Status::Block)
         {
-            terminal::stdout("\nWindows restrict only unattended runs. To check for `maint reboot`, add --manual.\n")?;
+            terminal::stdout(&format!("\n{}\n", output::MANUAL_HINT))?;
         }
         Ok(report.verdict.into())
     }

@@ -13,6 +13,7 @@ use crate::cli::author::{Requester, warn_unverified};
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::confirmation::{Unconfirmed, confirm_stops};
 use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::terminal::local_time;
 use crate::cli::{Common, Exit, Failure, stops, terminal};
 
 /// Arguments of `halt`.
@@ -46,7 +47,7 @@ impl Halt {
             terminal::stderr(&terminal::line(&format!(
                 "replaced the halt set by {} at {}: {}",
                 old.author(),
-                old.since,
+                local_time::full(old.since),
                 old.reason
             )))?;
         }
@@ -89,7 +90,7 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
             let text = terminal::line(&format!(
                 "resumed; removed the halt set by {} at {}: {}",
                 halt.author(),
-                halt.since,
+                local_time::full(halt.since),
                 halt.reason
             ));
             (Some(halt), text)
@@ -143,9 +144,10 @@ fn continues_after_halt(stopped: &Stopped) -> bool {
 }
 
 fn describe_halt(halt: &HaltDocument) -> String {
-    let end = halt
-        .until
-        .map_or_else(|| format!("until {}", code!("maint unhalt")), |until: Timestamp| format!("until {until}"));
+    let end = halt.until.map_or_else(
+        || format!("until {}", code!("maint unhalt")),
+        |until: Timestamp| format!("until {}", local_time::full(until)),
+    );
     format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n")
 }
 

@@ -14,6 +14,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::confirmation::confirm_stops;
 use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::terminal::local_time;
 use crate::cli::{Common, Exit, Failure, stops, terminal};
 
 /// Arguments of `hold`.
@@ -53,8 +54,10 @@ impl Hold {
         place(&session, &node, &hold, false).await?;
         let name = &self.node;
         let Affected { runs, lines, list_error } = stop_runs(&session, name, &hold).await;
-        let end =
-            until.map_or_else(|| format!("until {}", code!("maint release {name}")), |until| format!("until {until}"));
+        let end = until.map_or_else(
+            || format!("until {}", code!("maint release {name}")),
+            |until| format!("until {}", local_time::full(until)),
+        );
         let text =
             format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon\n{lines}");
         common.print_result(&text, "Hold", stops::with_runs(json!({"node": name, "hold": hold}), &runs))?;

@@ -19,6 +19,9 @@ use crate::cli::{Common, Exit, Output, terminal};
 /// The address of the chart of this version. The release workflow sets it.
 const CHART: Option<&str> = option_env!("MAINT_CHART");
 
+/// The most workloads that the offer of the surge names without `-v`.
+const MAX_SURGING: usize = 3;
+
 const HELP: &str = "\
 Examples:
   maint init --values --image NAME > values.yaml  write the Helm values for the current cluster
@@ -69,14 +72,15 @@ impl Init {
         let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
 
         let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, settings)).await?;
+        let unpinned_warning = describe_unpinned(&review);
         let Review { mut obstacles, mut lasting_effects, unpinned, .. } = review;
-        lasting_effects.extend(unpinned);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
         let look_alikes = trust::look_alikes(&gathered.facts);
 
         match common.output {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
+                terminal::stderr(&(describe(&obstacles) + &unpinned_warning))?;
                 for found in &look_alikes {
                     let (message, remedy) = (found.to_string(), found.remedy());
                     terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
@@ -90,8 +94,8 @@ impl Init {
                 for effect in &lasting_effects {
                     terminal::stderr(&format!("\nwarning: {}\n", sanitize(effect)))?;
                 }
-                terminal::stderr(&describe(&obstacles))?;
                 if let Some(offer) = &surge {
+                    let offer = offer.describe(if terminal::is_verbose() { usize::MAX } else { MAX_SURGING });
                     let guide = "runbooks/guide/drain.md";
                     terminal::stderr(&format!("\nWith the chart's surge.enabled ({guide}), {offer}\n"))?;
                 }
@@ -100,6 +104,7 @@ impl Init {
                 }
             }
             Output::Json => {
+                lasting_effects.extend(unpinned.iter().map(ToString::to_string));
                 let mut report = json!({
                     "apiVersion": names::OUTPUT_API_VERSION,
                     "kind": "InitReport",
@@ -152,7 +157,7 @@ fn describe(obstacles: &[Obstacle]) -> String {
         }
         for obstacle in found {
             let _ = writeln!(text, "\n  {} ({})", obstacle.reason, sanitize(&obstacle.where_it_blocks()));
-            for line in obstacle.lines() {
+            for line in obstacle.lines(!terminal::is_verbose()) {
                 let _ = writeln!(text, "    {}", sanitize(&line));
             }
         }
@@ -163,6 +168,20 @@ fn describe(obstacles: &[Obstacle]) -> String {
             format!("{text}\nEach problem has a runbook, such as {}.\n", Command::explain(first.reason).code())
         }
     }
+}
+
+fn describe_unpinned(review: &Review) -> String {
+    if review.unpinned.is_empty() {
+        return String::new();
+    }
+
+    let mut text = "\nwarning: these pods stay for a reboot, but Kubernetes moves them away from their host paths if \
+                    the node is away for long:\n"
+        .to_owned();
+    for line in review.unpinned_lines(!terminal::is_verbose()) {
+        let _ = writeln!(text, "    {}", sanitize(&line));
+    }
+    text
 }
 
 fn describe_sentinel(found: &UnwrittenSentinel) -> String {

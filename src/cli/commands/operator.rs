@@ -5,7 +5,8 @@ mod cancel;
 
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
-use maint_core::api::{Action, Outcome, Phase};
+use maint_core::api::{Action, Outcome, Phase, SourceId};
+use maint_core::facts::Restriction;
 use maint_core::run::{can_retry, hold_prevents_resume};
 use maint_core::stop;
 use maint_core::text::{quoted, sanitize};
@@ -18,7 +19,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
-use crate::cli::{Common, Exit, terminal};
+use crate::cli::{Common, Exit, Failure, terminal};
 
 pub use cancel::Cancel;
 #[cfg(test)]
@@ -106,16 +107,26 @@ impl Resume {
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
         let given = self.who.name()?;
-        let maintenance = if self.accept {
-            Box::pin(session.run_to_accept(&self.name)).await?
+        let found = if self.accept {
+            Box::pin(session.run_to_accept(&self.name)).await
         } else {
-            session.maintenance(&self.name).await?
+            session.maintenance(&self.name).await
         };
+        let maintenance = match found {
+            Ok(maintenance) => maintenance,
+            Err(error) => return Err(Box::pin(with_stop_hints(session, &self.name, error)).await),
+        };
+
         let name = maintenance.name().to_owned();
         let release = code!("maint release {}", quoted(&maintenance.spec.node_name));
         let kept_by_hold =
             format!("recorded, but the node is on hold, so the run stays Held; use {release}, then resume again");
-        let mut effect = resume_effect(&maintenance, self.accept).map_err(conflict)?;
+        let mut effect = match resume_effect(&maintenance, self.accept) {
+            Ok(effect) => effect,
+            Err(why) => {
+                return Err(Box::pin(with_stop_hints(session, &maintenance.spec.node_name, conflict(why))).await);
+            }
+        };
         if maintenance.phase() == Phase::Held && Box::pin(is_kept_by_hold(session, &maintenance, self.accept)).await {
             effect = &kept_by_hold;
         }
@@ -133,6 +144,21 @@ impl Resume {
         let ended = Watcher::for_resumed(session, &maintenance, interrupts).watch(None).await?;
         conclude(session, common, &name, &author, ended).await
     }
+}
+
+/// Adds to a refused `resume` the commands that end a halt and the node's hold, which the user may have meant.
+async fn with_stop_hints(session: &Session, node: &str, mut error: anyhow::Error) -> anyhow::Error {
+    let Some(Failure { text, .. }) = error.downcast_mut::<Failure>() else { return error };
+    let now = session.now();
+
+    let facts = session.facts(&[SourceId::ConfigMaps]).await;
+    if matches!(facts.user_halt(&session.settings, now), Ok(Restriction::Active(_))) {
+        *text = format!("{text}\n  hint: to end the halt: {}", command!("maint unhalt"));
+    }
+    if session.node(node).await.is_ok_and(|node| matches!(node.hold(now), Restriction::Active(_))) {
+        *text = format!("{text}\n  hint: to end the node's hold: {}", command!("maint release {}", quoted(node)));
+    }
+    error
 }
 
 /// Whether the node has a hold because of which the leader drops a resume.

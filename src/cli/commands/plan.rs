@@ -18,7 +18,8 @@ use crate::cli::{Common, Exit, Failure, time};
 /// Shown below `maint plan --help`.
 const HELP: &str = "\
 Examples:
-  maint plan worker2                                 show the action, the timing, the drain and every step
+  maint plan worker2                                 show what is down, what stays and what is at risk
+  maint plan worker2 -v                              also list each pod and step
   maint plan worker2 --at 2026-12-05T01:00:00Z       evaluate windows, halts and holds at that time
   maint plan                                         show which nodes reboot in the next window, and why not the others
   maint plan worker2 --from DUMP                     plan from a dump

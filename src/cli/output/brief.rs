@@ -10,6 +10,7 @@ use maint_core::report::{FindingReport, findings};
 use maint_core::text::sanitize;
 
 use super::check::SkippedSource;
+use super::closed_window;
 use super::text::{EVIDENCE_LINES, format_age, push};
 use crate::cli::terminal::Style;
 
@@ -20,8 +21,8 @@ pub(super) fn push_findings<'a>(
     style: Style,
     now: Timestamp,
 ) {
-    let mut findings: Vec<&FindingReport> = findings.into_iter().collect();
-    findings.sort_by_key(|finding| Reverse(finding.status));
+    let mut findings: Vec<&FindingReport> = distinct(findings);
+    findings.sort_by_key(|finding| (closed_window::opens_at(finding).is_some(), Reverse(finding.status)));
     for finding in findings {
         push_finding(text, finding, style, now);
         // The finding's message only counts these, and one can be about data.
@@ -32,8 +33,25 @@ pub(super) fn push_findings<'a>(
     }
 }
 
+/// Leaves out the findings that would read like an earlier one, as when several gates cannot read one source.
+pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a FindingReport>) -> Vec<&'a FindingReport> {
+    let shown = |one: &'a FindingReport| (one.status, one.reason, &one.message, &one.evidence, &one.other_effects);
+
+    let mut kept = Vec::new();
+    for finding in findings {
+        if kept.iter().copied().all(|earlier| shown(earlier) != shown(finding)) {
+            kept.push(finding);
+        }
+    }
+    kept
+}
+
 /// Prints a finding that does not pass. Unless it only warns, its evidence and remedy follow.
 pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
+    if let Some(line) = closed_window::line(finding, now) {
+        return push(text, &format!("  {} {line}", style.mark(closed_window::STATUS)));
+    }
+
     let (mark, mut line) = (style.mark(finding.status), sanitize(&format!("{}: {}", finding.reason, finding.message)));
     if finding.status == Status::Warn {
         return push(text, &format!("  {mark} {line}"));

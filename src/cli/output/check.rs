@@ -2,11 +2,13 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict};
+use maint_core::config::Scope;
 use maint_core::gates::GATES;
 use maint_core::report::FindingReport;
 use serde::Serialize;
 
 use super::header::Header;
+use crate::cli::terminal::{self, local_time};
 
 /// The parameters of a check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -24,6 +26,23 @@ pub struct CheckParameters {
     pub trigger: Trigger,
 }
 
+impl CheckParameters {
+    /// Names those that are not the default, or all with `-v`.
+    pub(super) fn describe(&self) -> Option<String> {
+        let Self { scope, strategy, strategy_reason, moment, trigger } = self;
+        let is_plain_reboot = scope == Scope::DEFAULT && *strategy == Strategy::Drain;
+        let parts = [
+            (scope == Scope::DEFAULT, format!("scope {scope}")),
+            (is_plain_reboot, format!("strategy {strategy} ({strategy_reason})")),
+            (*moment == Moment::Start, format!("moment {moment}")),
+            (*trigger == Trigger::Unattended, format!("{trigger} run")),
+        ];
+
+        let shown = parts.into_iter().filter(|(is_default, _)| !is_default || terminal::is_verbose());
+        shown.map(|(_, part)| part).reduce(|all, part| format!("{all}, {part}"))
+    }
+}
+
 /// Where the facts came from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -37,9 +56,13 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Names the source and the time at which it was evaluated.
+    /// Names the source and the time at which it was evaluated. A terminal omits the current time.
     pub(super) fn describe(&self, now: Timestamp) -> String {
-        let now = now.strftime("%Y-%m-%dT%H:%M:%SZ");
+        if self.clock == Clock::Machine && terminal::folds() {
+            return format!("{} {}", self.kind, self.name);
+        }
+
+        let now = local_time::full(now);
         format!("{} {}, evaluated at {now} ({})", self.kind, self.name, self.clock.describe())
     }
 }

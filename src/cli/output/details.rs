@@ -16,7 +16,7 @@ use super::health::push_step;
 use super::kured;
 use super::table::table;
 use super::text::format_age;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, local_time};
 
 /// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -194,7 +194,7 @@ fn timeline(text: &mut String, maintenance: &Maintenance, status: &MaintenanceSt
                 _ => 0,
             };
             vec![
-                sanitize(entry.at.as_str()),
+                local_time::event(&entry.at),
                 format!("+{}", duration(seconds)),
                 sanitize(entry.phase.as_str()),
                 sanitize(&entry.message),
@@ -212,7 +212,8 @@ fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: S
     for finding in findings {
         // A status that this version does not know is shown as unknown, never as a pass.
         let mark = style.mark(finding.status.get().unwrap_or(Status::Unknown));
-        let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
+        let since =
+            finding.since.as_ref().map_or_else(String::new, |since| format!(", since {}", local_time::event(since)));
         let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause());
         let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));
         // Unlike the summaries, this output lists every object.
@@ -281,7 +282,7 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
             };
             Some(vec![
                 what.to_owned(),
-                sanitize(command.at.as_str()),
+                local_time::event(&command.at),
                 sanitize(&format!("by {}{how}", command.author())),
             ])
         })
@@ -332,7 +333,7 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
                 parts.push(entry.last_error.clone());
             }
             vec![
-                sanitize(entry.created_at.as_str()),
+                local_time::event(&entry.created_at),
                 sanitize(&entry.severity),
                 sanitize(&entry.kind),
                 sanitize(&parts.join("; ")),

@@ -3,6 +3,8 @@
 use maint_core::api::v1alpha1::{DnsEvent, DnsStatus};
 use maint_core::text::sanitize;
 
+use crate::cli::terminal::local_time;
+
 /// All statistics in one line.
 pub(super) fn summary(dns: &DnsStatus) -> String {
     let unwatched = match dns.unwatched_seconds {
@@ -18,14 +20,14 @@ pub(super) fn summary(dns: &DnsStatus) -> String {
 /// The statistics, followed by the events.
 pub(super) fn rows(dns: &DnsStatus) -> Vec<Vec<String>> {
     let event = |event: &DnsEvent| match event.ready {
-        None => format!("{}  unknown", event.at),
-        Some(0) => format!("{}  NONE ready", event.at),
-        Some(ready) => format!("{}  {ready} ready", event.at),
+        None => format!("{}  unknown", local_time::event(&event.at)),
+        Some(0) => format!("{}  NONE ready", local_time::event(&event.at)),
+        Some(ready) => format!("{}  {ready} ready", local_time::event(&event.at)),
     };
     let mut lines: Vec<String> = dns.events.iter().map(event).collect();
     if dns.events_left_out > 0 {
         lines.insert(DnsStatus::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
-    lines.extend(dns.counted_until.iter().map(|until| format!("{until}  end of measurement")));
+    lines.extend(dns.counted_until.iter().map(|until| format!("{}  end of measurement", local_time::event(until))));
     std::iter::once(summary(dns)).chain(lines).map(|line| vec![sanitize(&line)]).collect()
 }

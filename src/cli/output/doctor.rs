@@ -59,13 +59,15 @@ pub struct FindingReport {
     pub remedy: Vec<String>,
     /// The command that explains the reason.
     pub hint: Option<Command>,
+    #[serde(skip)]
+    blocks_every_node: bool,
 }
 
 impl From<CheckResult> for FindingReport {
     fn from(result: CheckResult) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let CheckResult { status, reason, message, evidence, remedy } = result;
-        Self { status, reason, message, evidence, remedy, hint: reason.map(Command::explain) }
+        let CheckResult { status, reason, message, evidence, remedy, blocks_every_node } = result;
+        Self { status, reason, message, evidence, remedy, hint: reason.map(Command::explain), blocks_every_node }
     }
 }
 
@@ -146,7 +148,10 @@ fn headline(report: &DoctorReport, style: Style) -> String {
         (true, _) => "no check returned a result".to_owned(),
         (false, _) => parts.join(", "),
     };
-    let blocked = report.blocked.as_ref().map(|blocked| format!("{}; ", sanitize(blocked))).unwrap_or_default();
+
+    let blocks_all = report.checks.iter().flat_map(|check| &check.findings).any(|finding| finding.blocks_every_node);
+    let blocked = if blocks_all { Some("no node can reboot") } else { report.blocked.as_deref() };
+    let blocked = blocked.map(|blocked| format!("{}; ", sanitize(blocked))).unwrap_or_default();
     format!("{}: {blocked}{summary}", style.status(status, label))
 }
 
@@ -174,7 +179,14 @@ mod tests {
     use super::*;
 
     fn result(status: Status) -> CheckResult {
-        CheckResult { status, reason: None, message: "m".into(), evidence: vec![], remedy: vec![] }
+        CheckResult {
+            status,
+            reason: None,
+            message: "m".into(),
+            evidence: vec![],
+            remedy: vec![],
+            blocks_every_node: false,
+        }
     }
 
     #[test]

@@ -5,11 +5,13 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Lenient, Phase, Time};
+use maint_core::config::Scope;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
 use super::header::Header;
 use super::table::table;
+use crate::cli::terminal::{self, local_time};
 
 /// The output of `maint history`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -108,7 +110,7 @@ pub fn history(report: &History) -> String {
         let result =
             if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
         rows.push(vec![
-            item.created.map_or_else(|| "-".to_owned(), |at| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
+            item.created.map_or_else(|| "-".to_owned(), local_time::minute),
             sanitize(&item.name),
             sanitize(&item.node),
             sanitize(&item.scope),
@@ -117,11 +119,30 @@ pub fn history(report: &History) -> String {
             sanitize(&item.message),
         ]);
     }
+    if terminal::folds() {
+        omit_obvious_columns(&mut rows, &report.items);
+    }
+
     let mut text = table(&rows);
     if report.left_out > 0 {
         let _ = writeln!(text, "  and {} older: use --limit to show more", report.left_out);
     }
     text
+}
+
+/// Removes the scope if all runs have the default one, and the node if all names start with it.
+fn omit_obvious_columns(rows: &mut [Vec<String>], items: &[HistoryEntry]) {
+    let has_default_scope = items.iter().all(|item| item.scope == Scope::DEFAULT);
+    let names_node = items.iter().all(|item| item.name.starts_with(&format!("{}-", item.node)));
+
+    for (title, is_obvious) in [("SCOPE", has_default_scope), ("NODE", names_node)] {
+        let column = rows.first().and_then(|header| header.iter().position(|cell| cell == title));
+        if is_obvious && let Some(column) = column {
+            for row in &mut *rows {
+                row.remove(column);
+            }
+        }
+    }
 }
 
 #[cfg(test)]

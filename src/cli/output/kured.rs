@@ -6,6 +6,8 @@ use maint_core::api::{QueryOrigin, Time};
 use maint_core::report::kured::{kured_status, uses_kured, waits_for};
 use maint_core::text::{duration, sanitize};
 
+use crate::cli::terminal::local_time::event;
+
 /// Whether a finished run still holds kured's lock because a withdrawn grant is not known to be spent.
 pub(super) fn still_holds_lock(maintenance: &Maintenance) -> bool {
     maintenance.phase().is_terminal() && kured_status(maintenance).is_some_and(|(_, kured)| kured.closing.is_some())
@@ -20,7 +22,7 @@ pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>
             QueryOrigin::Kured => "",
             QueryOrigin::Elsewhere => ", from an address that is not kured's",
         };
-        row("query", format!("{}, response `{}`{elsewhere}", query.at, query.response));
+        row("query", format!("{}, response `{}`{elsewhere}", event(&Time::from(query.at)), query.response));
     }
     let Some((status, kured)) = kured_status(maintenance) else { return rows };
     if kured.period_seconds > 0 {
@@ -28,11 +30,11 @@ pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>
     }
     if let Some(sentinel) = &kured.sentinel {
         let end = match (sentinel.removed_at.is_empty(), maintenance.phase().is_terminal()) {
-            (false, _) => format!("removed at {}", sentinel.removed_at),
+            (false, _) => format!("removed at {}", event(&sentinel.removed_at)),
             (true, true) => "being removed".to_owned(),
             (true, false) => "removed when the run ends".to_owned(),
         };
-        row("sentinel", format!("{}, created at {}; {end}", sentinel.path, sentinel.requested_at));
+        row("sentinel", format!("{}, created at {}; {end}", sentinel.path, event(&sentinel.requested_at)));
     }
     if let Some(grant) = grant(maintenance, status, kured) {
         row("grant", grant);
@@ -61,31 +63,35 @@ fn grant(maintenance: &Maintenance, status: &MaintenanceStatus, kured: &KuredSta
             Some(format!("used, but kured released its lock without a reboot{times}"))
         }
         (Some(_), _) => Some(format!("withdrawn, but kured may still act on it{times}")),
-        (None, Some(intent)) => Some(format!("since {}, valid until {}{times}", intent.at, intent.valid_until)),
+        (None, Some(intent)) => {
+            Some(format!("since {}, valid until {}{times}", event(&intent.at), event(&intent.valid_until)))
+        }
         (None, None) if kured.grants > 0 => Some(times.trim_start_matches("; ").to_owned()),
-        (None, None) => status.offered_at.as_ref().map(|at| format!("given at {at}, no longer valid")),
+        (None, None) => status.offered_at.as_ref().map(|at| format!("given at {}, no longer valid", event(at))),
     }
 }
 
 fn lock(maintenance: &Maintenance, kured: &KuredStatus, now: Timestamp) -> Option<String> {
     let over = maintenance.phase().is_terminal();
     let ours = |at: &Time| match at.instant() {
-        Some(from) => format!("held by maint since {at}, for {}", duration(now.duration_since(from).as_secs())),
+        Some(from) => {
+            format!("held by maint since {}, for {}", event(at), duration(now.duration_since(from).as_secs()))
+        }
         None => format!("held by maint since {at}"),
     };
     if let Some(closing) = &kured.closing {
         return Some(closing.taken_at.as_ref().map_or_else(|| "not held by maint yet".to_owned(), ours));
     }
     if let Some(gone) = &kured.lock_gone_since {
-        return Some(format!("gone since {gone}, boot ID unchanged"));
+        return Some(format!("gone since {}, boot ID unchanged", event(gone)));
     }
     if let Some(created) = &kured.seen_lock {
-        let when = if created.is_empty() { String::new() } else { format!(" at {created}") };
+        let when = if created.is_empty() { String::new() } else { format!(" at {}", event(&created.as_str().into())) };
         return Some(format!("taken by kured{when}"));
     }
     let held = kured.held_since.as_ref()?;
     let finalizers = maintenance.metadata.finalizers.as_ref().is_none_or(Vec::is_empty);
-    Some(if over && finalizers { format!("held by maint from {held}, released") } else { ours(held) })
+    Some(if over && finalizers { format!("held by maint from {}, released", event(held)) } else { ours(held) })
 }
 
 /// Describes when a finished run releases the lock.

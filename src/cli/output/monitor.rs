@@ -12,7 +12,7 @@ use maint_core::text::sanitize;
 use super::details;
 use super::post_check::push_lines;
 use super::text::{format_ago, push};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, local_time};
 
 pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
     let name = report.metadata.name.as_deref().unwrap_or_default();
@@ -27,7 +27,9 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     let mut context = vec![name.to_owned()];
     context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("started {}", format_ago(at.0, now))));
     context.extend(status.made_at.instant().map(|at| format!("last changed {}", format_ago(at, now))));
-    context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {at}")));
+    context.extend(
+        check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {}", local_time::stored(&at))),
+    );
     let mut text = String::new();
     push(&mut text, &format!("{} {}", style.status(severity, word), sanitize(&status.message)));
     push(&mut text, &format!("  {}\n", style.dim(&sanitize(&context.join(", ")))));
@@ -35,7 +37,8 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     if report.spec.kind == ReportKind::PostCheck.as_str() && severity != Status::Pass && !check.routine {
         let remedy = match acceptance(report) {
             Some(word) => {
-                format!("accepted by {} at {}, so it does not block runs: {}", word.author(), word.at, word.reason)
+                let at = local_time::stored(&word.at);
+                format!("accepted by {} at {at}, so it does not block runs: {}", word.author(), word.reason)
             }
             None => format!(
                 "this resolves by itself when all checks pass; to allow runs before then: {}",

@@ -1,5 +1,6 @@
 //! Output of `maint plan`: what a run would do on a node, or which node is next.
 
+mod effects;
 mod night;
 mod short;
 mod text;
@@ -11,7 +12,7 @@ use maint_core::api::{
 };
 use maint_core::command::Command;
 use maint_core::config::Mode;
-use maint_core::drain::ExpectedDowntime;
+use maint_core::drain::{DrainPlan, ExpectedDowntime};
 use maint_core::preview::{
     ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
     Step, precedence,
@@ -22,12 +23,15 @@ use maint_core::text::count;
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
+use super::closed_window;
 use super::tally::Tally;
 
 pub use short::{plan as short_plan, warnings};
 pub use text::{order, plan};
 
 const NO_ACTION: &str = "no action can reboot it";
+/// The most workloads that the order of the nodes names for each length of downtime.
+const MAX_DOWN_IN_ORDER: usize = 2;
 
 /// Fields shared by [`PlanReport`] and [`PlanOrderReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -126,8 +130,9 @@ pub struct PlanReport {
     /// Whether a command is about to request the run.
     #[serde(skip)]
     pub is_confirmation: bool,
+    /// The verdict as the text shows it.
     #[serde(skip)]
-    status: Status,
+    headline: (Status, String),
 }
 
 /// Summary of the gate results.
@@ -138,6 +143,9 @@ pub struct GatesReport {
     pub verdict: Verdict,
     /// Number of gates that pass or do not apply.
     pub fine: usize,
+    /// How many of them do not apply.
+    #[serde(skip)]
+    pub not_applicable: usize,
     /// Number of gates that warn.
     pub warnings: usize,
     /// Findings that block or are unknown.
@@ -161,7 +169,8 @@ fn lasting_effects(findings: &[Finding]) -> Vec<String> {
 impl PlanReport {
     /// Builds the report. `input` has the arguments that name a dump, each with a leading space.
     pub fn new(head: PlanHeader, preview: Preview, input: &str, expected_duration_seconds: i64) -> Self {
-        let (status, message) = headline(&preview);
+        let (_, message) = headline(&preview);
+        let headline = text_headline(&preview);
         let command = check_command(&preview.node, &preview.scope.name, preview.trigger == Trigger::Manual).with(input);
         // No `..`, so that a new field causes a compile error here.
         let Preview {
@@ -188,6 +197,7 @@ impl PlanReport {
         let gates = GatesReport {
             verdict: Verdict::of(&findings),
             fine: findings.iter().filter(|finding| !finding.blocks()).count() - warnings,
+            not_applicable: findings.iter().filter(|finding| finding.status == Status::NotApplicable).count(),
             warnings,
             lasting_effects: lasting_effects(&findings),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
@@ -217,7 +227,7 @@ impl PlanReport {
             expected_duration_seconds,
             is_dry_run: false,
             is_confirmation: false,
-            status,
+            headline,
         }
     }
 }
@@ -280,8 +290,15 @@ pub struct PlanOrderEntry {
     pub drain: Option<DrainSummary>,
     #[serde(skip)]
     lacks_action: bool,
+    /// Whether nothing is known to delay its drain.
     #[serde(skip)]
-    status: Status,
+    drains_in_time: bool,
+    /// The lines about what goes down.
+    #[serde(skip)]
+    downtime: Vec<String>,
+    /// The verdict as the text shows it.
+    #[serde(skip)]
+    headline: (Status, String),
 }
 
 /// Summary of a drain.
@@ -343,7 +360,8 @@ impl PlanOrderReport {
 impl PlanOrderEntry {
     /// Summarizes a preview. [`PlanOrderReport::new`] adds the request.
     pub fn of(preview: Preview) -> Self {
-        let (status, message) = headline(&preview);
+        let (_, message) = headline(&preview);
+        let headline = text_headline(&preview);
         let drain = preview.drain.as_ref().map(|drain| match drain {
             Drain::Planned(plan) => DrainSummary {
                 pods: plan.planned(),
@@ -358,6 +376,8 @@ impl PlanOrderEntry {
         });
         Self {
             lacks_action: lacks_action(&preview),
+            drains_in_time: matches!(&preview.drain, Some(Drain::Planned(plan)) if drains_in_time(plan)),
+            downtime: effects::downtime_lines(preview.downtime.as_deref().unwrap_or_default(), |_| MAX_DOWN_IN_ORDER),
             node: preview.node,
             verdict: preview.verdict,
             message,
@@ -366,9 +386,31 @@ impl PlanOrderEntry {
             scope: preview.scope.name,
             strategy: preview.strategy,
             drain,
-            status,
+            headline,
         }
     }
+}
+
+fn drains_in_time(plan: &DrainPlan) -> bool {
+    plan.unknown.is_empty() && plan.estimate_seconds.is_some_and(|seconds| seconds <= plan.deadline_seconds)
+}
+
+/// Like [`headline`], but a node that lacks only an open window is not called blocked.
+fn text_headline(preview: &Preview) -> (Status, String) {
+    let blocking = preview.findings.iter().filter(|finding| finding.blocks());
+    let stopping: Vec<FindingReport> = blocking.cloned().map(FindingReport::from).collect();
+    let can_drain = match &preview.drain {
+        Some(Drain::Planned(plan)) => plan.never.is_empty() && plan.unknown.is_empty(),
+        Some(Drain::Unknown { .. }) => false,
+        None => true,
+    };
+    let can_run = can_drain && preview.in_flight.is_none() && preview.readiness.problem.is_none();
+    if !can_run || !closed_window::is_only_obstacle(&stopping) {
+        return headline(preview);
+    }
+
+    let tally = Tally(preview.findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
+    (closed_window::STATUS, format!("{}{}", closed_window::VERDICT, tally.warnings()))
 }
 
 /// Returns the status and the verdict line, without the node name.

@@ -16,8 +16,8 @@ use super::check::{Origin, SkippedSource};
 use super::header::Header;
 use super::tally::Tally;
 use super::text::{format_age, push, push_evidence, push_folded, push_not_checked};
-use crate::cli::terminal::Style;
 use crate::cli::terminal::cluster_options;
+use crate::cli::terminal::{Style, local_time};
 
 /// How long the post-check waited for the cluster to settle.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -174,7 +174,7 @@ fn timing(line: &CheckEntry, now: Timestamp) -> String {
     }
     if let Some(until) = line.until.filter(|until| *until >= now) {
         let left = until.duration_since(now).as_secs();
-        let _ = write!(summary, "; waiting until {} (in {})", until.strftime("%H:%M:%SZ"), duration(left));
+        let _ = write!(summary, "; waiting until {} (in {})", local_time::clock(until), duration(left));
     }
     summary
 }

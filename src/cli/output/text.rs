@@ -9,11 +9,11 @@ use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{count, duration, list, sanitize};
 
-use super::brief;
-use super::check::{CheckParameters, CheckReport, NodeReport, SkippedSource};
+use super::check::{CheckReport, NodeReport, SkippedSource};
 use super::tally::Tally;
+use super::{brief, closed_window};
 use crate::cli::terminal;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, local_time};
 
 /// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
@@ -43,13 +43,13 @@ fn render(report: &CheckReport, style: Style, fold: bool) -> String {
 /// Formats an age and its start time as `7m12s (01:23:45Z)`. The date is included from an age of one day.
 pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.duration_since(since).as_secs();
-    let clock = since.strftime("%H:%M:%SZ");
+    let clock = local_time::clock(since);
     if seconds < 0 {
         return format!("in the future ({since})");
     }
     let time = duration(seconds);
     if seconds >= 86_400 {
-        return format!("{time} ({}T{clock})", since.strftime("%Y-%m-%d"));
+        return format!("{time} ({})", local_time::full(since));
     }
     format!("{time} ({clock})")
 }
@@ -117,8 +117,15 @@ impl CheckRenderer<'_> {
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
     fn headline(&self, node: &NodeReport) -> String {
-        let tally = Tally(node.findings.iter().map(|finding| (finding.status, finding.id, finding.reason)).collect());
+        // Any other obstacle matters more than a closed window.
+        let mut findings: Vec<&FindingReport> = node.findings.iter().collect();
+        findings.sort_by_key(|finding| closed_window::opens_at(finding).is_some());
+
+        let tally = Tally(findings.iter().map(|finding| (finding.status, finding.id, finding.reason)).collect());
         let (status, line) = match (node.verdict, tally.first(Status::Block), tally.first(Status::Unknown)) {
+            _ if closed_window::is_only_obstacle(&node.findings) => {
+                (closed_window::STATUS, closed_window::VERDICT.to_owned())
+            }
             (Verdict::Blocked, Some(first), _) => (Status::Block, format!("BLOCKED by {first}")),
             (Verdict::Unknown, _, Some(first)) => (Status::Unknown, format!("UNKNOWN because of {first}")),
             _ => (Status::Pass, format!("CLEAR for {}", self.report.question.scope)),
@@ -131,15 +138,19 @@ impl CheckRenderer<'_> {
         if nodes.is_empty() {
             return self.style.status(Status::Unknown, "UNKNOWN: no nodes were evaluated");
         }
+
+        let waits = format!("{}:", closed_window::VERDICT);
+        let group_of = |node: &NodeReport| (node.verdict, closed_window::is_only_obstacle(&node.findings));
         let parts: Vec<String> = [
-            (Verdict::Blocked, Status::Block, "BLOCKED"),
-            (Verdict::Unknown, Status::Unknown, "UNKNOWN"),
-            (Verdict::Clear, Status::Pass, "CLEAR"),
+            ((Verdict::Blocked, false), Status::Block, "BLOCKED"),
+            ((Verdict::Unknown, false), Status::Unknown, "UNKNOWN"),
+            ((Verdict::Blocked, true), closed_window::STATUS, waits.as_str()),
+            ((Verdict::Clear, false), Status::Pass, "CLEAR"),
         ]
         .into_iter()
-        .filter_map(|(verdict, status, label)| {
+        .filter_map(|(group, status, label)| {
             let named: Vec<String> =
-                nodes.iter().filter(|node| node.verdict == verdict).map(|node| sanitize(&node.name)).collect();
+                nodes.iter().filter(|node| group_of(node) == group).map(|node| sanitize(&node.name)).collect();
             (!named.is_empty())
                 .then(|| format!("{} {}", self.style.status(status, label), list(&named, MAX_NAMES_PER_LINE)))
         })
@@ -149,12 +160,7 @@ impl CheckRenderer<'_> {
 
     fn context(&self, text: &mut String) {
         let report = self.report;
-        let question = &report.question;
-
-        let CheckParameters { scope, strategy, strategy_reason, moment, trigger } = question;
-        let reason = if self.fold { String::new() } else { format!(" ({strategy_reason})") };
-        let what = format!("scope {scope}, strategy {strategy}{reason}, moment {moment}, {trigger}");
-        for line in [what, report.source.describe(report.now)] {
+        for line in report.question.describe().into_iter().chain([report.source.describe(report.now)]) {
             push(text, &format!("  {}", self.style.dim(&sanitize(&line))));
         }
     }
@@ -172,13 +178,19 @@ impl CheckRenderer<'_> {
 /// Prints one line in place of the gates or checks that passed or do not apply.
 pub(super) fn push_folded(text: &mut String, folded: impl Iterator<Item = Status>, noun: &str, style: Style) {
     let (passed, skipped): (Vec<_>, Vec<_>) = folded.partition(|status| *status == Status::Pass);
-    let (status, summary) = match (passed.len(), skipped.len()) {
-        (0, 0) => return,
-        (0, skipped) => (Status::NotApplicable, format!("{} not applicable", count(skipped, noun))),
-        (passed, 0) => (Status::Pass, format!("{} passed", count(passed, noun))),
-        (passed, skipped) => (Status::Pass, format!("{} passed, {skipped} not applicable", count(passed, noun))),
-    };
-    push(text, &format!("  {} {summary} {}", style.mark(status), style.dim("(-v shows all)")));
+    if let Some((status, summary)) = count_passed(passed.len(), skipped.len(), noun) {
+        push(text, &format!("  {} {summary} {}", style.mark(status), style.dim("(-v shows all)")));
+    }
+}
+
+/// Counts the gates or checks that passed, and those that do not apply.
+pub(super) fn count_passed(passed: usize, skipped: usize, noun: &str) -> Option<(Status, String)> {
+    match (passed, skipped) {
+        (0, 0) => None,
+        (0, _) => Some((Status::NotApplicable, format!("{} not applicable", count(skipped, noun)))),
+        (_, 0) => Some((Status::Pass, format!("{} passed", count(passed, noun)))),
+        _ => Some((Status::Pass, format!("{} passed, {skipped} not applicable", count(passed, noun)))),
+    }
 }
 
 /// Lists the sources that this input does not provide.
@@ -197,6 +209,12 @@ pub(super) fn push_not_checked(text: &mut String, not_queried: &[SkippedSource])
 /// Prints a finding. Unless it passes, its evidence and remediation follow.
 pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
     let width = gate_width();
+    if !terminal::is_verbose()
+        && let Some(line) = closed_window::line(finding, now)
+    {
+        return push(text, &format!("  {} {:width$}  {line}", style.mark(closed_window::STATUS), finding.id));
+    }
+
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let passing = is_passing(finding);
     let reason = if passing { String::new() } else { format!("{}: ", finding.reason) };
@@ -289,7 +307,7 @@ mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
     use maint_core::command::plain;
 
-    use super::super::{Clock, Origin};
+    use super::super::{CheckParameters, Clock, Origin};
     use super::*;
     use crate::cli::terminal::Glyphs;
 
@@ -343,7 +361,6 @@ mod tests {
         let text = check(&report(vec![("worker2", vec![pass(), blocked()])]), Style::PLAIN);
         let expected = "\
 worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
-  scope reboot, strategy drain (the scope's own), moment start, unattended
   dump d, evaluated at 2026-11-30T01:30:57Z (set by --now)
 
   √ control               no halt
@@ -371,7 +388,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
         let warning = finding(GateId::Control, Status::Warn, Reason::PostCheckMissing, &"word ".repeat(100));
         let text = render(&report(vec![("a", vec![warning, blocked()])]), Style::PLAIN, true);
         let text = plain(&text);
-        let lines: Vec<&str> = text.lines().skip(4).collect();
+        let lines: Vec<&str> = text.lines().skip(3).collect();
         let blocker = [
             "  × LonghornVolumeRebuilding: volume v rebuilds; for 7m12s (01:23:45Z)",
             "    Node a: status.x is 1, expected 2",

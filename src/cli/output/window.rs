@@ -16,7 +16,7 @@ use super::header::Header;
 use super::table::table;
 use super::text::{format_age, format_ago};
 use super::{details, dns, downtime};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{self, Style, local_time};
 
 /// A report as a machine-readable document of `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -75,7 +75,8 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     if let Some(window) = &report.spec.window {
         let generated =
             status.made_at.instant().map_or_else(String::new, |at| format!(", generated {}", format_ago(at, now)));
-        let context = format!("{} to {}, mode {}{generated}", window.starts_at, window.ends_at, status.mode);
+        let [start, end] = [&window.starts_at, &window.ends_at].map(local_time::stored);
+        let context = format!("{start} to {end}, mode {}{generated}", status.mode);
         let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
     }
     runs(&mut text, status);
@@ -91,9 +92,13 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
         let _ = write!(text, "\nrequests\n{requests}");
     }
     if !status.next_window_at.is_empty() {
-        let _ = writeln!(text, "\nnext window: {}", sanitize(status.next_window_at.as_str()));
+        let _ = writeln!(text, "\nnext window: {}", local_time::stored(&status.next_window_at));
     }
-    details::notifications(&mut text, &status.outbox);
+
+    let is_delivered = status.outbox.iter().all(|entry| entry.pending.is_empty() && !entry.delivered_to.is_empty());
+    if !(is_delivered && terminal::folds()) {
+        details::notifications(&mut text, &status.outbox);
+    }
     text
 }
 
@@ -115,7 +120,10 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
         })
         .collect();
     section(text, "runs", &["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
-    let rows = status.runs.iter().filter_map(|run| Some(vec![sanitize(&run.node), dns::summary(run.dns.as_ref()?)]));
+
+    let measured = status.runs.iter().filter_map(|run| Some((&run.node, run.dns.as_ref()?)));
+    let shown = measured.filter(|(_, dns)| !terminal::folds() || dns.had_outage() || dns.min_ready.is_none());
+    let rows = shown.map(|(node, dns)| vec![sanitize(node), dns::summary(dns)]);
     section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
     let rows = status.downtime.as_ref().map(downtime::rows).unwrap_or_default();
     section(text, downtime::TITLE, &["WORKLOAD", "TIME"], rows);

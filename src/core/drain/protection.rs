@@ -1,6 +1,7 @@
 //! The change after which a drain no longer harms a pod that cannot stay.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde_json::json;
 
@@ -38,9 +39,34 @@ pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacl
     }
 }
 
+/// A pod that stays for its host data, although nothing ties it to its node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unpinned {
+    /// The pod, as `namespace/name`.
+    pub pod: String,
+    /// Its node.
+    pub node: String,
+    /// Its host paths, for a message.
+    pub paths: String,
+    /// What pins it, if one command is enough.
+    pub fix: Option<Fix>,
+}
+
+impl fmt::Display for Unpinned {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { pod, node, paths, fix } = self;
+        let advice = fix.as_ref().map(|fix| format!("; {}, run: {}", fix.purpose, fix.command)).unwrap_or_default();
+        write!(
+            f,
+            "pod {pod} stays on {node} for a reboot, but Kubernetes moves it away from host path {paths} if the node \
+             is away for long{advice}"
+        )
+    }
+}
+
 /// Advises a node selector for each pod that stays for its host data. Only that protects it from a rollout, or from a long
 /// absence of its node.
-pub fn pin_advice(view: &DrainView<'_>) -> Vec<String> {
+pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
     let advise = |entry: &PodEntry<'_>| {
         let paths = list(data_paths(entry.pod, view.facts), 3);
         if paths.is_empty() {
@@ -48,13 +74,7 @@ pub fn pin_advice(view: &DrainView<'_>) -> Vec<String> {
         }
 
         let fix = pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod));
-        let advice = fix.map(|fix| format!("; {}, run: {}", fix.purpose, fix.command)).unwrap_or_default();
-        Some(format!(
-            "pod {} stays on {} for a reboot, but Kubernetes moves it away from host path {paths} if the node is away for \
-             long{advice}",
-            entry.pod.metadata.full_name(),
-            view.node
-        ))
+        Some(Unpinned { pod: entry.pod.metadata.full_name(), node: view.node.to_owned(), paths, fix })
     };
     view.kept().filter_map(advise).collect()
 }

@@ -15,7 +15,7 @@ pub(super) fn insert(steps: &mut Vec<Step>, settings: &Settings, node: &Node, sc
     let mut before: Vec<Step> = hooks().filter_map(|hook| describe(hook, HookStage::Pre)).collect();
     let mut after: Vec<Step> = hooks().rev().filter_map(|hook| describe(hook, HookStage::Post)).collect();
     if settings.load_balancers.exclude && !labels.contains_key(LABEL_EXCLUDED.0) {
-        let step = |phase, what| Step { phase, what, limit_seconds: None, late: None };
+        let step = |phase, what| Step { phase, what, limit_seconds: None, late: None, is_configured: true };
         let wait = duration(settings.load_balancers.wait_seconds);
         before.insert(0, step(Phase::Cordoning, format!("exclude {name} from external load balancers; wait {wait}")));
         after.insert(0, step(Phase::Settling, format!("include {name} in external load balancers again")));
@@ -38,7 +38,7 @@ fn describe(hook: &Hook, stage: HookStage) -> Option<Step> {
             "if all fail, hold the run and notify",
         ),
     };
-    Some(Step { phase, what, limit_seconds: Some(hook.timeout_seconds), late: Some(late) })
+    Some(Step { phase, what, limit_seconds: Some(hook.timeout_seconds), late: Some(late), is_configured: true })
 }
 
 #[cfg(test)]
@@ -60,7 +60,13 @@ mod tests {
         let mut document = testing::node("worker2");
         document["metadata"]["labels"]["disk"] = json!("ssd");
         let Item::Valid(node) = Node::item(&document) else { panic!("a node") };
-        let plain = |phase: Phase| Step { phase, what: phase.to_string(), limit_seconds: None, late: None };
+        let plain = |phase: Phase| Step {
+            phase,
+            what: phase.to_string(),
+            limit_seconds: None,
+            late: None,
+            is_configured: false,
+        };
         let mut steps = [Phase::Cordoning, Phase::Draining, Phase::Settling].map(plain).to_vec();
         insert(&mut steps, &settings, &node, "reboot");
         let found: Vec<&str> = steps.iter().filter_map(|step| step.what.split(", also").next()).collect();

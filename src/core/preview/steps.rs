@@ -21,6 +21,9 @@ pub struct Step {
     pub limit_seconds: Option<i64>,
     /// What happens on timeout.
     pub late: Option<&'static str>,
+    /// Whether the configuration adds it to the steps that every run has.
+    #[serde(skip)]
+    pub is_configured: bool,
 }
 
 /// Before commit.
@@ -41,6 +44,7 @@ pub(super) fn steps(
         what,
         limit_seconds: limit,
         late: limit.map(|_| late),
+        is_configured: false,
     };
     let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, with the action finished" };
     let mut steps = vec![

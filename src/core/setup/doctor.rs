@@ -167,11 +167,20 @@ pub struct CheckResult {
     pub evidence: Vec<Evidence>,
     /// What to do: a flag with its value, or a command.
     pub remedy: Vec<String>,
+    /// Whether it keeps every node from rebooting, whatever the gates say.
+    pub blocks_every_node: bool,
 }
 
 impl CheckResult {
     fn new(status: Status, reason: Option<Reason>, message: impl Into<String>) -> Self {
-        Self { status, reason, message: message.into(), evidence: Vec::new(), remedy: Vec::new() }
+        Self {
+            status,
+            reason,
+            message: message.into(),
+            evidence: Vec::new(),
+            remedy: Vec::new(),
+            blocks_every_node: false,
+        }
     }
 
     fn pass(message: impl Into<String>) -> Self {

@@ -14,7 +14,7 @@ delete_image withdrawn
 for name in warm cold withdrawn; do application "$name"; done | place_applications worker2 3
 kubectl apply -f "$HERE/manifests/everyday.yaml"
 probe_applications warm cold withdrawn
-expect 0 "pulled.before.the.cordon.*night/cold" maint plan worker2
+expect 0 "pulled.before.the.cordon.*night/cold" maint plan worker2 -v
 
 started=$EPOCHSECONDS
 before=$(boot_id worker2)

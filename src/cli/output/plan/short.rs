@@ -1,4 +1,4 @@
-//! The plan for one node in a terminal without `-v`, and before a confirmation: what blocks, what goes down and what moves.
+//! The plan for one node without `-v`, and before a confirmation: what blocks, what goes down and what moves.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,13 +8,13 @@ use maint_core::drain::{DrainPlan, NoteKind};
 use maint_core::preview::Drain;
 use maint_core::text::{count, list, sanitize};
 
-use super::PlanReport;
 use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, indented, overview};
-use crate::cli::output::brief;
+use super::{PlanReport, effects};
 use crate::cli::output::text::push;
-use crate::cli::terminal::Style;
+use crate::cli::output::{brief, closed_window};
+use crate::cli::terminal::{self, Style};
 
-/// The most workloads that are named for each kind of downtime.
+/// The most workloads that a terminal names as briefly down.
 const MAX_DOWN: usize = 8;
 /// The most names in any other list, and the most obstacles. All warnings are shown, because one can be about data.
 const MAX_LISTED: usize = 3;
@@ -23,7 +23,10 @@ const MAX_LISTED: usize = 3;
 pub fn plan(report: &PlanReport, style: Style) -> String {
     let mut text = heading(report, style);
     let start = text.len();
-    for finding in &report.gates.stopping {
+    // The row `starts` says when the window opens.
+    let (closed, stopping): (Vec<_>, Vec<_>) =
+        report.gates.stopping.iter().partition(|finding| closed_window::opens_at(finding).is_some());
+    for finding in brief::distinct(stopping) {
         brief::push_finding(&mut text, finding, style, evaluated_at(report, finding));
     }
     // The text of a finding is about its first piece of evidence.
@@ -31,7 +34,14 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     push_some(&mut text, drain_of(report).map(|plan| plan.obstacles(false, &reported)).unwrap_or_default());
     end_section(&mut text, start);
 
-    overview(&mut text, report, MAX_DOWN, evicts(report.drain.as_ref()));
+    let added_steps = report.steps.iter().filter(|step| step.is_configured).map(|step| step.what.clone());
+    let rows = [
+        effects::downtime(report, in_terminal(MAX_DOWN)),
+        drain_of(report).map(|plan| effects::notes(plan, in_terminal(MAX_LISTED))).unwrap_or_default(),
+        effects::labeled("evicts", evicts(report.drain.as_ref())),
+        effects::labeled("also", added_steps),
+    ];
+    overview(&mut text, report, rows.concat());
     push(&mut text, "");
 
     let start = text.len();
@@ -40,6 +50,9 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     end_section(&mut text, start);
 
     push(&mut text, &gates_line(report));
+    if !closed.is_empty() && !report.is_dry_run && !report.is_confirmation {
+        push(&mut text, closed_window::MANUAL_HINT);
+    }
     if !report.is_confirmation {
         push(&mut text, &format!("{NOTHING_CHANGED} {}", style.dim("-v lists each pod and step.")));
     }
@@ -50,10 +63,16 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
 pub fn warnings(report: &PlanReport, style: Style) -> String {
     let mut text = String::new();
     push_warnings(&mut text, report, style);
+    push_notes(&mut text, report);
     if report.downtime.is_none() {
         indented(&mut text, "unknown: its pods cannot be read, so nothing is known about their data");
     }
     if text.is_empty() { text } else { format!("{}:\n{text}", sanitize(&report.node)) }
+}
+
+/// The limit of a list. A pipe gets every entry.
+fn in_terminal(limit: usize) -> usize {
+    if terminal::folds() { limit } else { usize::MAX }
 }
 
 fn drain_of(report: &PlanReport) -> Option<&DrainPlan> {
@@ -61,16 +80,17 @@ fn drain_of(report: &PlanReport) -> Option<&DrainPlan> {
 }
 
 fn push_warnings(text: &mut String, report: &PlanReport, style: Style) {
-    let drain = drain_of(report);
     for effect in &report.gates.lasting_effects {
         push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
     }
-    for warning in drain.into_iter().flat_map(DrainPlan::warning_texts) {
+    for warning in drain_of(report).into_iter().flat_map(DrainPlan::warning_texts) {
         indented(text, &warning);
     }
+}
 
+fn push_notes(text: &mut String, report: &PlanReport) {
     let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
-    for note in drain.iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
+    for note in drain_of(report).into_iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
         indented(text, &note.line(MAX_LISTED));
     }
     for why in &report.unread {
@@ -86,10 +106,11 @@ fn end_section(text: &mut String, start: usize) {
 }
 
 fn push_some(text: &mut String, entries: Vec<String>) {
-    for entry in entries.iter().take(MAX_LISTED) {
+    let limit = in_terminal(MAX_LISTED);
+    for entry in entries.iter().take(limit) {
         indented(text, entry);
     }
-    if let Some(more @ 1..) = entries.len().checked_sub(MAX_LISTED) {
+    if let Some(more @ 1..) = entries.len().checked_sub(limit) {
         indented(text, &format!("and {more} more (-v shows all)"));
     }
 }

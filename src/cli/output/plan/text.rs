@@ -1,38 +1,44 @@
 //! Text output of `maint plan`: the verdict, then reasons and timing, then the steps of the run.
 
-use std::fmt::Write as _;
-
 use jiff::Timestamp;
-use maint_core::api::{Status, action_of_scope, reboot_command};
+use maint_core::api::{Moment, Status, action_of_scope, reboot_command};
 use maint_core::command;
-use maint_core::drain::DownUntil;
+use maint_core::drain::NoteKind;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
 use maint_core::report::FindingReport;
-use maint_core::text::{duration, list, sanitize};
+use maint_core::text::{count, duration, sanitize};
 
 use super::night::push_night;
-use super::{NO_ACTION, PlanHeader, PlanOrderReport, PlanReport};
+use super::{NO_ACTION, PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport, effects};
 use crate::cli::output::table::table;
-use crate::cli::output::text::{format_age, push, push_finding, push_not_checked};
-use crate::cli::terminal::{self, Style};
+use crate::cli::output::text::{count_passed, format_age, push, push_finding, push_not_checked};
+use crate::cli::output::{CheckParameters, brief, closed_window};
+use crate::cli::terminal::{self, Style, local_time};
 
 /// The last line of both reports.
 pub(super) const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// Renders the plan for one node.
 pub fn plan(report: &PlanReport, style: Style) -> String {
-    if terminal::folds() { super::short::plan(report, style) } else { full_plan(report, style) }
+    if terminal::is_verbose() { full_plan(report, style) } else { super::short::plan(report, style) }
 }
 
 /// The verdict, and what it is about.
 pub(super) fn heading(report: &PlanReport, style: Style) -> String {
     let mut text = String::new();
-    push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(report.status, &sanitize(&report.message))));
-    let what = format!(
-        "scope {}, strategy {} ({}), {}",
-        report.scope, report.strategy, report.strategy_reason, report.trigger
-    );
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&what))));
+    let (status, verdict) = &report.headline;
+    push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(*status, &sanitize(verdict))));
+
+    let parameters = CheckParameters {
+        scope: report.scope.clone(),
+        strategy: report.strategy,
+        strategy_reason: report.strategy_reason.clone(),
+        moment: Moment::Start,
+        trigger: report.trigger,
+    };
+    if let Some(what) = parameters.describe() {
+        push(&mut text, &format!("  {}", style.dim(&sanitize(&what))));
+    }
     context(&mut text, &report.head, style);
     push(&mut text, "");
     text
@@ -40,18 +46,20 @@ pub(super) fn heading(report: &PlanReport, style: Style) -> String {
 
 fn full_plan(report: &PlanReport, style: Style) -> String {
     let mut text = heading(report, style);
-    overview(&mut text, report, usize::MAX, None);
+    overview(&mut text, report, effects::downtime(report, usize::MAX));
     push(&mut text, "");
     gates(&mut text, report, style);
     if let Some(drain) = &report.drain {
         push(&mut text, "");
         push(&mut text, "drain");
         match drain {
-            Drain::Planned(plan) => indented(&mut text, &plan.to_string()),
+            Drain::Planned(plan) => {
+                // The downtime has named these workloads.
+                let mut plan = plan.clone();
+                plan.notes.retain(|note| note.kind != NoteKind::BrieflyDown);
+                indented(&mut text, &plan.to_string());
+            }
             Drain::Unknown { unknown } => indented(&mut text, &format!("unknown: {unknown}")),
-        }
-        for why in &report.unread {
-            indented(&mut text, &format!("unknown: {why}"));
         }
     }
     push(&mut text, "");
@@ -61,20 +69,6 @@ fn full_plan(report: &PlanReport, style: Style) -> String {
     push(&mut text, "");
     push(&mut text, NOTHING_CHANGED);
     text
-}
-
-/// Names the workloads that will be down, at most `limit` for each duration.
-fn downtime(report: &PlanReport, limit: usize) -> String {
-    let Some(workloads) = &report.downtime else { return "unknown: the node's pods cannot be read".to_owned() };
-    if workloads.is_empty() {
-        return "no workload is expected to be down".to_owned();
-    }
-    let group = |until: &DownUntil| {
-        let names = workloads.iter().filter(|one| one.until == *until);
-        let names = list(names.map(|one| format!("{}/{}", one.namespace, one.name)), limit);
-        (!names.is_empty()).then(|| format!("{}: {names}", until.label()))
-    };
-    DownUntil::ALL.iter().filter_map(group).collect::<Vec<_>>().join("; ")
 }
 
 /// Renders the order in which nodes would be maintained.
@@ -92,28 +86,17 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
             (Status::Warn, format!("NO NODE has requested a reboot; {next} would be first, but {NO_ACTION}"))
         }
         (None, Some(next), _) => (Status::Pass, format!("NO NODE has requested a reboot; {next} would be first")),
+        (None, None, _) if report.nodes.iter().any(|entry| entry.headline.0 == closed_window::STATUS) => {
+            (Status::Pass, "NO NODE has requested a reboot".to_owned())
+        }
         (None, None, _) => (Status::Block, "NO NODE has requested a reboot, and none could start now".to_owned()),
     };
     push(&mut text, &style.status(status, &sanitize(&line)));
     context(&mut text, &report.head, style);
-    let leader = report.leader.as_ref().map_or_else(
-        || "the node of maint's leader (unknown here) goes last".to_owned(),
-        |node| format!("{node} runs maint's leader and goes last"),
-    );
-    let leader =
-        if report.has_primaries { format!("{leader}, except for nodes with database primaries") } else { leader };
-    let per_window = format!("at most {}", maint_core::text::count(report.max_nodes_per_window, "node"));
-    let order = if report.night.has_pools {
-        format!(
-            "pools first, one zone at a time; servers last; then oldest request first; {leader}; blocked nodes are skipped"
-        )
-    } else {
-        format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window")
-    };
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&order))));
-    let evaluated =
-        "each node is shown on its own, as it is now; after one node goes down, the others are evaluated again";
-    push(&mut text, &format!("  {}", style.dim(evaluated)));
+    if terminal::is_verbose() {
+        push_rules(&mut text, report, style);
+    }
+
     push(&mut text, "");
     for run in &report.in_flight {
         push(
@@ -128,22 +111,10 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
     }
     let width = report.nodes.iter().map(|node| node.node.chars().count()).max().unwrap_or_default();
     for node in &report.nodes {
-        let mut line =
-            format!("  {} {:width$}  {}", style.mark(node.status), sanitize(&node.node), sanitize(&node.message));
-        if let Some(drain) = &node.drain {
-            let drained = drain.message.strip_prefix(&format!("{} ", node.node)).unwrap_or(&drain.message);
-            let _ = write!(line, "; {}", sanitize(drained));
-        } else {
-            line.push_str("; no pods are evicted");
-        }
-        push(&mut text, &line);
-        if let Some(request) = &node.wish {
-            let waits =
-                node.since.map_or_else(String::new, |at| format!(", waiting for {}", format_age(at, report.head.now)));
-            let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
-            push(&mut text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
-        }
+        push_entry(&mut text, node, width, style, report.head.now);
     }
+    brief::push_not_checked(&mut text, &report.head.not_queried, style);
+
     push_night(&mut text, report);
     if let Some(first) = report.nodes.first() {
         push(&mut text, "");
@@ -153,10 +124,53 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
             &sanitize(&format!("full plan for one node: {}", command!("maint plan {example}{}", report.arguments))),
         );
     }
-    push_not_checked(&mut text, &report.head.not_queried);
-    push(&mut text, "");
     push(&mut text, NOTHING_CHANGED);
     text
+}
+
+/// Says what decides the order.
+fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
+    let leader = report.leader.as_ref().map_or_else(
+        || "the node of maint's leader (unknown here) goes last".to_owned(),
+        |node| format!("{node} runs maint's leader and goes last"),
+    );
+    let leader =
+        if report.has_primaries { format!("{leader}, except for nodes with database primaries") } else { leader };
+    let per_window = format!("at most {}", count(report.max_nodes_per_window, "node"));
+    let order = if report.night.has_pools {
+        format!(
+            "pools first, one zone at a time; servers last; then oldest request first; {leader}; blocked nodes are skipped"
+        )
+    } else {
+        format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window")
+    };
+    push(text, &format!("  {}", style.dim(&sanitize(&order))));
+    let evaluated =
+        "each node is shown on its own, as it is now; after one node goes down, the others are evaluated again";
+    push(text, &format!("  {}", style.dim(evaluated)));
+}
+
+/// Prints one node of the order. `width` is that of the longest name.
+fn push_entry(text: &mut String, node: &PlanOrderEntry, width: usize, style: Style, now: Timestamp) {
+    let drain = match &node.drain {
+        None => "no pods are evicted".to_owned(),
+        Some(drain) if node.drains_in_time && !terminal::is_verbose() => {
+            format!("{} to evict", count(drain.pods, "pod"))
+        }
+        Some(drain) => drain.message.strip_prefix(&format!("{} ", node.node)).unwrap_or(&drain.message).to_owned(),
+    };
+    let (status, verdict) = &node.headline;
+    let summary = sanitize(&format!("{verdict}; {drain}"));
+    push(text, &format!("  {} {:width$}  {summary}", style.mark(*status), sanitize(&node.node)));
+
+    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
+    for line in &node.downtime {
+        push(text, &format!("{indent}{}", sanitize(line)));
+    }
+    if let Some(request) = &node.wish {
+        let waits = node.since.map_or_else(String::new, |at| format!(", waiting for {}", format_age(at, now)));
+        push(text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
+    }
 }
 
 fn context(text: &mut String, head: &PlanHeader, style: Style) {
@@ -165,15 +179,15 @@ fn context(text: &mut String, head: &PlanHeader, style: Style) {
         let line = format!(
             "windows, halt and holds are evaluated for {} (--at); everything else reflects {now} and may change \
              by then",
-            at.strftime("%Y-%m-%dT%H:%M:%SZ"),
-            now = head.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
+            local_time::full(at),
+            now = local_time::full(head.now),
         );
         push(text, &style.status(Status::Warn, &format!("  {line}")));
     }
 }
 
-/// Prints when the run would start, its action, its duration, at most `limit` workloads that go down, and what moves.
-pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evicts: Option<String>) {
+/// Prints `rows`, and below them when the run would start, its action and its duration.
+pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[String; 2]>) {
     let evaluated = report.head.at.unwrap_or(report.head.now);
     let wait = match (report.begins.when, report.begins.at) {
         (when, Some(at)) if when == Begin::Window || at > evaluated => {
@@ -181,6 +195,10 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evi
         }
         _ => String::new(),
     };
+    // At the end of the message, the wait would seem to be that for the latest start.
+    let mut starts = report.begins.message.clone();
+    starts.insert_str(starts.find("; latest start").unwrap_or(starts.len()), &wait);
+
     let acts = report.acts.action.map_or_else(|| "none".to_owned(), |action| action.to_string());
     let drain = match &report.drain {
         Some(Drain::Planned(plan)) if plan.planned() + plan.never.len() == 0 => "nothing to drain; ".to_owned(),
@@ -193,16 +211,17 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, limit: usize, evi
     };
     let takes = format!("{drain}full run {} (configured)", duration(report.expected_duration_seconds));
     let pending = report.wish.as_ref().map(|name| format!("{name} ({})", command!("maint show {name}")));
+    // A dry run plans a new request, and its command names those that it would replace.
+    let none = if report.is_dry_run { "" } else { "none pending; " };
     let request = pending
         .or_else(|| report.held_back.as_ref()?.request())
-        .unwrap_or_else(|| format!("none pending; {}", how_to_request(report)));
-    let mut rows = vec![
-        ["starts".to_owned(), format!("{}{wait}", report.begins.message)],
+        .unwrap_or_else(|| format!("{none}{}", how_to_request(report)));
+
+    rows.extend([
+        ["starts".to_owned(), starts],
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],
         ["duration".to_owned(), takes],
-        ["downtime".to_owned(), downtime(report, limit)],
-    ];
-    rows.extend(evicts.map(|evicts| ["evicts".to_owned(), evicts]));
+    ]);
     rows.extend((!report.is_confirmation).then(|| ["request".to_owned(), request]));
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
     if let Some(run) = &report.in_flight {
@@ -239,12 +258,12 @@ fn how_to_request(report: &PlanReport) -> String {
     }
 }
 
-/// The counts of the gates, and the command that shows them.
+/// Counts the gates that the verdict does not mention, and names the command that shows all.
 pub(super) fn gates_line(report: &PlanReport) -> String {
     let gates = &report.gates;
-    let warnings = maint_core::text::count(gates.warnings, "warning");
-    let (blocking, command) = (gates.stopping.len(), &gates.command);
-    format!("gates: {blocking} blocking, {warnings}, {} passed; details: {command}", gates.fine)
+    let counts = count_passed(gates.fine - gates.not_applicable, gates.not_applicable, "gate");
+    let counts = counts.map_or_else(|| "no gate passed".to_owned(), |(_, counts)| counts);
+    format!("{counts}; details: {}", gates.command)
 }
 
 /// The time for which a finding was evaluated.

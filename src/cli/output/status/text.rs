@@ -14,7 +14,7 @@ use super::{Leader, Note, Overview, Row, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
-use crate::cli::terminal::{self, Style};
+use crate::cli::terminal::{self, Style, local_time};
 
 /// The most node names in one line.
 const MAX_NAMES: usize = 5;
@@ -32,7 +32,7 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     let described = Overview::of(report, limit);
     health.problems.retain(|problem| !described.explained.covers(problem));
     let (overview, problems) = (overview(report, described, style, limit), problems(&health, style, now));
-    let source = style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ"))));
+    let source = style.dim(&sanitize(&format!("{}, {}", report.source, local_time::full(now))));
     // Without maint there is no forecast, and no run makes progress.
     if health.find(ProblemKind::Removed).is_some() {
         return format!("{problems}{source}\n");
@@ -125,7 +125,7 @@ fn run_table(report: &StatusReport, limit: usize) -> String {
             _ if run.phase == Phase::Held => "see above".to_owned(),
             Some(finding) if run.phase == Phase::Pending => finding.reason.to_string(),
             _ => match run.deadline {
-                Some(deadline) => format!("{} (deadline {})", run.message, deadline.strftime("%H:%M:%SZ")),
+                Some(deadline) => format!("{} (deadline {})", run.message, local_time::clock(deadline)),
                 None => run.message.clone(),
             },
         };

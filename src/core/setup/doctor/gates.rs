@@ -45,6 +45,6 @@ fn lines(obstacle: &Obstacle) -> Vec<String> {
         sources @ 2.. if obstacle.reason == Reason::ObservationFailed => {
             vec![obstacle.message.clone(), format!("and {} more, which {} names", sources - 1, code!("maint init"))]
         }
-        _ => obstacle.lines(),
+        _ => obstacle.lines(false),
     }
 }

@@ -114,9 +114,11 @@ fn check_dump(input: &Input<'_>, results: &mut Vec<CheckResult>) {
 }
 
 fn not_installed(input: &Input<'_>) -> CheckResult {
-    let consequence =
-        if queries_any_installation(input.facts) { ", but kured queries it, so no node can reboot" } else { "" };
-    CheckResult::new(Status::Block, None, format!("maint is not installed{consequence}"))
+    let blocks_every_node = queries_any_installation(input.facts);
+    let consequence = if blocks_every_node { ", but kured queries it, so no node can reboot" } else { "" };
+    let message = format!("maint is not installed{consequence}");
+
+    CheckResult { blocks_every_node, ..CheckResult::new(Status::Block, None, message) }
         .help(format!("install it (deploy/README.md); {} checks the cluster before that", code!("maint doctor --pre")))
 }
 

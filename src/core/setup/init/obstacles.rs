@@ -11,7 +11,7 @@ use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, Remediati
 use crate::command;
 use crate::command::Command;
 use crate::config::{Scope, Settings};
-use crate::drain::{DrainView, pin_advice};
+use crate::drain::{DrainView, Unpinned, pin_advice};
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
@@ -19,6 +19,9 @@ use crate::text::list;
 
 /// The maximum number of nodes that a line names.
 const MAX_NODES: usize = 5;
+/// Stands for the advice about several objects. One as an example would mislead, because each has its own values.
+const AT_EACH_SOURCE: &str =
+    "if Flux, Argo CD, Helm or an operator applies these objects, make each change there too (-v names the fields)";
 
 /// A problem that blocks runs, and its fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -91,7 +94,8 @@ impl Obstacle {
     }
 
     /// The problem of each object, followed by the remedy. The commands for one kind of fix form a block that can be pasted.
-    pub fn lines(&self) -> Vec<String> {
+    /// With `is_brief`, one sentence says what to change where the objects are defined.
+    pub fn lines(&self, is_brief: bool) -> Vec<String> {
         if self.objects.is_empty() {
             return vec![self.message.clone(), self.fix.clone()];
         }
@@ -104,7 +108,7 @@ impl Obstacle {
             lines.extend(
                 distinct(objects().filter_map(|one| one.command.as_ref())).map(|command| format!("  {command}")),
             );
-            lines.extend(distinct(objects().filter_map(|one| one.at_source.as_ref())).cloned());
+            lines.extend(at_sources(objects().filter_map(|one| one.at_source.as_ref()), is_brief));
         }
         lines
     }
@@ -134,6 +138,12 @@ impl Obstacle {
     }
 }
 
+/// What to change where the objects are defined.
+fn at_sources<'a>(advice: impl Iterator<Item = &'a String>, is_brief: bool) -> Vec<String> {
+    let advice: Vec<String> = distinct(advice).cloned().collect();
+    if is_brief && advice.len() > 1 { vec![AT_EACH_SOURCE.to_owned()] } else { advice }
+}
+
 /// The items in their order, without repetitions.
 fn distinct<T: Ord + Copy>(items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let mut seen = BTreeSet::new();
@@ -150,12 +160,34 @@ pub struct Review {
     /// Those of them that say that nodes go down without the gates.
     pub bypasses: Vec<String>,
     /// The pods that stay for their host data, each with the advice to pin it.
-    pub unpinned: Vec<String>,
+    pub unpinned: Vec<Unpinned>,
     /// The nodes that were evaluated.
     pub nodes: Vec<String>,
 }
 
 impl Review {
+    /// The pods that are not pinned, and the commands that pin them, like [`Obstacle::lines`].
+    pub fn unpinned_lines(&self, is_brief: bool) -> Vec<String> {
+        let purpose_of = |one: &Unpinned| one.fix.as_ref().map(|fix| fix.purpose);
+
+        let mut lines = Vec::new();
+        for purpose in distinct(self.unpinned.iter().map(purpose_of)) {
+            let pods = || self.unpinned.iter().filter(|one| purpose_of(one) == purpose);
+            let fixes = || pods().filter_map(|one| one.fix.as_ref());
+
+            lines.extend(pods().map(|one| format!("{} on {}: {}", one.pod, one.node, one.paths)));
+            lines.push(
+                purpose.map_or_else(
+                    || "no single command pins such a pod".to_owned(),
+                    |purpose| format!("{purpose}, run:"),
+                ),
+            );
+            lines.extend(distinct(fixes().map(|fix| &fix.command)).map(|command| format!("  {command}")));
+            lines.extend(at_sources(fixes().filter_map(|fix| fix.at_source.as_ref()), is_brief));
+        }
+        lines
+    }
+
     /// The nodes that cannot reboot until a user removes an obstacle.
     pub fn blocked_nodes(&self) -> Vec<&String> {
         let lasting = || self.obstacles.iter().filter(|one| one.status == Status::Block && one.is_lasting);
@@ -264,7 +296,7 @@ fn findings_of(
     scope: &Scope,
     nodes: &[String],
     now: Timestamp,
-) -> (Vec<Vec<Finding>>, Vec<String>) {
+) -> (Vec<Vec<Finding>>, Vec<Unpinned>) {
     let manual = BatchEvaluation { settings, scope, moment: Moment::Start, trigger: Trigger::Manual, now };
     let mut findings = manual.findings(facts, nodes);
 

@@ -36,11 +36,16 @@ impl SurgeOffer {
         workloads.retain(|name| Some(name) != dns.as_ref());
         (!workloads.is_empty()).then_some(Self(workloads))
     }
+
+    /// The offer as a sentence that names at most `limit` workloads.
+    pub fn describe(&self, limit: usize) -> String {
+        let (number, names) = (text::count(self.0.len(), "Deployment"), text::list(&self.0, limit));
+        format!("{number} with one replica would stay up during a drain: {}.", text::sanitize(&names))
+    }
 }
 
 impl fmt::Display for SurgeOffer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, names) = (text::count(self.0.len(), "Deployment"), text::list(&self.0, MAX_NAMES));
-        write!(f, "{number} with one replica would stay up during a drain: {}.", text::sanitize(&names))
+        f.write_str(&self.describe(MAX_NAMES))
     }
 }

@@ -192,7 +192,12 @@ fn review_of(world: &mut World) -> Review {
 }
 
 fn printed(review: &Review) -> Vec<String> {
-    review.obstacles.iter().flat_map(Obstacle::lines).map(|line| command::plain(&line).into_owned()).collect()
+    review
+        .obstacles
+        .iter()
+        .flat_map(|obstacle| obstacle.lines(false))
+        .map(|line| command::plain(&line).into_owned())
+        .collect()
 }
 
 proptest! {
@@ -260,7 +265,7 @@ fn data_that_stays_behind_is_named_while_its_gate_blocks() {
     spec["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/photos"}}]);
     spec["containers"] = json!([{"name": "main", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]);
 
-    let effects = review_of(&mut world).unpinned;
+    let effects: Vec<String> = review_of(&mut world).unpinned.iter().map(ToString::to_string).collect();
     assert!(
         matches!(&effects[..], [effect] if effect.contains("shop/app1 stays") && effect.contains("host path /srv/photos")),
         "{effects:?}"
