@@ -18,6 +18,7 @@ mod kured_faults;
 mod kured_night;
 mod kured_partner;
 mod matrix;
+mod overdue;
 mod pod_log;
 mod policies;
 mod power;
@@ -116,6 +117,7 @@ pub fn all() -> Vec<Case> {
         power::cases(),
         shutdown::cases(),
         retention::cases(),
+        overdue::cases(),
         pod_log::cases(),
         kured_night::cases(),
         kured_faults::cases(),

@@ -102,6 +102,11 @@ impl Client {
         Self::with_config(config, "anonymous")
     }
 
+    /// A client for the JSON gateway of the cluster's etcd.
+    pub fn etcd() -> Result<Self> {
+        Self::with_config(kube::Config::new(format!("http://{}:2379", super::net::HUB).parse()?), "harness")
+    }
+
     fn with_config(config: kube::Config, agent: &str) -> Result<Self> {
         let kube = kube::Client::try_from(config.clone())?;
         Ok(Self { config, kube, agent: agent.to_string(), limit: Duration::from_secs(10) })

@@ -7,6 +7,8 @@
 //! - `test/finish: "true"`: a running pod succeeds.
 //! - `test/ready: "false"`: the pod stays unready.
 //! - `test/reboot-seconds`: how long a reboot pod keeps its node down (default 8).
+//!
+//! The examination of a host finds no systemd. With the image `test/package-lock`, it finds a busy package manager.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -14,6 +16,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use http::Method;
+use maint_core::api::v1alpha1::HostReport;
 use maint_core::facts::Pod;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -168,8 +171,13 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
 async fn succeed(shared: &Shared, pod: &Value) {
     let mut status = finished(pod, Some("Succeeded"), "PodCompleted");
     if pod["spec"]["containers"][0]["args"][1] == "examine-host" {
-        let report = json!({"unsupported": "it has no systemd"});
-        status["containerStatuses"][0]["state"]["terminated"]["message"] = report.to_string().into();
+        let report = if pod["spec"]["containers"][0]["image"] == "test/package-lock" {
+            let (boot_id, package_locks) = (shared.power.borrow().boot_id.clone(), vec!["apt-get (PID 7)".to_owned()]);
+            json!(HostReport { boot_id, package_locks, ..HostReport::default() })
+        } else {
+            json!({"unsupported": "it has no systemd"})
+        };
+        status["status"]["containerStatuses"][0]["state"]["terminated"]["message"] = report.to_string().into();
     }
     write(shared, pod, &status).await;
 }
