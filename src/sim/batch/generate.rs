@@ -188,8 +188,9 @@ fn swarm(family: Family, random: &mut Random) -> BTreeSet<FaultKind> {
     let mut kinds = BTreeSet::new();
     for kind in FaultKind::ALL.iter().filter(|kind| kind.families().contains(&family)) {
         let often = match kind.class() {
-            // Only rounds have it, which are rare themselves.
+            // Only rounds have these, which are rare themselves.
             _ if *kind == FaultKind::LongAbsence => SWARM,
+            _ if matches!(kind, FaultKind::BadKernel | FaultKind::CrashingDaemons) => SWARM / 2,
             Class::Condition => SWARM_CONDITION,
             _ if kind.is_endless() => SWARM_ENDLESS,
             _ => SWARM,

@@ -47,7 +47,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Runs one round. Needs a single-threaded runtime with paused time.
 pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> RoundResult {
-    let script = async |sim: &Simulation| {
+    let work = async |sim: &Simulation| {
         let mut duty = duty::OnCall::start(sim, shape);
         let operator =
             super::operator::attend_night(sim, (shape.method != RequestMethod::Restart).then_some(Action::Pod));
@@ -57,6 +57,18 @@ pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> Round
             never = duty.work() => match never {},
         }
         duty.recover().await;
+    };
+
+    let script = async |sim: &Simulation| {
+        // These follow the target's reboot, which the other faults usually delay until they have ended.
+        let after_reboot = async {
+            tokio::join!(biased; inject::kernels::run(sim), inject::daemons::run(sim));
+            std::future::pending::<()>().await;
+        };
+        futures_util::future::select(Box::pin(work(sim)), Box::pin(after_reboot)).await;
+
+        inject::kernels::set_installed(sim, false);
+        inject::daemons::set_crashing(sim, &[]);
         let_replicas_thaw(sim).await;
     };
     Box::pin(run_with_script(transport, shape, plan, script)).await

@@ -40,8 +40,6 @@ pub async fn run(sim: &Simulation) {
         endpoints::run(sim),
         applications::run(sim),
         home_apps::run(sim),
-        kernels::run(sim),
-        Box::pin(daemons::run(sim)),
     );
 }
 

@@ -17,17 +17,16 @@ pub const KIND: FaultKind = FaultKind::CrashingDaemons;
 /// The DaemonSet that the user accepts, and the other one.
 pub const NAMES: &[&str] = &["exporter", "collector"];
 /// How long it waits for each phase of the target's run.
-const MAX_WAIT: Duration = Duration::from_secs(240);
+const MAX_WAIT: Duration = Duration::from_secs(1200);
 /// The time for a post-check and the run of the next node.
 const AFTER_ACCEPTANCE: Duration = Duration::from_secs(300);
 
 /// Injects [`KIND`] if the plan has it, and repairs both DaemonSets.
-pub(super) async fn run(sim: &Simulation) {
+pub async fn run(sim: &Simulation) {
     if !sim.plan.conditions.contains(&KIND) || !reaches(sim, &["Returning"], MAX_WAIT).await {
         return;
     }
-    let set_crashing = |names| sim.with(|world, _, _| world.settings().crashing_daemons = names);
-    set_crashing(&NAMES[..1]);
+    set_crashing(sim, &NAMES[..1]);
 
     reaches(sim, &["Held", "Succeeded"], MAX_WAIT).await;
     let runs = maintenances(sim);
@@ -35,8 +34,13 @@ pub(super) async fn run(sim: &Simulation) {
     sim.record_fault(KIND, held.is_some());
     if let Some(run) = held {
         Person::new(sim, "person").send_to(object::name(run), Field::Resume, true).await;
-        set_crashing(NAMES);
+        set_crashing(sim, NAMES);
         sleep(AFTER_ACCEPTANCE).await;
     }
-    set_crashing(&[]);
+    set_crashing(sim, &[]);
+}
+
+/// Lets only these DaemonSets crash.
+pub fn set_crashing(sim: &Simulation, names: &'static [&'static str]) {
+    sim.with(|world, _, _| world.settings().crashing_daemons = names);
 }

@@ -17,7 +17,7 @@ use crate::scenarios::Simulation;
 /// The condition that this module injects.
 pub const KIND: FaultKind = FaultKind::BadKernel;
 /// How long it waits for the target's reboot before it is skipped.
-const MAX_WAIT: Duration = Duration::from_secs(400);
+const MAX_WAIT: Duration = Duration::from_secs(1200);
 
 /// The Deployment of that application. It can run only on this node, so it meets the kernel at the node's reboot.
 pub fn application(node: &str) -> Value {
@@ -41,7 +41,7 @@ pub fn set_installed(sim: &Simulation, is_installed: bool) {
 }
 
 /// Lets the target boot into the kernel if the plan has [`KIND`], and repairs it later.
-pub(super) async fn run(sim: &Simulation) {
+pub async fn run(sim: &Simulation) {
     if sim.plan.conditions.contains(&KIND) && reaches(sim, &["Returning"], MAX_WAIT).await && goes_down(sim).await {
         sim.record_fault(KIND, true);
         set_installed(sim, true);
