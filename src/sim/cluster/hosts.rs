@@ -8,6 +8,7 @@ use crate::apiserver::{ObjectKey, Store, object};
 
 const NAMESPACE: &str = "sim-hosts";
 const APT: &str = "apt-get (PID 9) holds /var/lib/dpkg/lock-frontend";
+const SPARE_DISK: &str = "/mnt/usb";
 /// Where the data disk of each node is mounted.
 pub const DATA_DISK: &str = "/data";
 /// Where all nodes mount the network share, if there is one.
@@ -87,13 +88,19 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
         inhibitors: has(HostFault::Busy).then(|| "backup (PID 7): nightly copy".to_owned()).into_iter().collect(),
         package_locks: has(HostFault::PackageLock).then(|| APT.to_owned()).into_iter().collect(),
         mounts: ["/"].into_iter().chain((!has(HostFault::NoDisk)).then_some(DATA_DISK)).map(str::to_owned).collect(),
+        // fstab still lists a disk that has failed, and no longer one that the user has removed.
+        removable: (!has(HostFault::NoDisk)).then(|| DATA_DISK.to_owned()).into_iter().collect(),
+        unmounted: Some(has(HostFault::NoDisk).then(|| DATA_DISK.to_owned()).into_iter().collect()),
         ..HostReport::default()
     };
     if store.object(&ObjectKey::new("", "configmaps", NAMESPACE, "share")).is_some() {
         report.mounts.push(SHARE.to_owned());
         report.shares.insert(SHARE.to_owned(), "5a4e".to_owned());
     }
-    report.mounts.extend(has(HostFault::SpareDisk).then(|| "/mnt/usb".to_owned()));
+    if has(HostFault::SpareDisk) {
+        report.mounts.push(SPARE_DISK.to_owned());
+        report.removable.push(SPARE_DISK.to_owned());
+    }
 
     let (phase, terminated) = if has(HostFault::NoExamination) {
         ("Failed", json!({"exitCode": 128, "reason": "StartError"}))
