@@ -54,7 +54,7 @@ impl NotificationSender for Inbox {
     }
 
     fn subscription(&self) -> Subscription {
-        Subscription::Messages(Severity::Info)
+        if self.is_chat { Subscription::Chat(Severity::Info) } else { Subscription::Messages(Severity::Info) }
     }
 
     fn post<'a>(&'a self, notification: &'a Notification, _: Timestamp) -> BoxFuture<'a, Attempt> {
