@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Facts, Node};
+use super::{DaemonSet, Facts, Node};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults};
 use crate::api::{Document, Reason, names};
 use crate::config::Settings;
@@ -86,6 +86,14 @@ impl AcceptedFaults {
 impl AcceptedFault {
     pub(crate) fn is_of_workload(&self) -> bool {
         matches!(self.reason.get(), Ok(Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady))
+    }
+
+    /// The DaemonSet that lacks pods, if this is such a fault.
+    pub(crate) fn daemon_set<'a>(&self, facts: &'a Facts) -> Option<&'a DaemonSet> {
+        if self.reason != Reason::DaemonSetPodNotReady {
+            return None;
+        }
+        facts.daemon_sets.valid().find(|set| format!("DaemonSet {}", set.metadata.full_name()) == self.object)
     }
 
     pub(crate) const fn is_of_host(&self) -> bool {

@@ -5,6 +5,8 @@ use crate::config::Settings;
 
 /// The ends of the names of the images with which the controller of a CSI driver attaches and provisions volumes.
 const CSI_SIDECARS: [&str; 4] = ["csi-attacher", "csi-provisioner", "external-attacher", "external-provisioner"];
+/// A part of the image name of the sidecar with which a CSI driver registers on a node.
+const CSI_NODE_SIDECAR: &str = "node-driver-registrar";
 /// Parts of the image names of kube-vip and of MetalLB's speaker.
 const ANNOUNCERS: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
 /// Parts of the image names of the network plugins' controllers that use the host network.
@@ -34,6 +36,7 @@ pub fn is_infrastructure(pod: &Pod, facts: &Facts, settings: &Settings) -> bool 
     ["kube-system", &settings.coredns.namespace, &settings.longhorn.namespace].contains(&namespace)
         || pod.has_system_priority_class()
         || is_storage_controller(pod)
+        || pod.node_content.all_images().any(|image| image.contains(CSI_NODE_SIDECAR))
         || is_network_controller(pod)
         || neighbors.any(|set| network::plugin_of(set).is_some())
         || facts.fail_closed_webhooks().chain(facts.injectors()).any(|webhook| serves(pod, webhook, facts))

@@ -7,7 +7,7 @@ use super::{Input, reports};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, MaintenanceReport};
 use crate::api::{Reason, ReportKind, Status, Time, after};
 use crate::facts::accepted::Accepted;
-use crate::facts::{DaemonSet, Node, Pod};
+use crate::facts::{Node, Pod};
 use crate::gates::accepted::{MAX_NAMED, named};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Workload};
@@ -117,8 +117,7 @@ fn follow(fault: &mut AcceptedFault, workloads: &BTreeMap<String, Workload<'_>>,
 
 fn has_daemon_set_recovered(fault: &AcceptedFault, input: &Input<'_>) -> bool {
     let facts = input.facts;
-    let is_named = |set: &&DaemonSet| format!("DaemonSet {}", set.metadata.full_name()) == fault.object;
-    let Some(set) = facts.daemon_sets.valid().find(is_named) else { return facts.daemon_sets.is_complete() };
+    let Some(set) = fault.daemon_set(facts) else { return facts.daemon_sets.is_complete() };
 
     // Its status counts neither a node that is down nor one with a taint, although their pods remain.
     let has_pods = facts.workload_pods.is_complete() || !is_small_cluster(facts, input.settings);

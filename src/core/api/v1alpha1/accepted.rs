@@ -34,7 +34,7 @@ pub struct AcceptedFault {
     pub reason: Lenient<Reason>,
     /// The object, as `Kind namespace/name` or `Kind name`.
     pub object: String,
-    /// The Ready pods that a workload other than a DaemonSet still has. Losing one of them is a new fault.
+    /// The Ready pods that a workload still has. Losing one is a new fault, except for the DaemonSet of an application.
     #[serde(skip_serializing_if = "super::is_zero")]
     pub ready: i64,
     /// The node of a mount or a systemd unit.

@@ -8,6 +8,7 @@ use super::baseline;
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, FindingStatus};
 use crate::api::{Evidence, FindingPart, Moment, Reason, Status};
 use crate::facts::accepted::Accepted;
+use crate::facts::components::is_infrastructure;
 use crate::gates::{GateInput, Problem};
 
 /// The most faults, and the most boots, of one acceptance.
@@ -18,7 +19,9 @@ impl AcceptedFault {
     pub(crate) fn new(reason: Reason, evidence: &Evidence, node: &str) -> Self {
         let mut fault = Self { reason: reason.into(), object: evidence.object.clone(), ..Self::default() };
         match reason {
-            Reason::WorkloadNotRecovered => fault.ready = baseline::count(evidence).unwrap_or(0),
+            Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady => {
+                fault.ready = baseline::count(evidence).unwrap_or(0);
+            }
             Reason::HostMountMissing | Reason::HostMountReadOnly | Reason::HostUnitFailed => {
                 node.clone_into(&mut fault.node);
             }
@@ -46,12 +49,15 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
     if problem.status != Status::Block || !matches!(input.moment, Moment::Verify | Moment::Settle) {
         return None;
     }
-    // A run waits only for the pods that worked at its cordon, so their loss is always new.
-    if problem.reason == Reason::WorkloadNotRecovered && input.run.is_some() {
+
+    let mut fault = AcceptedFault::new(problem.reason, problem.evidence.first()?, node);
+    if is_optional_daemon_set(input, &fault) {
+        // Its pods fail one by one as their nodes reboot, which is still the same fault.
+        fault.ready = i64::MAX;
+    } else if fault.is_of_workload() && input.run.is_some() {
+        // A run waits only for the pods that worked at its cordon, so their loss is always new.
         return None;
     }
-
-    let fault = AcceptedFault::new(problem.reason, problem.evidence.first()?, node);
     if !fault.is_of_workload() && !fault.is_of_host() {
         return None;
     }
@@ -61,4 +67,13 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
         one.covers(&fault) && (fault.is_of_workload() || is_same_boot())
     };
     Accepted::of(input.facts, input.settings, input.now).acceptances.iter().find(applies).map(AcceptedFaults::describe)
+}
+
+/// Whether the fault is that of a DaemonSet that is known not to be a component of the cluster.
+fn is_optional_daemon_set(input: &GateInput<'_>, fault: &AcceptedFault) -> bool {
+    let GateInput { facts, settings, .. } = *input;
+    let Some(set) = fault.daemon_set(facts) else { return false };
+
+    let pods = set.pods_by_node(facts.target_pods.valid().chain(facts.workload_pods.valid()));
+    !pods.is_empty() && !pods.values().any(|pod| is_infrastructure(pod, facts, settings))
 }

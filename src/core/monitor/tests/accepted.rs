@@ -99,3 +99,22 @@ fn a_boot_with_an_accepted_path_is_not_verified_but_has_an_uptime() {
     let accepted = boot_accepted_at(&case.facts, &case.settings, case.facts.nodes.named("worker2").unwrap());
     assert_eq!(accepted, Some(now() + SignedDuration::from_secs(6)));
 }
+
+#[test]
+fn another_lost_pod_is_new_unless_the_daemon_set_is_an_application() {
+    for (namespace, verdict) in [("home", "clear"), ("kube-system", "blocked")] {
+        let mut leader = with_broken_agent();
+        leader.world.named(SourceId::DaemonSets, "sensor")["metadata"]["namespace"] = json!(namespace);
+        let mut pod = crate::testing::pod("sensor-a");
+        pod["metadata"]["namespace"] = json!(namespace);
+        pod["metadata"]["ownerReferences"] = json!([{"kind": "DaemonSet", "name": "sensor", "controller": true}]);
+        leader.world.of(SourceId::WorkloadPods).push(pod);
+        leader.finish_check();
+        leader.accept();
+        assert_eq!(leader.finish_check(), "clear", "{namespace}");
+
+        leader.world.named(SourceId::DaemonSets, "sensor")["status"]["numberReady"] = json!(1);
+        leader.boots("worker3");
+        assert_eq!(leader.finish_check(), verdict, "{namespace}");
+    }
+}

@@ -15,7 +15,13 @@ pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]
     let name = &node.metadata.name;
     let shown = run.input.maintenance.status.as_ref().map(|status| status.findings.as_slice()).unwrap_or_default();
     let faults = findings.iter().flat_map(|finding| named(finding.gate.as_str(), &finding.parts, shown, name));
-    let faults = faults.filter(|fault| fault.is_of_workload() || fault.is_of_host()).collect();
+    let mut faults: Vec<_> = faults.filter(|fault| fault.is_of_workload() || fault.is_of_host()).collect();
+    // A run counts a DaemonSet's pods on one node, and a post-check those on all.
+    for fault in &mut faults {
+        if let Some(set) = fault.daemon_set(run.input.facts) {
+            fault.ready = set.ready.min(set.desired - 1);
+        }
+    }
 
     let has_booted = run.has_new_boot(node);
     record(run, by.to_string(), faults, has_booted.then_some(node));
