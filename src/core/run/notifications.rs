@@ -262,8 +262,7 @@ impl Run<'_> {
     fn unrecovered(&self) -> String {
         let names = list(self.status.left_down().iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
         let down = (!names.is_empty()).then(|| format!("waiting for {names} to recover"));
-        let released = super::steps::acceptance::headline(self);
-        host_data::headline(&self.status).iter().chain(&down).chain(&released).flat_map(|part| ["; ", part]).collect()
+        host_data::headline(&self.status).iter().chain(&down).flat_map(|part| ["; ", part]).collect()
     }
 
     fn newly_failing(&self) -> Option<String> {
@@ -296,7 +295,9 @@ impl Run<'_> {
         let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
-        let headline = format!("{node} {verdict}{warnings}{unchecked}{}", self.unrecovered());
+        // This comes first, because a chat cuts a long headline.
+        let down = super::steps::acceptance::headline(self).map(|down| format!("{down}; ")).unwrap_or_default();
+        let headline = format!("{down}{node} {verdict}{warnings}{unchecked}{}", self.unrecovered());
         Notification::new(MessageKind::Finished, severity, headline)
             .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))

@@ -83,12 +83,22 @@ fn fails_without_reboot(run: &Run<'_>, recorded: &WorkloadStatus, held_at: Times
 
     let is_evidence = |pod: &&Pod| {
         let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
-        Fault::of(pod, now).is_some()
+        let is_own = |fault| matches!(fault, Fault::Image | Fault::Configuration) || !may_need_node(run, recorded);
+        Fault::of(pod, now).is_some_and(is_own)
             && node.is_some_and(|node| has_not_rebooted(run, node))
             && (has_failed_before_commit(run, recorded, pod) || has_new_template(run, pod, held_at))
     };
     let evidence: Vec<&Pod> = pods.iter().copied().filter(is_evidence).collect();
     pods.iter().all(|pod| evidence.iter().any(|other| other.controller == pod.controller))
+}
+
+/// Whether another workload of its namespace runs on the rebooted node. If that is its database, the drain explains the
+/// first crashes, and the reboot may have left it Ready but unusable.
+fn may_need_node(run: &Run<'_>, recorded: &WorkloadStatus) -> bool {
+    let is_neighbor = |other: &&WorkloadStatus| other.namespace == recorded.namespace && other.key() != recorded.key();
+    let neighbors = run.status.workloads.iter().filter(is_neighbor);
+    let mut pods = neighbors.flat_map(|other| recovery::live_pods(other, run.input.facts));
+    earliest_reboot(run).is_some() && pods.any(|pod| pod.node_name.as_deref() == Some(run.node_name()))
 }
 
 /// Whether a node is known to run no newer software than the run's node did, on which the application worked.

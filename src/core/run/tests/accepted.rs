@@ -64,7 +64,7 @@ fn other_kernel(sim: &mut Simulation) {
 #[test]
 fn a_hold_ends_after_a_day_only_if_no_reboot_has_broken_the_application() {
     #[rustfmt::skip]
-    let rows: [(&str, fn(&mut Simulation, &mut Vec<Value>), bool); 13] = [
+    let rows: [(&str, fn(&mut Simulation, &mut Vec<Value>), bool); 14] = [
         ("it has failed since the drain", |_, _| {}, true),
         ("it failed after the commit", |sim, pods| fails_later(sim, pods), false),
         ("a rollout in the run", |sim, pods| { fails_later(sim, pods); roll_out(sim, -60) }, true),
@@ -74,6 +74,14 @@ fn a_hold_ends_after_a_day_only_if_no_reboot_has_broken_the_application() {
         ("its node got another kernel last week", |sim, _| other_kernel(sim), false),
         ("its node has an older boot", |sim, _| { other_kernel(sim); verify_boot(sim, "worker1", 30 * DAY) }, true),
         ("it waits for a volume", |sim, pods| pods[0] = replacement(sim, &pods[0], "ContainerCreating"), false),
+        ("its database is on the rebooted node", |sim, pods| {
+            let status = sim.scene.maintenance.as_mut().unwrap().status.as_mut().unwrap();
+            let database = json!({"kind": "StatefulSet", "namespace": "shop", "name": "db", "ready": 1});
+            status.workloads.push(serde_json::from_value(database).unwrap());
+            pods.push(json!({"metadata": {"name": "db-0", "namespace": "shop",
+                "ownerReferences": [{"kind": "StatefulSet", "name": "db", "controller": true}]}, "spec": {"nodeName": "worker2"},
+                "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}));
+        }, false),
         ("it has no pod", |_, pods| pods.clear(), false),
         ("one replica is left", |_, pods| {
             pods.push(pods[0].clone());
@@ -94,7 +102,7 @@ fn a_hold_ends_after_a_day_only_if_no_reboot_has_broken_the_application() {
         assert_eq!((sim.phase() == Succeeded, accepted(&sim).len()), (ends, ends.into()), "{row}: {}", sim.describe());
         if ends {
             let result = headlines(&sim, MessageKind::Finished).concat();
-            assert!(result.ends_with("ReplicaSet shop/web is still down"), "{result}");
+            assert!(result.starts_with("ReplicaSet shop/web is still down; worker2 is rebooted"), "{result}");
             assert!(!sim.status().message.contains("not working before"), "{}", sim.describe());
         }
     }
