@@ -4,7 +4,7 @@ pub mod after_end;
 mod cancel;
 
 use clap::Args;
-use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus, OperatorCommand};
 use maint_core::api::{Action, Outcome, Phase, SourceId};
 use maint_core::facts::Restriction;
 use maint_core::run::{can_retry, hold_prevents_resume};
@@ -127,6 +127,11 @@ impl Resume {
                 return Err(Box::pin(with_stop_hints(session, &maintenance.spec.node_name, conflict(why))).await);
             }
         };
+        let extent = maintenance.status.as_ref().and_then(MaintenanceStatus::extent_of_acceptance);
+        let with_extent = extent.map(|extent| format!("{effect}; maint {extent}"));
+        if self.accept && maintenance.phase() == Phase::Held && !is_held_by_hook(&maintenance) {
+            effect = with_extent.as_deref().unwrap_or(effect);
+        }
         if maintenance.phase() == Phase::Held && Box::pin(is_kept_by_hold(session, &maintenance, self.accept)).await {
             effect = &kept_by_hold;
         }

@@ -172,15 +172,19 @@ impl Run<'_> {
     }
 
     /// Adds the command that ends a hold whose cause the user does not want to repair.
-    fn with_way_out(&self, held: Notification) -> Notification {
+    fn with_way_out(&self, mut held: Notification) -> Notification {
         let accept = accept_command(self.name());
-        if self.status.phase != Phase::Held || held.content.lines.iter().any(|line| line.contains(accept.line())) {
+        if self.status.phase != Phase::Held {
             return held;
         }
+        // A reminder repeats the earlier lines, and more may be failing by now.
+        held.content.lines.retain(|line| !line.contains(accept.line()));
+        let extent =
+            self.status.extent_of_acceptance().map(|extent| format!("; maint then {extent}")).unwrap_or_default();
 
         let steps = next_steps(self.name(), &self.input.maintenance.spec, &self.status);
         let step = steps.iter().find(|step| step.command.line() == accept.line());
-        held.lines(step.map(|step| format!("{}: {}", lowercase_first(&step.advice), accept.code())))
+        held.lines(step.map(|step| format!("{}: {}{extent}", lowercase_first(&step.advice), accept.code())))
     }
 
     /// All that the result of the run can need the user for.

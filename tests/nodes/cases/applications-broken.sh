@@ -26,7 +26,7 @@ for name in crashing private; do
 done
 wait_for_phase worker1 Succeeded
 are_available crashing configured private
-wait_until 60 notified "are back or no longer required"
+wait_until 60 notified "back or no longer required"
 
 kubectl delete namespace night
 check_limits

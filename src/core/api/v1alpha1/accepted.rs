@@ -5,7 +5,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Lenient, Reason, Time};
+use super::{FindingStatus, MaintenanceStatus};
+use crate::api::{GateId, Lenient, Reason, Time};
+use crate::text::list;
+
+/// The most objects that a message names.
+const SHOWN: usize = 10;
 
 /// What was failing when a run or a post-check was accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -40,4 +45,22 @@ pub struct AcceptedFault {
     /// The node of a mount or a systemd unit.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub node: String,
+}
+
+impl MaintenanceStatus {
+    /// Tells the user which workloads an acceptance of the run would name now, if any.
+    pub fn extent_of_acceptance(&self) -> Option<String> {
+        let is_lasting = |finding: &&FindingStatus| {
+            let reasons = [Reason::WorkloadNotRecovered, Reason::DaemonSetPodNotReady];
+            finding.gate == GateId::Workloads.as_str() && reasons.iter().any(|reason| finding.reason == *reason)
+        };
+        let finding = self.findings.iter().filter(is_lasting).find(|finding| finding.blocks())?;
+
+        let objects = list(finding.evidence.iter().map(|evidence| &evidence.object), SHOWN);
+        let mut extent = format!("no longer waits for {objects}");
+        if finding.reason == Reason::DaemonSetPodNotReady {
+            extent.push_str(", also after the reboots of other nodes unless the cluster needs it");
+        }
+        Some(extent)
+    }
 }

@@ -71,14 +71,14 @@ pub fn report(run: &mut Run<'_>) {
 /// Removes the outages of workloads that have a working pod again or need none, and notifies if none is left.
 fn forget_ended(run: &mut Run<'_>, down: &[&Tracked<'_>]) {
     let missing = run.with_gate_input(Moment::Settle, recovery::left_down);
+    let (names, verb) = (list(&run.status.outages, MAX_IN_HEADLINE), plural(run.status.outages.len(), "is", "are"));
     run.status.outages.retain(|name| {
         let is_required = missing.iter().any(|one| one.object == *name);
         down.iter().any(|one| one.recorded.to_string() == *name && (is_required || !one.pods.is_empty()))
     });
 
     if run.status.outages.is_empty() {
-        let headline =
-            format!("the workloads that failed after the drain of {} are back or no longer required", run.node_name());
+        let headline = format!("{names} {verb} back or no longer required after the drain of {}", run.node_name());
         let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
         let open = run.open_for(MessageKind::Incident, REASON.as_str());
         run.notify(back.resolves(&open));

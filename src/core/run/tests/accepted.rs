@@ -17,6 +17,9 @@ fn accepted(sim: &Simulation) -> Vec<String> {
 #[test]
 fn an_acceptance_names_the_workload_and_the_boot() {
     let (mut sim, _) = held();
+    let alert = sim.status().outbox.pop().unwrap().text;
+    assert!(alert.contains("maint then no longer waits for ReplicaSet shop/web"), "{alert}");
+
     sim.edit_spec(|spec| spec.resume = operator_command(true));
     sim.run_until(Succeeded, 0);
 
