@@ -197,7 +197,7 @@ fn a_single_attacher_blocks_its_node_and_gets_a_second_replica() {
         let review = review(&mut case.facts, &case.settings, case.now);
         assert_eq!(review.blocked_nodes(), ["w1"], "{review:?}");
         let budget = review.obstacles.iter().find(|one| one.reason == Reason::DisruptionBudgetPermanent);
-        let text = budget.expect("the budget blocks").lines().join("\n");
+        let text = budget.expect("the budget blocks").lines(false).join("\n");
         assert!(text.contains("csi.attacherReplicaCount") && !text.contains("patch"), "{text}");
         assert!(limit == 0 || text.contains("scale deployment/csi-attacher --replicas=2"), "{text}");
     }
