@@ -458,8 +458,8 @@ spec:
                           type: string
                         ready:
                           description: >-
-                            The Ready pods that a workload other than a DaemonSet still has. Losing one of
-                            them is a new fault.
+                            The Ready pods that a workload still has. Losing one is a new fault, except for
+                            the DaemonSet of an application.
                           format: int64
                           type: integer
                         reason:
