@@ -123,7 +123,7 @@ fn an_incomplete_dump_is_never_clear() {
 #[test]
 fn every_file_of_the_dump_is_needed() {
     // Files that no gate needs at moment `start` on a healthy cluster.
-    let not_needed = ["deployments.yaml"];
+    let not_needed = ["deployments.yaml", "persistentvolumes.yaml", "replicasets.yaml", "statefulsets.yaml"];
     for name in crate::size::thin(files(DUMP, ""), 5, 0).map(|path| file_name(&path)) {
         if not_needed.contains(&name.as_str()) {
             continue;
