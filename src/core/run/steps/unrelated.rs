@@ -58,13 +58,18 @@ pub fn release(run: &mut Run<'_>, missing: &[Shortfall], since: Option<Timestamp
         return None;
     }
 
+    // An outdated CRD drops this record, and nothing would show the workloads as down.
+    if !missing.iter().all(|shortfall| acceptance::has_workload(&run.status, &shortfall.object)) {
+        acceptance::of_workloads(run, None, missing);
+        return None;
+    }
+
     // From now on, they count like those that were broken before the run.
     let is_released = |object: &str| missing.iter().any(|shortfall| shortfall.object == object);
     for workload in run.status.workloads.iter_mut().filter(|workload| is_released(&workload.to_string())) {
         workload.ready = 0;
     }
     run.status.outages.retain(|object| !is_released(object));
-    acceptance::of_workloads(run, None, missing);
 
     let names = list(missing.iter().map(|shortfall| &shortfall.object), MAX_NAMED);
     Some(format!("still down after a day, also on a node that has not rebooted, and so no longer waited for: {names}"))

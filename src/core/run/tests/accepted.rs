@@ -138,3 +138,15 @@ fn a_run_that_rolled_back_also_waits_for_a_day() {
     skip(&mut sim, DAY);
     assert_eq!((sim.status().unrecovered.len(), accepted(&sim)), (0, vec!["ReplicaSet shop/web".to_owned()]));
 }
+
+#[test]
+fn the_hold_lasts_if_the_crd_cannot_store_the_application() {
+    let (mut sim, _) = crashing();
+    sim.run_until(Held, 0);
+    sim.scene.now = after(sim.scene.now, DAY);
+    for _ in 0..5 {
+        sim.advance();
+        assert!(sim.scene.maintenance.as_mut().unwrap().status.as_mut().unwrap().accepted_faults.take().is_some());
+        assert_eq!(sim.phase(), Held);
+    }
+}
