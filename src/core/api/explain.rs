@@ -97,6 +97,8 @@ impl Maintenance {
         let mut explanation = match (status.explanation.clone(), later_cause(status)) {
             // The stored explanation is as old as the last notification.
             (Some(stored), Some(_)) => Explanation { effect: stored.effect, ..derived },
+            // The workloads that a finished run has left down may be back or accepted by now.
+            (Some(stored), None) if self.phase().is_terminal() => Explanation { remedy: derived.remedy, ..stored },
             (Some(stored), None) => stored,
             (None, later) => Explanation { cause: later.unwrap_or_else(|| cause.into()), ..derived },
         };

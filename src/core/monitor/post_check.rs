@@ -191,14 +191,14 @@ fn end_acceptance(input: &Input<'_>, update: &mut Update, check: &mut CheckStatu
     update.status.message = format!("post-check ({}): found a fault that was not accepted", check.cause);
 }
 
-/// Names the accepted objects that the checks have found failing.
+/// Names the accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
 fn exceptions(accepted: &Accepted, found: &PostCheck) -> String {
     let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.evidence.as_ref());
     let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
+    let is_found = |object: &String| evidence().any(|evidence| evidence.object == *object);
     let objects: BTreeSet<&String> = faults
-        .filter(|fault| fault.is_of_workload() || fault.is_of_host())
+        .filter(|fault| fault.is_of_workload() || (fault.is_of_host() && is_found(&fault.object)))
         .map(|fault| &fault.object)
-        .filter(|object| evidence().any(|evidence| evidence.object == **object))
         .collect();
     if objects.is_empty() { String::new() } else { format!(", except for {} (accepted)", list(objects, SHOWN)) }
 }

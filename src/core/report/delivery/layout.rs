@@ -85,7 +85,8 @@ impl Layout {
     /// The command to show after the details, or empty if their beginning, which is never cut, quotes it.
     pub fn closing_command(&self) -> &str {
         let at = self.details.find(&format!("`{}`", self.command));
-        if at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES) { "" } else { &self.command }
+        let is_announced = self.details.ends_with(':');
+        if !is_announced && at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES) { "" } else { &self.command }
     }
 
     /// Everything after the title in at most `bytes`. The details are cut first.

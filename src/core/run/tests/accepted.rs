@@ -150,3 +150,17 @@ fn the_hold_lasts_if_the_crd_cannot_store_the_application() {
         assert_eq!(sim.phase(), Held);
     }
 }
+
+#[test]
+fn a_failed_run_does_not_ask_for_a_second_acceptance() {
+    let (mut sim, _) = crashing();
+    super::table::pods_stay(&mut sim.scene);
+    sim.run_until(crate::api::Phase::Failed, 5);
+    let remedy = |sim: &Simulation| sim.scene.maintenance.as_ref().unwrap().explain().unwrap().remedy;
+    assert!(remedy(&sim).contains("--accept"), "{}", remedy(&sim));
+
+    sim.edit_spec(|spec| spec.resume = operator_command(true));
+    sim.advance();
+    assert_eq!(accepted(&sim), ["ReplicaSet shop/web"]);
+    assert!(!remedy(&sim).contains("--accept"), "{}", remedy(&sim));
+}
