@@ -15,8 +15,8 @@ pub(super) fn problem(input: &HealthInput<'_>) -> Option<Problem> {
 
     let summary = format!("NOT RECOVERED: {}", list(by_object.keys(), MAX_NAMES));
     let next = NextStep::optional(
-        "maint does not wait for these. To see what fails",
-        command!("maint post-check --timeout 0s"),
+        "maint does not wait for these. To see their pods",
+        command!("kubectl get pods --all-namespaces"),
     );
     let details = by_object.iter().take(MAX_NAMES).map(|(object, one)| format!("{object}: {}", one.describe()));
     let problem = Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, next).since(since);
