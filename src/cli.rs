@@ -61,6 +61,7 @@ const CONFIG_VARIABLE: &str = "MAINT_CONFIG";
 
 /// The options that all subcommands share.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub struct Common {
     /// Name of the kubeconfig context to use
     #[arg(long, global = true, value_name = "NAME", help_heading = "Common options")]

@@ -152,7 +152,7 @@ impl Case {
     pub(super) fn cause(&self, sim: &Simulation) {
         match self.episode.problem {
             Problem::RepairedApp | Problem::AbandonedApp | Problem::AcceptedApp | Problem::BrokenDaemonSet => {
-                set_crashing(sim, true)
+                set_crashing(sim, true);
             }
             Problem::DeletedTag => sim.with(|world, _, _| world.settings().pull = None),
             Problem::HungApt => {
