@@ -81,7 +81,10 @@ impl Year {
         }
 
         let is_reminder = entry.content.as_ref().is_some_and(|content| content.reminder);
+        // After a repair, the node is still overdue until its next window.
+        let is_still_overdue = is_reminder && entry.kind == "overdue" && self.has_requests();
         let (label, figures): (_, &[_]) = match self.home.case.as_mut().filter(|case| !case.is_repaired) {
+            None if is_still_overdue => ("reminder", &[REMINDERS]),
             None => ("false alert", &[ALERTS, FALSE_ALERTS]),
             Some(case) if case.first_alert.is_none() => {
                 case.first_alert = Some(now);
