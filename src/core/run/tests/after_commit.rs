@@ -224,6 +224,32 @@ const VERIFY: &[Row] = &[
         .says("worker2 rebooted, but the node is not Ready"),
 ];
 
+#[test]
+fn only_a_lasting_failure_of_a_read_is_a_cause_of_the_hold() {
+    for recovers in [true, false] {
+        let mut sim = Simulation::new(reboot());
+        sim.run_until(Settling, 0);
+        rebuilt::<10>(&mut sim);
+        sim.advance();
+
+        let deadline = sim.status().deadline.and_then(|deadline| deadline.instant()).unwrap();
+        no_dns(&mut sim);
+        while sim.scene.now <= deadline {
+            sim.advance();
+        }
+        assert_eq!(sim.phase(), Settling);
+
+        if recovers {
+            reads_recover(&mut sim);
+        }
+        sim.run_until(Held, 0);
+        assert_eq!(
+            sim.status().findings.iter().any(|finding| finding.status == crate::api::Status::Unknown),
+            !recovers
+        );
+    }
+}
+
 const SETTLE: &[Row] = &[
     case("no progress")
         .events(&[(Settling, 0, rebuilt::<10>)])
