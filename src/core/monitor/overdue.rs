@@ -86,9 +86,15 @@ fn last_skip<'a>(input: &Input<'a>, request: &MaintenanceSummary) -> Option<&'a 
     skips.max_by_key(|(at, _)| *at).map(|(_, skip)| skip)
 }
 
-/// Whether a window report has asked the user to help this node. The alert then counts as a reminder, which calls too.
+/// Whether a window report or a run has asked the user for what this node needs. The alert then counts as a reminder,
+/// which calls too.
 fn was_cause_reported(input: &Input<'_>, late: &Overdue<'_>) -> bool {
-    last_skip(input, late.request).is_some_and(|skip| skip.needs_action)
+    last_skip(input, late.request).is_some_and(|skip| skip.needs_action) || stopping_run(input).is_some()
+}
+
+/// A run that keeps the other nodes waiting until a user acts.
+fn stopping_run<'a>(input: &Input<'a>) -> Option<&'a MaintenanceSummary> {
+    input.facts.maintenances.valid().find(|run| run.phase == Phase::Held || !run.unrecovered.is_empty())
 }
 
 fn alert(input: &Input<'_>, oldest: &Overdue<'_>, late: &[Overdue<'_>]) -> Notification {
@@ -126,7 +132,6 @@ fn describe(input: &Input<'_>, late: &Overdue<'_>) -> String {
 fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> NextStep {
     let node = quoted(&late.request.node_name);
     let is_blocked_by = |reason: Reason| late.request.blockers.iter().any(|blocker| blocker == reason.as_str());
-    let mut runs = input.facts.maintenances.valid();
 
     if input.settings.mode == Mode::Observe {
         NextStep::required("Leave mode observe, or reboot it yourself", command!("maint reboot {node}"))
@@ -134,7 +139,7 @@ fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> Nex
         NextStep::required("To end its hold", command!("maint release {node}"))
     } else if is_blocked_by(Reason::Halted) {
         NextStep::required("To end the halt", command!("maint unhalt"))
-    } else if let Some(run) = runs.find(|run| run.phase == Phase::Held || !run.unrecovered.is_empty()) {
+    } else if let Some(run) = stopping_run(input) {
         let (name, accept) = (quoted(&run.metadata.name), accept_command(&run.metadata.name).code());
         let advice = format!("Fix what the run of {} waits for, or accept it with {accept}; see", run.node_name);
         NextStep::required(advice, command!("maint show {name}"))

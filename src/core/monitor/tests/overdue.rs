@@ -33,6 +33,13 @@ fn news(leader: &mut Leader, seconds: i64, runs: &[&Value]) -> String {
 }
 
 #[test]
+fn a_node_that_is_overdue_behind_a_held_run_is_a_reminder() {
+    let (mut leader, waiting, mut held) = (Leader::new(), request("worker2", 8), request("worker3", 0));
+    held["status"] = json!({"phase": "Held"});
+    assert_eq!(news(&mut leader, 0, &[&waiting, &held]), "worker2 is overdue for its reboot (reminder)");
+}
+
+#[test]
 fn an_overdue_node_is_reported_across_leaders_and_requests_until_it_reboots() {
     let (mut leader, mut first, second) = (Leader::new(), request("worker2", 6), request("worker2", 0));
     assert_eq!(news(&mut leader, 0, &[&first]), "");
