@@ -63,6 +63,10 @@ impl DowntimeTracker {
         let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
         let may_end = matches!(phase, Phase::Settling | Phase::BackingOut | Phase::Held)
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning));
+        // A pod's status has only its last crash, so only a list at the commit shows one from before the reboot.
+        let committed = status.committed_at.as_ref().and_then(Time::instant);
+        let is_list_due = self.listed.is_some_and(|(at, is_old)| is_old || Some(at) <= committed);
+
         for workload in &stored.workloads {
             let key = key(&workload.namespace, &workload.kind, &workload.name);
             let account = self.accounts.as_ref().and_then(|accounts| accounts.get(&key));
@@ -72,8 +76,7 @@ impl DowntimeTracker {
             if account.is_some_and(Account::is_database) {
                 continue;
             }
-            let is_rechecked = self.listed.is_some_and(|(_, is_old)| is_old)
-                && account.is_some_and(|account| account.record().is_affected());
+            let is_rechecked = is_list_due && account.is_some_and(|account| account.record().is_affected());
             if is_local(&workload.kind) {
                 sources.insert(SourceId::TargetPods);
             } else if may_end

@@ -378,6 +378,21 @@ fn other_pods_are_read_only_while_no_ready_pod_is_known_and_at_the_end() {
 }
 
 #[test]
+fn a_workload_that_was_down_is_read_once_more_at_the_commit() {
+    let mut measurement = Measurement::new(&["web"], &Facts::default());
+    let reads = |measurement: &Measurement| !measurement.tracker.sources(&measurement.maintenance).is_empty();
+    for event in [Read(1, vec![old("a")]), Read(3, vec![deleted(old("a"), 2)]), Read(6, vec![ready("b", 5)])] {
+        measurement.apply(event);
+    }
+    assert!(!reads(&measurement));
+
+    measurement.status().committed_at = Some(at(9).into());
+    assert!(reads(&measurement));
+    measurement.apply(Read(10, vec![ready("b", 5)]));
+    assert!(!reads(&measurement));
+}
+
+#[test]
 fn a_run_without_stored_figures_is_not_measured() {
     let mut measurement = Measurement::new(&["web"], &Facts::default());
     measurement.status().downtime = None;
