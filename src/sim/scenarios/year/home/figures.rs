@@ -159,5 +159,6 @@ fn headline(entry: &OutboxEntry) -> &str {
 }
 
 fn summary(entry: &OutboxEntry) -> String {
-    format!("({}) {}", entry.kind, entry.text.replace('\n', " | "))
+    let problems = entry.content.as_ref().map(|content| content.problems.as_slice()).unwrap_or_default();
+    format!("({}) {problems:?} {}", entry.kind, entry.text.replace('\n', " | "))
 }
