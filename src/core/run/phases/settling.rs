@@ -42,7 +42,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
         }
-        if run.is_past_deadline() && !retries_unknown(run, &findings) {
+        if run.is_past_deadline() && !repeats_check(run, &findings) {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
             run.blocker = Some(worst.into());
             return hold(Outcome::NotSettled, Severity::Critical, why);
@@ -63,14 +63,16 @@ pub fn step(run: &mut Run<'_>) -> Next {
     success::succeed(run)
 }
 
-/// One failed read at the deadline would become the cause of the hold, and alert the user as a further problem.
-fn retries_unknown(run: &Run<'_>, findings: &[Finding]) -> bool {
-    let is_unknown = |finding: &Finding| {
-        finding.status == Status::Unknown || finding.parts.iter().any(|part| part.status == Status::Unknown)
+/// One failed read or lost probe at the deadline would become the cause of the hold, and alert the user as a further problem.
+fn repeats_check(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let may_pass = |finding: &Finding| {
+        finding.gate == GateId::KubeletReachability
+            || finding.status == Status::Unknown
+            || finding.parts.iter().any(|part| part.status == Status::Unknown)
     };
     let deadline = run.status.deadline.as_ref().and_then(Time::instant);
     deadline.is_some_and(|deadline| run.input.now < after(deadline, RETRY_SECONDS))
-        && findings.iter().any(|finding| finding.blocks() && is_unknown(finding))
+        && findings.iter().any(|finding| finding.blocks() && may_pass(finding))
 }
 
 /// Whether the cluster is healthier than at any earlier point in this phase: fewer gates block, or Longhorn has rebuilt

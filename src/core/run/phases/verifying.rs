@@ -109,7 +109,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
         run.requeue_in_soak();
         return stay();
     }
-    incidents::record_servers(run);
+    incidents::record_servers(run)?;
     cordon::hold_if_node_on_hold(run, node, "verified")?;
     if run.waits_for_unhalt("verified") {
         return run.wait(POLL_SECONDS);

@@ -1,6 +1,8 @@
 //! Records API outages and failures of other nodes and API servers during a run. Each causes a notification and
 //! appears in the run's result, except for an expected outage that ends in time.
 
+use std::ops::ControlFlow::Continue;
+
 use jiff::Timestamp;
 
 use super::api_outage::{self, RunInFlight};
@@ -14,13 +16,16 @@ use crate::facts::Node;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
 use crate::notification::Notification;
-use crate::run::state::Run;
+use crate::run::state::{FAST_POLL_SECONDS, Run};
+use crate::run::transition::Flow;
 use crate::text::list;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
 /// How long the kubelet gets to report after an outage. Until it has, its Node shows the state from before the reboot.
 const REPORT_SECONDS: i64 = 60;
+/// How long another API server must keep failing to become an incident.
+const CONFIRM_SECONDS: i64 = 5;
 
 pub fn record(run: &mut Run<'_>, phase: Phase) {
     if let Some(outage) = run.input.outage.filter(|_| phase.is_in_flight()) {
@@ -129,15 +134,28 @@ fn is_of_server(incident: &Incident) -> bool {
 
 /// Records the other API servers that still fail once the target is verified. Earlier, a server can be briefly unready
 /// because the target's etcd member rejoins. A server on a node that is down is covered by that node's incident.
-pub fn record_servers(run: &mut Run<'_>) {
-    let facts = run.input.facts;
+///
+/// The step ends until a later probe confirms the failure, because one lost request must not wake the user.
+pub fn record_servers(run: &mut Run<'_>) -> Flow {
+    let (facts, now) = (run.input.facts, run.input.now);
+    let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| is_of_server(incident)).collect();
+    let mut new = Vec::new();
     for server in failed_servers(facts, run.node_name()) {
         let is_node_down =
             facts.nodes.valid().any(|node| server.node.as_ref() == Some(&node.metadata.name) && node.is_down());
-        let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| is_of_server(incident)).collect();
-        if is_node_down || known.len() >= MAX_INCIDENTS || known.iter().any(|incident| incident.node == server.name) {
-            continue;
+        if !is_node_down && known.iter().all(|incident| incident.node != server.name) {
+            new.push(server);
         }
+    }
+    new.truncate(MAX_INCIDENTS.saturating_sub(known.len()));
+
+    let since = run.status.blocked_since.take().and_then(|since| since.instant()).map_or(now, |since| since.min(now));
+    if !new.is_empty() && facts.api_servers.at() < Some(after(since, CONFIRM_SECONDS)) {
+        run.status.blocked_since = Some(Time::from(since));
+        return run.wait(FAST_POLL_SECONDS);
+    }
+
+    for server in new {
         run.status.incidents.push(Incident {
             kind: IncidentKind::ApiServerNotReady.to_string(),
             node: server.name.clone(),
@@ -148,6 +166,7 @@ pub fn record_servers(run: &mut Run<'_>) {
         run.warn(format!("{text} during the run"));
         notify_failure(run, IncidentKind::ApiServerNotReady, &text);
     }
+    Continue(())
 }
 
 fn end_server_incidents(run: &mut Run<'_>) {

@@ -170,3 +170,19 @@ fn a_node_failure_notifies_in_the_next_step() {
         "{incidents:?}"
     );
 }
+
+#[test]
+fn one_failed_probe_of_another_api_server_is_no_incident() {
+    use crate::api::Phase::{Uncordoning, Verifying};
+
+    for lasts in [false, true] {
+        let mut sim = Simulation::new(reboot());
+        sim.run_until(Verifying, 0);
+        sim.scene.cluster.server_down = true;
+        assert!((0..50).any(|_| sim.advance() && sim.status().blocked_since.is_some()), "{}", sim.describe());
+
+        sim.scene.cluster.server_down = lasts;
+        sim.run_until(Uncordoning, 0);
+        assert_eq!(sim.status().incidents.len(), usize::from(lasts), "{}", sim.describe());
+    }
+}
