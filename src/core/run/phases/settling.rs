@@ -1,14 +1,11 @@
 //! The Settling phase. A run ends only after the cluster has recovered and stayed healthy.
 
-use crate::api::{Finding, GateId, Moment, Outcome, Reason, Status, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Reason, Time, after};
 use crate::config::Severity;
 use crate::run::actions::kured::request;
 use crate::run::state::{POLL_SECONDS, Run};
 use crate::run::steps::{hooks, host, success, verification};
 use crate::run::transition::{Next, hold, stay};
-
-/// How long after the deadline a check without a result is repeated.
-const RETRY_SECONDS: i64 = 30;
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
@@ -42,7 +39,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
         }
-        if run.is_past_deadline() && !repeats_check(run, &findings) {
+        if verification::is_hold_due(run, &findings) {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());
             run.blocker = Some(worst.into());
             return hold(Outcome::NotSettled, Severity::Critical, why);
@@ -61,18 +58,6 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.warn(warning);
     }
     success::succeed(run)
-}
-
-/// One failed read or lost probe at the deadline would become the cause of the hold, and alert the user as a further problem.
-fn repeats_check(run: &Run<'_>, findings: &[Finding]) -> bool {
-    let may_pass = |finding: &Finding| {
-        finding.gate == GateId::KubeletReachability
-            || finding.status == Status::Unknown
-            || finding.parts.iter().any(|part| part.status == Status::Unknown)
-    };
-    let deadline = run.status.deadline.as_ref().and_then(Time::instant);
-    deadline.is_some_and(|deadline| run.input.now < after(deadline, RETRY_SECONDS))
-        && findings.iter().any(|finding| finding.blocks() && may_pass(finding))
 }
 
 /// Whether the cluster is healthier than at any earlier point in this phase: fewer gates block, or Longhorn has rebuilt

@@ -46,7 +46,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if !passes {
         run.status.healthy_sweeps = 0;
         run.status.last_sweep = None;
-        if run.is_past_deadline() {
+        if verification::is_hold_due(run, &findings) {
             return hold_for_failed_gate(run, &findings);
         }
         if findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::Host) {

@@ -3,11 +3,16 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::MatrixStatus;
-use crate::api::{Action, Author, Finding, GateId, Phase, Time};
+use crate::api::{Action, Author, Finding, GateId, Phase, Status, Time, after};
 use crate::facts::{Node, PodPhase};
 use crate::mutant;
 use crate::run::state::{OwnPod, Run};
 use crate::run::transition::{Flow, Next, enter};
+
+/// How long after the deadline a check without a result is repeated.
+const RETRY_SECONDS: i64 = 30;
+/// A path that has failed for longer before the deadline is not just a lost probe.
+const LOST_PROBE_SECONDS: i64 = 10;
 
 /// Records the node's return.
 pub fn record_return(run: &mut Run<'_>, node: &Node) {
@@ -69,6 +74,25 @@ pub fn all_pass(findings: &[Finding]) -> bool {
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
     blocking().next().is_none()
+}
+
+/// Whether the time for these findings, which are stored already, is over. One failed read or lost probe at the deadline
+/// is repeated, because it would become the cause of the hold, and alert the user as a further problem.
+pub fn is_hold_due(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let deadline = run.status.deadline.as_ref().and_then(Time::instant);
+    let Some(deadline) = deadline.filter(|deadline| run.input.now < after(*deadline, RETRY_SECONDS)) else {
+        return run.is_past_deadline();
+    };
+
+    let is_unknown = |finding: &Finding| {
+        finding.status == Status::Unknown || finding.parts.iter().any(|part| part.status == Status::Unknown)
+    };
+    let has_new_broken_path = run.status.findings.iter().any(|stored| {
+        let is_new = stored.since.as_ref().and_then(Time::instant) >= Some(after(deadline, -LOST_PROBE_SECONDS));
+        stored.gate == GateId::KubeletReachability.as_str() && stored.blocks() && is_new
+    });
+    let may_pass = has_new_broken_path || findings.iter().any(|finding| finding.blocks() && is_unknown(finding));
+    run.is_past_deadline() && !may_pass
 }
 
 /// Continues as if verification had passed.

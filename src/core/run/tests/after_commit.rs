@@ -422,3 +422,15 @@ fn a_shutdown_pauses_the_deadline_until_it_ends() {
         sim.run_until(Held, 0);
     }
 }
+
+#[test]
+fn a_failed_read_at_the_deadline_of_verification_is_repeated() {
+    let mut sim = Simulation::new(reboot());
+    sim.run_until(Verifying, 0);
+    sim.scene.cluster.unreadable.insert(crate::api::SourceId::TargetPods);
+    sim.scene.now = sim.status().deadline.and_then(|deadline| deadline.instant()).unwrap();
+
+    sim.advance();
+    assert_eq!(sim.phase(), Verifying, "{}", sim.describe());
+    sim.run_until(Held, 0);
+}
