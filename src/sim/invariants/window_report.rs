@@ -158,6 +158,11 @@ fn blocking_reasons(maintenance: &Value) -> impl Iterator<Item = &str> {
     list(maintenance, "/status/findings").iter().filter(blocks).map(|finding| object::text(finding, "/reason"))
 }
 
+fn stops_window(maintenance: &Value) -> bool {
+    let is_away = |entry: &Value| object::text(entry, "/reason") == "PodAwayFromData";
+    matches!(phase(maintenance), "Held" | "Failed") || list(maintenance, "/status/unrecovered").iter().any(is_away)
+}
+
 /// One report and the facts to check it against.
 struct Claims<'a> {
     report: &'a Value,
@@ -245,11 +250,7 @@ impl Claims<'_> {
         match object::text(entry, "/reason") {
             "OutsideWindow" => false,
             "WindowTooShort" if was_blocked_in_time => false,
-            "WindowStopped" => self
-                .truth
-                .runs
-                .values()
-                .any(|other| other.ever(|maintenance| matches!(phase(maintenance), "Held" | "Failed"))),
+            "WindowStopped" => self.truth.runs.values().any(|other| other.ever(stops_window)),
             // No gate blocked it at last. A request that was blocked in time cannot count as not evaluated.
             "" => !(was_blocked_in_time && object::text(entry, "/message").contains("did not evaluate")),
             reason => run
