@@ -9,6 +9,7 @@ use maint_core::facts::SOURCES;
 use maint_core::gates::GATES;
 use serde_json::json;
 
+use super::super::run::workload;
 use super::super::{Case, case};
 use super::{CheckOutput, check};
 use crate::harness::client::Client;
@@ -87,7 +88,7 @@ const ROWS: &[Row] = &[
         name: "check::services_forbidden",
         resource: "services",
         source: "services",
-        gates: &["coredns-replicas", "coredns-spread", "coredns-hpa"],
+        gates: &["coredns-replicas", "coredns-spread", "coredns-hpa", "workloads"],
     },
     Row {
         name: "check::deployments_forbidden",
@@ -200,8 +201,10 @@ fn expect_unread(output: &CheckOutput, row: &Row, value: &str) -> Result<()> {
     ensure!(unknown == row.gates, "unknown: {unknown:?}, expected {:?}", row.gates);
     for gate in row.gates {
         let finding = output.finding(gate)?;
+        // This gate reads the Services of all namespaces, which are a source of their own.
+        let own = if (*gate, row.source) == ("workloads", "services") { "load-balancers" } else { row.source };
         // The expected API servers are themselves derived from lists.
-        let reported = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
+        let reported = [own, "api-servers", "matrix", "static-pods"].iter().any(|source| {
             let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "a response" });
             finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown))
         });
@@ -258,6 +261,11 @@ pub(super) async fn account_without(cluster: &Cluster, group: &str, resource: &s
 }
 
 async fn forbidden(cluster: Arc<Cluster>, row: &'static Row) -> Result<()> {
+    if row.source == "services" {
+        // Gate `workloads` needs them only for a pod that would move, and CoreDNS may have none on the target.
+        workload(&cluster, 0).await?;
+    }
+
     let spec = SOURCES.iter().find(|spec| spec.id.as_str() == row.source).context("a source")?;
     let kubeconfig = account_without(&cluster, spec.group, row.resource).await?;
     expect_unread(&check(&cluster, &kubeconfig, &["worker2"]).await?, row, "forbidden")
