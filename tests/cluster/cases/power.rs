@@ -231,6 +231,8 @@ async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     cluster.restore_tunnel(1, "worker2")?;
     inject_each_fault(&cluster).await?;
     ensure!(verified_count(&cluster).await? == 0, "a node was verified before the cluster was healthy");
+    // Nor may it see the rest of the last fault, which was not accepted and would start another round.
+    maint.cli(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
     maint.start(REPLICAS[0], 1)?;
     maint.cli(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
     wait_all_verified(&cluster).await?;
