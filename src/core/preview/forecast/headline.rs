@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::{SignedDuration, Timestamp, Zoned};
 
 use super::{Expectation, NodeForecast, SAME_TIME_SECONDS};
 use crate::api::{POWER_OFF_SCOPE, Phase, Reason, Status, after};
@@ -177,8 +177,41 @@ fn name(window: &NightWindow, now: Timestamp) -> String {
     }
     let [from, to] = [starts_at, ends_at].map(|at| at.to_zoned(time_zone.rules().clone()));
     let day = SignedDuration::from_hours(24);
-    let is_tonight = starts_at.duration_since(now) < day && !DAYTIME.contains(&from.hour());
-    let from = from.strftime(if is_tonight { "Tonight %H:%M" } else { "%a %Y-%m-%d %H:%M" });
+    let from = from.strftime(if is_tonight(&from, now) { "Tonight %H:%M" } else { "%a %Y-%m-%d %H:%M" });
     let to = to.strftime(if ends_at.duration_since(*starts_at) < day { "-%H:%M %Z" } else { " to %a %H:%M %Z" });
     format!("{from}{to}")
+}
+
+/// Whether `start` is in today's night hours, or in tomorrow's early ones once today's have passed.
+fn is_tonight(start: &Zoned, now: Timestamp) -> bool {
+    let now = now.to_zoned(start.time_zone().clone());
+    if start.date() == now.date() {
+        return !DAYTIME.contains(&start.hour());
+    }
+
+    let is_tomorrow = now.date().tomorrow().is_ok_and(|tomorrow| start.date() == tomorrow);
+    is_tomorrow && start.hour() < DAYTIME.start && now.hour() >= DAYTIME.start
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_night_after_this_one_is_not_tonight() {
+        let at = |time: &str| format!("2026-12-{time}:00Z").parse::<Timestamp>().expect("a time");
+        for (now, start, expected) in [
+            ("01T12:00", "01T22:00", true),
+            ("01T12:00", "02T02:00", true),
+            ("01T23:00", "02T02:00", true),
+            ("02T01:00", "02T02:00", true),
+            ("02T02:30", "03T02:00", false),
+            ("01T22:30", "02T22:00", false),
+            ("01T09:00", "01T12:00", false),
+            ("01T12:00", "03T02:00", false),
+        ] {
+            let zoned = at(start).to_zoned(jiff::tz::TimeZone::UTC);
+            assert_eq!(is_tonight(&zoned, at(now)), expected, "{start} at {now}");
+        }
+    }
 }
