@@ -162,7 +162,8 @@ fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Optio
     match view.destination(entry) {
         Destination::OtherNode if super::node_content::fails_elsewhere(view, entry) => None,
         Destination::OtherNode => {
-            (has_room && view.workloads.replicas(entry.pod) == Some(1)).then_some(NoteKind::BrieflyDown)
+            let is_only_ready_pod = entry.pod.is_ready() && view.workloads.replicas(entry.pod) == Some(1);
+            (has_room && is_only_ready_pod).then_some(NoteKind::BrieflyDown)
         }
         Destination::SameNode => Some(NoteKind::WaitsForNode),
         Destination::NoNode => Some(NoteKind::MatchesNoNode),

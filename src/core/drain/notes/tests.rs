@@ -64,6 +64,18 @@ fn one_line_lists_the_workloads_of_each_effect() {
 }
 
 #[test]
+fn a_workload_that_is_down_already_is_not_briefly_down() {
+    for (ready, expected) in [("True", true), ("False", false)] {
+        let pod = pod_document("web-1", json!({"status": {"conditions": [{"type": "Ready", "status": ready}]}}));
+        let replica_sets = vec![workload("web", 1, expected.into())];
+        let cluster = Cluster { pods: vec![pod], replica_sets, ..Cluster::default() };
+        let text = plan(&Facts { nodes: facts(&[]).nodes, ..cluster.facts(now()) }).to_string();
+
+        assert_eq!(text.contains("briefly down"), expected, "{text}");
+    }
+}
+
+#[test]
 fn a_workload_is_down_if_it_loses_its_last_ready_pod() {
     let pod = |name: &str, over: Value| pod_document(name, over);
     let web = || pod("web-1", json!({}));
