@@ -50,7 +50,7 @@ pub struct RequestArgs {
     /// Skip the confirmation prompt (required without a terminal)
     #[arg(short, long)]
     pub yes: bool,
-    /// Show the verdict, the drain and the steps like `maint plan`, and request nothing
+    /// Show the verdict and what would be down like `maint plan`, and request nothing
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]

@@ -33,6 +33,22 @@ fn clear_node() {
 }
 
 #[test]
+fn a_gates_warning_about_the_node_is_in_the_plan_once() {
+    let container = "      name: coredns\n    nodeName: worker2";
+    let large = "      name: coredns\n      resources: {requests: {memory: 900Gi}}\n    nodeName: worker2";
+    let (_folder, path) = edited_dump("pods.yaml", container, large);
+    let check: Value =
+        serde_json::from_str(&maint(&["check", "worker2", "--from", &path, "-o", "json"]).stdout).expect("JSON");
+    let findings = check["nodes"][0]["findings"].as_array().expect("findings");
+    let warning = findings.iter().find(|finding| finding["reason"] == "NoRoomElsewhere").expect("a warning");
+
+    for options in [&[][..], &["-v"]] {
+        let run = maint(&[&["plan", "worker2", "--from", &path], options].concat());
+        assert_eq!(run.stdout.matches(warning["message"].as_str().expect("a message")).count(), 1, "{run}");
+    }
+}
+
+#[test]
 fn the_downtime_is_unknown_without_the_workloads() {
     let (_folder, path) = copied_dump();
     fs::remove_file(path.join("replicasets.yaml")).expect("removed");

@@ -30,7 +30,7 @@ pub use short::{plan as short_plan, warnings};
 pub use text::{order, plan};
 
 const NO_ACTION: &str = "no action can reboot it";
-/// The most workloads that the order of the nodes names for each length of downtime.
+/// The most workloads that the order of the nodes names in a terminal, for each length of downtime.
 const MAX_DOWN_IN_ORDER: usize = 2;
 
 /// Fields shared by [`PlanReport`] and [`PlanOrderReport`].
@@ -153,6 +153,9 @@ pub struct GatesReport {
     /// The warnings about harm that outlasts the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lasting_effects: Vec<String>,
+    /// The other warnings about this node, one for each reason.
+    #[serde(skip)]
+    pub risks: Vec<String>,
     /// The command that shows all findings.
     pub command: Command,
 }
@@ -200,6 +203,7 @@ impl PlanReport {
             not_applicable: findings.iter().filter(|finding| finding.status == Status::NotApplicable).count(),
             warnings,
             lasting_effects: lasting_effects(&findings),
+            risks: effects::risks(&findings, matches!(drain, Some(Drain::Planned(_)))),
             stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
             command,
         };
@@ -374,10 +378,11 @@ impl PlanOrderEntry {
                 DrainSummary { pods: 0, waves: 0, never: 0, estimate_seconds: None, message: unknown.clone() }
             }
         });
+        let limit = short::in_terminal(MAX_DOWN_IN_ORDER);
         Self {
             lacks_action: lacks_action(&preview),
             drains_in_time: matches!(&preview.drain, Some(Drain::Planned(plan)) if drains_in_time(plan)),
-            downtime: effects::downtime_lines(preview.downtime.as_deref().unwrap_or_default(), |_| MAX_DOWN_IN_ORDER),
+            downtime: effects::downtime_lines(preview.downtime.as_deref().unwrap_or_default(), |_| limit),
             node: preview.node,
             verdict: preview.verdict,
             message,

@@ -296,7 +296,8 @@ macro_rules! reason_table {
         DisruptionBudgetPermanent: Target, No, Protected, [],
             "more replicas, or a PodDisruptionBudget that allows one eviction";
         /// A PodDisruptionBudget currently allows no eviction.
-        DisruptionBudgetExhausted: Target, Perhaps, Protected, [], "more Ready pods under the PodDisruptionBudget";
+        DisruptionBudgetExhausted: Target, Perhaps, Protected, [InDrainPlan],
+            "more Ready pods under the PodDisruptionBudget";
         /// Several pods of a StatefulSet without a budget can run only on the target.
         StatefulSetPinned: Target, No, Protected, [], "the pods on different nodes, or a drain rule with force";
         /// The last Ready replica of a workload is on the target, and its other replicas are failing.
@@ -349,13 +350,14 @@ macro_rules! reason_table {
         /// A pod should be skipped, but kured's own drain would evict it.
         PodSkippedWithKured: Target, No, Exemptible, [], "the pod not to be skipped, or an action other than kured";
         /// A pod can run only on this node.
-        PodPinnedToNode: Target, No, Exemptible, [], "another node that the pod can run on";
+        PodPinnedToNode: Target, No, Exemptible, [InDrainPlan], "another node that the pod can run on";
         /// A pod can return to the cordoned node after its eviction.
-        PodReturnsToNode: Target, No, Exemptible, [], "the pod to respect the cordon";
+        PodReturnsToNode: Target, No, Exemptible, [InDrainPlan], "the pod to respect the cordon";
         /// maint's own pod can run only on this node, and could not be replaced during the run.
         OwnPodCannotRestart: Target, No, Exemptible, [], "a single replica of maint that tolerates the cordon";
         /// A pod's grace period is longer than the drain timeout.
-        GraceTooLong: Target, No, Exemptible, [], "a shorter grace period, or a longer drain_timeout_seconds";
+        GraceTooLong: Target, No, Exemptible, [InDrainPlan],
+            "a shorter grace period, or a longer drain_timeout_seconds";
         /// The node or one of its pods serves a volume to other pods.
         VolumeServerOnTarget: Target, No, Exemptible, [],
             "the volume's server and its clients to run on different nodes";
@@ -364,7 +366,7 @@ macro_rules! reason_table {
         /// A Job that should not be interrupted is running on the node.
         JobRunningOnTarget: Target, Yes, Exemptible, [], "the Job to finish";
         /// All backends of a webhook that fails closed are on the node.
-        WebhookOnlyOnTarget: Target, No, Exemptible, [], "a ready webhook backend on another node";
+        WebhookOnlyOnTarget: Target, No, Exemptible, [InDrainPlan], "a ready webhook backend on another node";
         /// All Ready pods of an identity provider are on the node.
         IdentityProviderOnlyOnTarget: Target, No, Exemptible, [], "a Ready replica of the provider on another node";
         /// A pod is still on the drained node.
@@ -398,7 +400,7 @@ macro_rules! reason_table {
         DatabasePrimaryCannotMove: Target, Perhaps, Protected, [NeedsAnotherNode],
             "a ready replica on another schedulable node, or no PodDisruptionBudget on the primary";
         /// The primary of a PostgreSQL cluster is still on the drained node.
-        DatabasePrimaryOnTarget: Target, Perhaps, Protected, [], "a switchover to another node";
+        DatabasePrimaryOnTarget: Target, Perhaps, Protected, [InDrainPlan], "a switchover to another node";
         /// A PostgreSQL cluster is unavailable while the node is down.
         DatabaseGoesDown: Target, No, Exemptible, [], "an instance on another node";
         /// The CloudNativePG operator or its plugin has no Ready pod, and the target has a PostgreSQL instance.
@@ -564,6 +566,8 @@ pub enum Property {
     /// As a warning before a run, it is about harm that outlasts the run, or a check that was not made.
     /// Even the short `check` and `plan` print it, and so do `init` and every confirmation.
     OutlastsRun,
+    /// The plan of the drain describes the same effect, so `plan` does not repeat the warning.
+    InDrainPlan,
     /// A part of the cluster is down, so a notification needs the user now, even if maint has left nothing behind.
     Outage,
     /// It holds many requests at once and says nothing about one node, so a request keeps its place in the queue.

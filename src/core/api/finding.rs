@@ -193,8 +193,8 @@ pub struct Finding {
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
     /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments, those
-    /// with [`Property::OutlastsRun`], the blocks at `verify`, and in a small cluster those at `start` that may need a
-    /// user. It is not stored.
+    /// with [`Property::OutlastsRun`], the blocks at `verify`, and at `start` the warnings about the target and, in a
+    /// small cluster, what may need a user. It is not stored.
     #[serde(skip)]
     pub parts: Vec<FindingPart>,
 }
@@ -207,8 +207,12 @@ impl Finding {
 
     /// The warnings about harm that outlasts a run. The message only counts them if the gate has a worse problem.
     pub fn lasting_effects(&self) -> impl Iterator<Item = &FindingPart> + Clone {
-        let warns = |part: &&FindingPart| part.status.min(self.status) == Status::Warn;
-        self.parts.iter().filter(warns).filter(|part| part.reason.has(Property::OutlastsRun))
+        self.warnings().filter(|part| part.reason.has(Property::OutlastsRun))
+    }
+
+    /// The parts that only warn.
+    pub fn warnings(&self) -> impl Iterator<Item = &FindingPart> + Clone {
+        self.parts.iter().filter(|part| part.status.min(self.status) == Status::Warn)
     }
 
     /// The maximum number of evidence entries per finding. Further entries are only counted.

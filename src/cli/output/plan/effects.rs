@@ -1,5 +1,6 @@
 //! What a run does to the workloads: what is down and for how long, what stays, and what is at risk.
 
+use maint_core::api::{Extent, Finding, Property, Reason};
 use maint_core::drain::{DownUntil, DrainPlan, ExpectedDowntime, Note, NoteKind};
 use maint_core::text::list;
 
@@ -45,6 +46,25 @@ pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
         }
     }
     [labeled("stays", stays), labeled("at risk", risks)].concat()
+}
+
+/// What the gates warn of on this node, unless the plan says it elsewhere. Each reason has one line.
+pub(super) fn risks(findings: &[Finding], has_drain_plan: bool) -> Vec<String> {
+    let is_said =
+        |reason: Reason| reason.has(Property::OutlastsRun) || (has_drain_plan && reason.has(Property::InDrainPlan));
+    let mut parts: Vec<_> = findings.iter().flat_map(Finding::warnings).collect();
+    parts.retain(|part| part.reason.extent() == Extent::Target && !is_said(part.reason));
+    parts.sort_by_key(|part| part.reason);
+
+    let mut lines = Vec::new();
+    for same_reason in parts.chunk_by(|a, b| a.reason == b.reason) {
+        match same_reason {
+            [] => {}
+            [only] => lines.push(only.message.clone()),
+            [first, others @ ..] => lines.push(format!("{}; and {} more", first.message, others.len())),
+        }
+    }
+    lines
 }
 
 /// One row for each line, of which the first has the label.

@@ -3,12 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use maint_core::api::Status;
 use maint_core::drain::{DrainPlan, NoteKind};
 use maint_core::preview::Drain;
 use maint_core::text::{count, list, sanitize};
 
-use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, indented, overview};
+use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, indented, overview, push_gate_warnings};
 use super::{PlanReport, effects};
 use crate::cli::output::text::push;
 use crate::cli::output::{brief, closed_window};
@@ -71,7 +70,7 @@ pub fn warnings(report: &PlanReport, style: Style) -> String {
 }
 
 /// The limit of a list. A pipe gets every entry.
-fn in_terminal(limit: usize) -> usize {
+pub(super) fn in_terminal(limit: usize) -> usize {
     if terminal::folds() { limit } else { usize::MAX }
 }
 
@@ -80,9 +79,7 @@ fn drain_of(report: &PlanReport) -> Option<&DrainPlan> {
 }
 
 fn push_warnings(text: &mut String, report: &PlanReport, style: Style) {
-    for effect in &report.gates.lasting_effects {
-        push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
-    }
+    push_gate_warnings(text, report, style);
     for warning in drain_of(report).into_iter().flat_map(DrainPlan::warning_texts) {
         indented(text, &warning);
     }
@@ -130,9 +127,10 @@ fn evicts(drain: Option<&Drain>) -> Option<String> {
     let mut namespaces = Vec::from_iter(namespaces);
     namespaces.sort_by_key(|(_, pods)| Reverse(*pods));
     let names = list(namespaces.iter().map(|(name, pods)| format!("{name} ({pods})")), MAX_LISTED);
+    let place = if namespaces.len() > MAX_LISTED { format!("{} namespaces: {names}", namespaces.len()) } else { names };
     let surges = match pods().filter(|pod| pod.surge).count() {
         0 => String::new(),
         surges => format!("; a replacement starts first for {surges}"),
     };
-    (plan.planned() > 0).then(|| format!("{} from {names}{surges}", count(plan.planned(), "pod")))
+    (plan.planned() > 0).then(|| format!("{} from {place}{surges}", count(plan.planned(), "pod")))
 }

@@ -277,8 +277,12 @@ fn gates(text: &mut String, report: &PlanReport, style: Style) {
     for finding in &gates.stopping {
         push_finding(text, finding, style, evaluated_at(report, finding));
     }
-    for effect in &gates.lasting_effects {
-        push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(effect)));
+    push_gate_warnings(text, report, style);
+}
+
+pub(super) fn push_gate_warnings(text: &mut String, report: &PlanReport, style: Style) {
+    for warning in report.gates.lasting_effects.iter().chain(&report.gates.risks) {
+        push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(warning)));
     }
 }
 

@@ -193,7 +193,8 @@ fn finding(case: &Case, gate: GateId) -> Finding {
 /// What happens to the pod, and what gate `workloads` says about harm that outlasts the run.
 fn outcome(case: &Case) -> String {
     let verb = if view(case).kept().next().is_some() { "stays" } else { "leaves" };
-    let parts = finding(case, GateId::Workloads).parts;
+    let mut parts = finding(case, GateId::Workloads).parts;
+    parts.retain(|part| part.status != crate::api::Status::Warn || part.reason.has(crate::api::Property::OutlastsRun));
     parts.first().map_or_else(|| verb.to_owned(), |part| format!("{verb}, {} {}", part.status, part.reason))
 }
 

@@ -8,7 +8,8 @@ use jiff::Timestamp;
 use super::accepted;
 use super::problem::Problem;
 use crate::api::{
-    Evidence, Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SelfResolving, SourceId, Status,
+    Evidence, Extent, Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SelfResolving, SourceId,
+    Status,
 };
 use crate::drain::{is_only_node, is_small_cluster};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
@@ -221,8 +222,10 @@ impl<'a> Draft<'a> {
         let lists_blocks =
             self.input.moment == Moment::Start && is_small_cluster(self.input.facts, self.input.settings);
         let is_part = |problem: &&Problem| {
+            let warns_of_target = problem.status == Status::Warn && problem.reason.extent() == Extent::Target;
             self.input.moment == Moment::Settle
                 || (self.input.moment == Moment::Verify && problem.status == Status::Block)
+                || (self.input.moment == Moment::Start && warns_of_target)
                 || problem.reason.has(Property::OutlastsRun)
                 || (lists_blocks
                     && problem.status >= Status::Unknown

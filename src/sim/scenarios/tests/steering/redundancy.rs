@@ -136,7 +136,8 @@ impl Site {
 
 fn newly_blocked(before: &[Preview], after: &[Preview]) -> Vec<(String, bool)> {
     let warnings = before.iter().flat_map(|plan| &plan.findings).filter(|finding| finding.status == Status::Warn);
-    let announced: Vec<_> = warnings.flat_map(|finding| &finding.parts).map(|part| part.reason).collect();
+    let announced: Vec<_> =
+        warnings.flat_map(maint_core::api::Finding::lasting_effects).map(|part| part.reason).collect();
     let judge = |plan: &Preview| {
         let blocking = plan.findings.iter().filter(|finding| finding.blocks());
         let reasons: Vec<_> = blocking.map(|finding| finding.reason).collect();
