@@ -93,6 +93,7 @@ fn an_everyday_word_leads_to_its_guide() {
         ("slack", "notifications"),
         ("pre-pull", "drain"),
         ("vacation", "symptoms"),
+        ("power off", "power-off"),
         ("power off cluster", "power-off"),
         ("pods pending after power on", "symptoms"),
         ("node stuck cordoned", "symptoms"),
@@ -109,6 +110,8 @@ fn an_everyday_word_leads_to_its_guide() {
         assert!(!text.contains("BackupRunning"), "{text}");
     }
     assert!(search("pause").contains("`maint help halt`"));
+    assert!(search("pause").contains("maint skip n2"), "a title is no answer without text");
+    assert!(search("upgrade").starts_with("# Upgrade\n"));
     assert!(search("uninstall").starts_with("# Uninstall\n"));
     assert_eq!(maint(&["explain", "upgrade", "k3s"]).stdout, search("upgrade k3s"));
 }

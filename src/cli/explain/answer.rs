@@ -27,7 +27,8 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
         && let Some(nearest) = UnknownName::new("name", phrase, known).nearest
     {
         let is_cut_short = nearest.strip_prefix(phrase).is_some_and(|rest| rest.len() <= MAX_MISSING_LETTERS);
-        if is_cut_short || !has_hit {
+        let is_heading = found.first().is_some_and(|best| best.heading.eq_ignore_ascii_case(phrase));
+        if (is_cut_short && !is_heading) || !has_hit {
             return Err(nearest);
         }
     }
@@ -39,7 +40,7 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
 
     let (mut parts, mut others) = (Vec::new(), Vec::new());
     if let Some((best, rest)) = found.split_first() {
-        parts.extend([format!("# {}", best.heading), best.body.clone(), format!("From {}.", best.path)]);
+        parts.extend([format!("# {}", best.heading), text_of(best, &sections), format!("From {}.", best.path)]);
         // The text below a title only introduces its guide.
         if best.is_title {
             others.extend(headings_of(best.path, &sections));
@@ -55,6 +56,17 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
     parts.extend(help.map(|help| format!("For the subcommand, see {help}.")));
     parts.retain(|part| !part.is_empty());
     Ok(parts.join("\n\n") + "\n")
+}
+
+/// The text below the heading. If another heading follows at once, it is the first section below that has text.
+fn text_of(best: &Section, sections: &[Section]) -> String {
+    if !best.body.is_empty() {
+        return best.body.clone();
+    }
+
+    let mut below = sections.iter().skip_while(|section| !std::ptr::eq(*section, best));
+    let first = below.find(|section| section.path == best.path && !section.body.is_empty());
+    first.map(|section| format!("## {}\n\n{}", section.heading, section.body)).unwrap_or_default()
 }
 
 /// The headings of a guide, without its title.

@@ -86,8 +86,10 @@ pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'
     for section in sections {
         let (mut heading, body) = (both_ways(section.heading), both_ways(&section.body));
         // The name of a guide's file often has a synonym of its title.
+        let file = words(section.path.trim_end_matches(".md").rsplit('/').next().unwrap_or_default());
+        let names_file = section.is_title && file == phrase;
         if section.is_title {
-            heading.extend(words(section.path.rsplit('/').next().unwrap_or_default()));
+            heading.extend(file);
         }
 
         let in_heading = subject.iter().filter(|word| heading.contains(word)).count();
@@ -99,7 +101,8 @@ pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'
         let is_exact = count(&phrase, section.heading) > 0;
         let is_whole_guide = section.is_title && in_heading == subject.len();
         let uses = body.iter().filter(|word| subject.contains(word)).count();
-        let by_heading = (words(section.heading) == phrase, in_heading + anywhere, is_exact, is_whole_guide);
+        let by_heading =
+            (words(section.heading) == phrase, names_file, in_heading + anywhere, is_exact, is_whole_guide);
         let rank = (by_heading, count(&phrase, &section.body), uses);
         found.push((Reverse(rank), section));
     }
