@@ -122,7 +122,7 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
     section(text, "runs", &["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
 
     let measured = status.runs.iter().filter_map(|run| Some((&run.node, run.dns.as_ref()?)));
-    let shown = measured.filter(|(_, dns)| !terminal::folds() || dns.had_outage() || dns.min_ready.is_none());
+    let shown = measured.filter(|(_, dns)| !terminal::folds() || dns.is_notable());
     let rows = shown.map(|(node, dns)| vec![sanitize(node), dns::summary(dns)]);
     section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
     let rows = status.downtime.as_ref().map(downtime::rows).unwrap_or_default();

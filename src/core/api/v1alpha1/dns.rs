@@ -55,6 +55,11 @@ impl DnsStatus {
     pub fn had_outage(&self) -> bool {
         self.min_ready == Some(0)
     }
+
+    /// Whether even a short result mentions DNS: it had an outage, or was never read.
+    pub fn is_notable(&self) -> bool {
+        self.had_outage() || self.min_ready.is_none()
+    }
 }
 
 /// A short summary for messages.

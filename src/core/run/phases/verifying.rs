@@ -127,5 +127,6 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
     let has_excused = run.status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty());
     let excused = if has_excused { "; the other paths do not count against this node" } else { "" };
-    enter(Phase::Uncordoning, format!("verified; {WORKING_PATHS}: {matrix}{excused}"))
+    let paths = if matrix.is_empty() { String::new() } else { format!("; {WORKING_PATHS}: {matrix}{excused}") };
+    enter(Phase::Uncordoning, format!("verified{paths}"))
 }

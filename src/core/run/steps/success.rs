@@ -52,7 +52,7 @@ fn summary(run: &Run<'_>) -> String {
     parts.extend(kubelet_change(status));
 
     parts.push(format!("{} evicted", count(status.drain.as_ref().map_or(0, |drain| drain.evicted), "pod")));
-    parts.extend(status.dns.iter().filter(|dns| dns.had_outage()).map(ToString::to_string));
+    parts.extend(status.dns.iter().filter(|dns| dns.is_notable()).map(ToString::to_string));
     parts.extend(status.reported_downtime().and_then(DowntimeStatus::summary));
     parts.extend(workloads::failing_before(status));
     parts.join(", ")
