@@ -13,7 +13,7 @@ use crate::api::stored_text::{self, REMINDER};
 use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::command::{Command, plain};
-use crate::config::{Settings, Severity, Zone};
+use crate::config::{Settings, Severity};
 use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
@@ -211,12 +211,6 @@ pub(crate) fn first_reminder_seconds(entry: &OutboxEntry, settings: &Settings) -
 pub(crate) fn is_reminder_due(last: &OutboxEntry, since: Timestamp, first: i64, now: Timestamp) -> bool {
     let Some(sent) = last.created_at.instant() else { return first > 0 };
     first > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(first))
-}
-
-/// A time for a message, in the zone of the first window.
-pub(crate) fn local_time(at: Timestamp, settings: &Settings) -> String {
-    let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
-    crate::windows::local(at, &zone)
 }
 
 /// When a run left Pending. A long timeline loses that entry, but the outbox retains the first notification.

@@ -21,6 +21,7 @@ use super::WindowsReport;
 use super::header::Header;
 use super::lock::LockEntryReport;
 use crate::cli::forecast::without_starts;
+use crate::cli::terminal::local_time;
 pub use overview::{Explained, Note, Overview, Row};
 pub use text::status;
 use tonight::{Boots, LastReboot};
@@ -249,7 +250,7 @@ fn hold(node: &Node, now: Timestamp) -> Option<String> {
     match node.hold(now) {
         Restriction::None | Restriction::Expired(_) => None,
         Restriction::Active(hold) => {
-            let until = hold.until.map(|until| format!(" until {until}")).unwrap_or_default();
+            let until = hold.until.map(|until| format!(" until {}", local_time::full(until))).unwrap_or_default();
             Some(format!("{}{until}: {}", hold.author(), hold.reason))
         }
         Restriction::Unreadable { .. } => Some("unreadable, treated as on hold".to_owned()),

@@ -134,7 +134,7 @@ fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
 impl View {
     /// Builds the page for a snapshot, or for the reason why there is none. Times are in the zone of the first window.
     pub fn new(snapshot: Result<&Snapshot, &str>, settings: &Settings, now: Timestamp) -> Self {
-        let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+        let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
         let now = snapshot.map_or(now, Snapshot::now);
         let mut overview = snapshot.ok().map(|read| Overview::of(&read.status, MAX_ITEMS));
         let explained = overview.as_mut().map(|overview| std::mem::take(&mut overview.explained)).unwrap_or_default();

@@ -13,8 +13,8 @@ static ZONE: OnceLock<Zone> = OnceLock::new();
 
 /// Records the zone for the later output of a subcommand.
 pub fn use_zone_of(settings: &Settings) {
-    if let Some(window) = settings.windows.first() {
-        ZONE.get_or_init(|| window.zone.clone());
+    if let Some(zone) = settings.zone() {
+        ZONE.get_or_init(|| zone.clone());
     }
 }
 

@@ -112,12 +112,12 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     mutant!(IgnoresHalt => return);
     let end = halt.until.map_or_else(
         || format!("until {}", input.facts.unhalt_command(input.settings).code()),
-        |until| format!("until {until}"),
+        |until| format!("until {}", input.settings.local_time(until)),
     );
     let message = format!(
         "{} halted maint at {} {end}: {}; {}",
         halt.author(),
-        halt.since,
+        input.settings.local_time(halt.since),
         halt.reason,
         consequence(input.moment)
     );
@@ -141,7 +141,7 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
         return;
     }
     let release = format!("until {}", code!("maint release {}", input.target));
-    let end = hold.until.map_or(release, |until| format!("until {until}"));
+    let end = hold.until.map_or(release, |until| format!("until {}", input.settings.local_time(until)));
     let message = format!(
         "{} put node {} on hold {end}: {}; {}",
         hold.author(),

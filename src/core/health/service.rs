@@ -23,7 +23,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     if let Ok(Restriction::Active(halt)) = input.facts.user_halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
         let next = NextStep::optional("To continue", command!("maint unhalt"));
-        let until = halt.until.map(|until| format!("until {until}")).unwrap_or_default();
+        let until = halt.until.map(|until| format!("until {}", input.settings.local_time(until))).unwrap_or_default();
         problems.push(
             Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
         );
@@ -64,7 +64,7 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
         // Only the leader notices that the policy is gone.
         None if no_leader(input).is_some() => (
             format!(
-                "SHUT DOWN by {author}, but unconfirmed without a leader: applications run if you removed the policy"
+                "SHUTDOWN UNCONFIRMED without a leader, begun by {author}: applications run if you removed the policy"
             ),
             NextStep::required("After the power-on, or to end the shutdown", start),
         ),

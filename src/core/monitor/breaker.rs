@@ -6,7 +6,7 @@ use super::reports::{self, Update};
 use crate::api::{MessageKind, Reason, ReportKind, Verdict};
 use crate::command;
 use crate::config::Severity;
-use crate::notification::{Notification, local_time};
+use crate::notification::Notification;
 use crate::scheduling::breaker::{self, Breaker, Reset};
 
 /// The write to `maint-state` and the update of the report, if any.
@@ -40,7 +40,7 @@ fn opened(input: &Input<'_>, state: &Breaker) -> Update {
         reports::name_after(&mut update, ReportKind::Breaker, at, input);
     }
     let runs = state.failed_runs.iter().map(|run| {
-        format!("{run} on {}: {}", local_time(run.at, input.settings), command!("maint show {}", run.maintenance))
+        format!("{run} on {}: {}", input.settings.local_time(run.at), command!("maint show {}", run.maintenance))
     });
     blocks(input, update, Verdict::Blocked, state.cause(), warning("the circuit breaker is open").lines(runs))
 }

@@ -8,7 +8,7 @@ use crate::api::{
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Restriction;
-use crate::notification::{Notification, local_time};
+use crate::notification::Notification;
 use crate::text::duration;
 
 /// The update of the halt's report, if the halt has started, changed or ended.
@@ -50,7 +50,7 @@ fn started(input: &Input<'_>, halt: &Result<Halt, UnreadableDocument>) -> Option
     let halted = Notification::new(MessageKind::Halt, Severity::Warning, "maintenance is halted")
         .line(cause)
         .line("no run starts, and runs in flight are paused")
-        .lines(until.map(|until| format!("the halt expires {}", local_time(until, input.settings))))
+        .lines(until.map(|until| format!("the halt expires {}", input.settings.local_time(until))))
         .needs_action(halt.is_err())
         .next_step(NextStep::optional("To continue", command!("maint unhalt")));
     reports::queue(&mut update, halted, input);

@@ -88,7 +88,7 @@ impl Run<'_> {
         };
         let state = if self.strategy() == Strategy::Drain { "cordoned and drained" } else { "cordoned" };
         let deadline = self.status.deadline.clone().unwrap_or_default();
-        let until = deadline.instant().map(|at| notification::local_time(at, self.input.settings));
+        let until = deadline.instant().map(|at| self.input.settings.local_time(at));
         let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
             .line(format!("{node} is {state}, and all gates passed"))
             .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))

@@ -1,8 +1,8 @@
 //! The schedule: everything that determines when an unattended run may start.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
-use crate::config::{Blackout, Settings, Window};
+use crate::config::{Blackout, Settings, Window, Zone};
 use crate::mutant;
 
 /// The windows, the blackouts that close them, and the time that a run needs.
@@ -15,6 +15,16 @@ pub struct Schedule<'a> {
 }
 
 impl Settings {
+    /// The zone in which users read times: that of the first window.
+    pub fn zone(&self) -> Option<&Zone> {
+        self.windows.first().map(|window| &window.zone)
+    }
+
+    /// A time for a message, in that zone or else in UTC.
+    pub(crate) fn local_time(&self, at: Timestamp) -> String {
+        super::local(at, self.zone().unwrap_or(&Zone::UTC))
+    }
+
     /// The schedule with all configured windows.
     pub fn schedule(&self) -> Schedule<'_> {
         let expected = SignedDuration::from_secs(self.expected_duration_seconds);

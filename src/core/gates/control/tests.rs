@@ -60,7 +60,7 @@ fn halts() -> Table {
             .passes("not halted"),
         when("halted").cluster(|w| w.set(ConfigMaps, &[halt(&halt_document().to_string())])).blocks(
             Halted,
-            "anna (self-reported name) halted maint at 2026-11-29T23:00:00Z until `maint unhalt`: new \
+            "anna (self-reported name) halted maint at Sun 2026-11-29 23:00 UTC until `maint unhalt`: new \
                  switch; ",
         ),
         when("halted until later")
@@ -68,7 +68,7 @@ fn halts() -> Table {
                 let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(-1)}).to_string();
                 w.set(ConfigMaps, &[halt(&text)]);
             })
-            .blocks(Halted, "until 2026-11-30T01:00:01Z: x"),
+            .blocks(Halted, "until Mon 2026-11-30 01:00:01 UTC: x"),
         when("expires this second")
             .cluster(|w| {
                 let text = json!({"by": "anna", "reason": "x", "since": ago(7_200), "until": ago(0)}).to_string();
@@ -141,7 +141,7 @@ fn holds() -> Table {
         ),
         when("held until later")
             .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(-60)}).to_string()))
-            .blocks(NodeOnHold, "anna (self-reported name) put node worker2 on hold until 2026-11-30T01:01:00Z: x"),
+            .blocks(NodeOnHold, "anna (self-reported name) put node worker2 on hold until Mon 2026-11-30 01:01 UTC: x"),
         when("expired")
             .cluster(|w| hold(w, &json!({"by": "anna", "reason": "x", "until": ago(1)}).to_string()))
             .passes("not on hold"),

@@ -12,7 +12,9 @@ pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<
     let (node, state, until) = match fleet.canary(pool, occurrence, input.now) {
         CanaryNode::Passed | CanaryNode::Next => return check_soak(input, draft, fleet, pool),
         CanaryNode::Running(node) => (node, "has not been verified yet".to_owned(), None),
-        CanaryNode::Soaking(node, until) => (node, format!("is soaking until {until}"), Some(until)),
+        CanaryNode::Soaking(node, until) => {
+            (node, format!("is soaking until {}", input.settings.local_time(until)), Some(until))
+        }
         CanaryNode::Down(node) => (node, "is no longer Ready".to_owned(), None),
     };
     // Other gates report the state of the target itself.

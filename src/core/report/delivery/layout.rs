@@ -27,7 +27,7 @@ impl Origin {
     /// The origin of a service with these settings.
     pub fn of(settings: &Settings) -> Self {
         let name = settings.cluster_name.as_deref().filter(|name| !name.trim().is_empty());
-        let zone = settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+        let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
         Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), namespace: settings.namespace.clone(), zone }
     }
 }

@@ -82,7 +82,7 @@ fn of_wait(request: &Skipped, input: &WindowInput<'_>, earlier: &[MaintenanceRep
 
 /// The receivers that have got a quiet report in this calendar week.
 fn served_this_week(input: &WindowInput<'_>, earlier: &[MaintenanceReport]) -> BTreeSet<String> {
-    let zone = input.settings.windows.first().map_or(Zone::UTC, |window| window.zone.clone());
+    let zone = input.settings.zone().cloned().unwrap_or(Zone::UTC);
     let week = |at: Timestamp| {
         let date = at.to_zoned(zone.rules().clone()).date().iso_week_date();
         (date.year(), date.week())

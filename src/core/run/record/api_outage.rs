@@ -12,7 +12,7 @@ use crate::config::{Settings, Severity};
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
 use crate::mutant;
-use crate::notification::{self, Notification, local_time};
+use crate::notification::{self, Notification};
 use crate::text::duration;
 
 /// Whether the gates predicted at the start that the API goes down with the node.
@@ -140,7 +140,7 @@ impl OutageNotices {
         let RunInFlight { node, phase, expects_outage, .. } = &self.run;
         let late = self
             .away("the Kubernetes API is not back in time", outage, settings)
-            .line(format!("it was due by {}; the run was last seen in phase {phase}", local_time(deadline, settings)));
+            .line(format!("it was due by {}; the run was last seen in phase {phase}", settings.local_time(deadline)));
         // A standby's view can be older than the end of the drain.
         if !expects_outage || !matches!(phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held) {
             return late.next_step(check_control_plane());
@@ -151,7 +151,7 @@ impl OutageNotices {
     }
 
     fn away(&self, what: &str, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {
-        let (replica, since) = (outage.replica, local_time(self.since, settings));
+        let (replica, since) = (outage.replica, settings.local_time(self.since));
         Notification::new(MessageKind::Incident, Severity::Critical, format!("{}: {what}", self.run.node))
             .line(format!("every request of replica {replica} for its Lease has failed since {since}"))
             .line("the run continues when a replica reaches the API again")

@@ -9,7 +9,6 @@ use crate::command;
 use crate::config::{Mode, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Node, Restriction};
 use crate::kured::backoff::{Attempt, Backoff};
-use crate::notification::local_time;
 use crate::scheduling::start::Starts;
 use crate::scheduling::{failures, fleet};
 use crate::text::quoted;
@@ -142,7 +141,7 @@ pub fn describe_next_attempt(starts: &Starts<'_>, node: &Node) -> String {
     let start = starts.of_node(name, now, is_blocked, backoff);
     match start.at {
         Some(at) if at <= now => "the next attempt can start at once".to_owned(),
-        Some(at) => format!("the next attempt is not before {}", local_time(at, settings)),
+        Some(at) => format!("the next attempt is not before {}", settings.local_time(at)),
         None => format!("no run starts automatically: {}", start.why_never.unwrap_or_default()),
     }
 }

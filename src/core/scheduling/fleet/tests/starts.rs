@@ -451,7 +451,7 @@ fn the_canary_is_first_and_every_node_soaks() {
                 CANARY,
                 "a2, the canary node of pool workers, has not been verified yet",
             ),
-            ("it soaks", PACED, |w| succeeded(w, &["a2"], 599), CANARY, "is soaking until 2026-11-30T01:00:01Z"),
+            ("it soaks", PACED, |w| succeeded(w, &["a2"], 599), CANARY, "is soaking until Mon 2026-11-30 01:00:01 UTC"),
             ("it has soaked", PACED, |w| succeeded(w, &["a2"], 600), PASSED, ""),
             (
                 "it failed while it soaked",
