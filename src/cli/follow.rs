@@ -300,7 +300,7 @@ fn held_hints(maintenance: &Maintenance, name: &str) -> String {
     }
     let resume = if maint_core::run::can_retry(maintenance) { "retry the action" } else { "continue" };
     format!(
-        "see: {}; {resume}: {}; uncordon without verification: {}\n",
+        "see: {}; {resume}: {}; end the run without verification: {}\n",
         command!("maint show {name}"),
         command!("maint resume {name}"),
         command!("maint cancel {name} --accept")

@@ -134,7 +134,7 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
         Remedy::Other => (HELD, Reason::ClusterShutDown, "remove the cause, and they start on their nodes"),
     };
     let next = match remedy {
-        Remedy::Bind => NextStep::required("To start them on their nodes", command!("maint start")),
+        Remedy::Bind => NextStep::required("To start those whose nodes can take them", command!("maint start")),
         _ => NextStep::optional("To release them, also without their data", command!("maint start")),
     };
     let others = match input.facts.shutdown_policy.known() {
