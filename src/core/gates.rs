@@ -68,7 +68,7 @@ pub(crate) use support::{accepted, clocks, nodes, other_pods, parallel, reading}
 pub(crate) use upgrades::{resembles_helm_job, resembles_upgrade_job};
 pub(crate) use window::MAX_RUNS_PER_NODE;
 pub use workloads::daemon_sets_of;
-pub(crate) use workloads::{bystanders, pulls, recovery};
+pub(crate) use workloads::{bystanders, earlier_runs, pulls, recovery};
 
 /// The definition of a gate.
 pub struct GateSpec {

@@ -138,14 +138,14 @@ impl AwayFromData {
     }
 
     /// The command that brings the pod back. It also removes a cordon that nothing else will remove.
-    pub fn remedy(&self, facts: &Facts, now: Timestamp) -> NextStep {
+    pub fn remedy(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> NextStep {
         let name = &self.data_node;
         let node = facts.nodes.named(name).filter(|node| node.is_ready());
         let cordon = node.and_then(|node| Cordon::of(node, facts, &NodeLocks::of(facts, now), now));
         let uncordons = cordon.as_ref().is_some_and(|cordon| cordon.remedy == CordonRemedy::Uncordon);
         let waits = node.is_none() || (cordon.is_some() && !uncordons);
 
-        let pin = self.pin(facts);
+        let pin = self.pin(facts, settings);
         let how = match (pin.is_some(), waits) {
             (true, false) => format!("pin it to {name}"),
             (true, true) => format!("pin it to {name}, where it starts once that node is Ready and uncordoned"),
@@ -162,12 +162,12 @@ impl AwayFromData {
         NextStep::required(format!("{purpose}, {how}"), command)
     }
 
-    fn pin(&self, facts: &Facts) -> Option<Command> {
+    fn pin(&self, facts: &Facts, settings: &Settings) -> Option<Command> {
         if !self.can_be_pinned {
             return None;
         }
         let WorkloadName { kind, namespace, name } = &self.workload;
-        let mut commands = vec![pin_to_node(kind, namespace, name, &self.data_node, facts)?.command];
+        let mut commands = vec![pin_to_node(kind, namespace, name, &self.data_node, facts, settings)?.command];
 
         let controller = self.pod.controller.as_ref()?;
         if controller.kind == "StatefulSet" {

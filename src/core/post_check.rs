@@ -46,7 +46,6 @@ pub(crate) use checks::SHOWN;
 pub(crate) use containers::{PodStatuses, running as running_containers};
 pub(crate) use host_data::pods_away_from_data;
 pub(crate) use pods::with_bare_pods;
-pub(crate) use record::stored as stored_record;
 pub(crate) use statuses::unready_longhorn;
 pub use unclean::Damage;
 pub use wait::{Next, Wait};

@@ -137,6 +137,9 @@ pub struct Shutdown {
     /// By node, the databases whose primary can only start there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pinned_databases: BTreeMap<String, Vec<String>>,
+    /// The pods of the workloads that were still away from their data when it began, as an earlier shutdown has recorded them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moved_earlier: Vec<super::StoppedPod>,
     /// Whether the policy has been created. From then on, its removal ends the shutdown.
     #[serde(default)]
     pub has_policy: bool,

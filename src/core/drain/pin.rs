@@ -5,6 +5,7 @@ use serde_json::json;
 use super::node_content::node_selector;
 use crate::api::Fix;
 use crate::command;
+use crate::config::Settings;
 use crate::facts::Facts;
 use crate::text::quoted;
 
@@ -12,16 +13,23 @@ use crate::text::quoted;
 ///
 /// It suits only a workload that has no pod with data on another node. One that is away from its data is pinned to
 /// the node with that data instead, so that no two messages contradict each other.
-pub fn pin_to_node(kind: &str, namespace: &str, name: &str, node: &str, facts: &Facts) -> Option<Fix> {
+pub fn pin_to_node(
+    kind: &str,
+    namespace: &str,
+    name: &str,
+    node: &str,
+    facts: &Facts,
+    settings: &Settings,
+) -> Option<Fix> {
     let resource = match kind {
         "Deployment" => "deployment",
         "StatefulSet" => "statefulset",
         _ => return None,
     };
 
-    let node = match facts.left_data(&format!("{kind} {namespace}/{name}")) {
-        Some((run, away)) if away.pod_nodes.values().any(|other| *other != run.node_name) => return None,
-        Some((run, _)) => &run.node_name,
+    let left = facts.left_data(&format!("{kind} {namespace}/{name}"), settings);
+    let node = match &left {
+        Some(left) => left.only_node()?,
         None => node,
     };
 

@@ -95,13 +95,13 @@ fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
     if view.workloads.replicas(pod)? > most {
         return None;
     }
-    pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts)
+    pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts, view.settings)
 }
 
 /// Pins one member of a StatefulSet through a volume of its own. The API lets a volume get a node affinity if it has none.
 fn pin_volume(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
     let (kind, workload) = workload_of(pod)?;
-    if view.facts.left_data(&format!("{kind} {}/{workload}", pod.metadata.namespace)).is_some() {
+    if view.facts.left_data(&format!("{kind} {}/{workload}", pod.metadata.namespace), view.settings).is_some() {
         // This may be the node without the data.
         return None;
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Facts, Fields, Malformed, Metadata, Reboot, Request, TriState};
+use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
 use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, WorkloadStatus};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
@@ -107,15 +107,6 @@ pub struct Unrecovered {
     pub is_away_from_data: bool,
     /// `podNodes` of its entry in `status.workloads`.
     pub pod_nodes: BTreeMap<String, String>,
-}
-
-impl Facts {
-    /// The run on whose node a workload has left its data, while it is away. `object` is `Kind namespace/name`.
-    pub fn left_data(&self, object: &str) -> Option<(&MaintenanceSummary, &Unrecovered)> {
-        let entries = self.maintenances.valid().flat_map(|run| run.unrecovered.iter().map(move |entry| (run, entry)));
-        let away = entries.filter(|(_, entry)| entry.is_away_from_data && entry.object == object);
-        away.min_by_key(|(run, _)| run.started_at)
-    }
 }
 
 /// Reads the name and the count of a workload that had several Ready pods.

@@ -1,7 +1,7 @@
 //! Compares the pods that a shutdown has recorded with those that exist now.
 
 use super::{Facts, Pod};
-use crate::api::{Document as _, StoppedPod, StoppedPods, WorkloadName, names};
+use crate::api::{Document as _, Shutdown, StoppedPod, StoppedPods, WorkingRecord, WorkloadName, names};
 use crate::config::Settings;
 use crate::text::hash;
 
@@ -23,6 +23,19 @@ impl Facts {
         let text = self.config_map(settings, names::CONTROL_CONFIG_MAP)?.data.get(names::CONTROL_STOPPED_PODS_KEY)?;
         let since = self.shutdown(settings).document()?.since;
         StoppedPods::parse(text).ok().filter(|record| record.since == since)
+    }
+
+    /// The service's record of the workloads that work. One that cannot be parsed is replaced by the next.
+    pub fn working_record(&self, settings: &Settings) -> Option<WorkingRecord> {
+        let text = self.config_map(settings, names::STATE_CONFIG_MAP)?.data.get(names::STATE_WORKING_KEY)?;
+        WorkingRecord::parse(text).ok()
+    }
+
+    /// The last shutdown, unless the service has recorded the workloads since. It does so only after a post-check has
+    /// passed or was accepted.
+    pub fn unverified_shutdown(&self, settings: &Settings) -> Option<Shutdown> {
+        let shutdown = self.shutdown(settings).document()?.clone();
+        self.working_record(settings).is_none_or(|record| !record.follows(shutdown.since)).then_some(shutdown)
     }
 }
 

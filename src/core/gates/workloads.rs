@@ -48,7 +48,7 @@
 
 pub(crate) mod bystanders;
 mod capacity;
-mod earlier_runs;
+pub(crate) mod earlier_runs;
 mod impact;
 mod left_running;
 mod members;

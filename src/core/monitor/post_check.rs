@@ -310,7 +310,7 @@ fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, check: &mut Chec
     check.told.extend(new);
 
     let headline = format!("{} since the shutdown", away_headline(away).unwrap_or_default());
-    let described = away.iter().map(|one| (one.to_string(), one.remedy(input.facts, input.now)));
+    let described = away.iter().map(|one| (one.to_string(), one.remedy(input.facts, input.settings, input.now)));
     reports::queue(update, host_data::alert(MessageKind::PostCheck, headline, described.collect()), input);
 }
 

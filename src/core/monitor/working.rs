@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use super::Input;
 use crate::api::{Containers, SourceId, WorkingPods, WorkingRecord, after};
 use crate::gates::other_pods::is_small_cluster;
-use crate::post_check::{WORKLOAD_SOURCES, running_containers, sample_workloads, stored_record};
+use crate::post_check::{WORKLOAD_SOURCES, running_containers, sample_workloads};
 
 /// The time between two samples.
 const SAMPLE_SECONDS: i64 = 300;
@@ -44,7 +44,7 @@ impl Samples {
             return None;
         }
 
-        let stored = stored_record(facts, settings);
+        let stored = facts.working_record(settings);
         let due = self.due.get_or_insert(now);
         if let Some(sample) = sample_workloads(facts, settings, now).filter(|_| now >= *due).map(|one| one.working) {
             *due = after(now, SAMPLE_SECONDS);

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use super::boot::earlier_boot_seen;
-use super::record;
 use crate::api::Containers;
 use crate::config::Settings;
 use crate::facts::{Facts, Node, Pod};
@@ -38,9 +37,8 @@ pub(crate) struct PodStatuses<'a> {
 
 impl<'a> PodStatuses<'a> {
     pub(crate) fn of(facts: &'a Facts, settings: &Settings) -> Self {
-        let of_service = record::stored(facts, settings).and_then(|one| Some((one.boots, one.containers?)));
-        let of_shutdown =
-            record::unverified_shutdown(facts, settings).and_then(|one| Some((one.boots, one.containers?)));
+        let of_service = facts.working_record(settings).and_then(|one| Some((one.boots, one.containers?)));
+        let of_shutdown = facts.unverified_shutdown(settings).and_then(|one| Some((one.boots, one.containers?)));
         Self { facts, records: of_service.into_iter().chain(of_shutdown).collect() }
     }
 

@@ -1,28 +1,29 @@
-//! Finds the pods that have started away from their host data after a shutdown.
+//! Finds the pods that have started away from their host data after a shutdown, and reports those of runs too.
 
 use std::collections::BTreeSet;
 
-use super::{checks, record};
-use crate::api::{Evidence, NextStep, Reason, StoppedPods, WorkloadName};
+use super::checks;
+use crate::api::{Evidence, NextStep, Reason, StoppedPod, WorkloadName};
 use crate::config::Settings;
 use crate::drain::data_paths;
 use crate::facts::{Facts, Pod};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Draft, GateInput, Problem, earlier_runs};
 use crate::host_data::{AwayFromData, Comparison, Place};
 
 /// The record of the last shutdown applies until a post-check has passed or was accepted.
 pub(crate) fn pods_away_from_data(facts: &Facts, settings: &Settings) -> Vec<AwayFromData> {
-    let Some(record) = record::unverified_shutdown(facts, settings).and(facts.stopped_pods(settings)) else {
-        return Vec::new();
-    };
-
-    let with_data = record.pods.iter().filter(|stopped| !stopped.data_paths.is_empty());
-    let workloads: BTreeSet<&WorkloadName> = with_data.map(|stopped| &stopped.workload).collect();
+    let record = facts.stopped_with_data(settings);
+    let workloads: BTreeSet<&WorkloadName> = record.iter().map(|stopped| &stopped.workload).collect();
     workloads.into_iter().flat_map(|workload| of_workload(workload, &record, facts, settings)).collect()
 }
 
-fn of_workload(workload: &WorkloadName, record: &StoppedPods, facts: &Facts, settings: &Settings) -> Vec<AwayFromData> {
-    let stopped = || record.pods.iter().filter(|stopped| stopped.workload == *workload);
+fn of_workload(
+    workload: &WorkloadName,
+    record: &[StoppedPod],
+    facts: &Facts,
+    settings: &Settings,
+) -> Vec<AwayFromData> {
+    let stopped = || record.iter().filter(|stopped| stopped.workload == *workload);
     let places: Vec<Place<'_>> = stopped().map(|one| Place { pod: &one.name, node: &one.node }).collect();
     let pods: Vec<&Pod> = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.belongs_to(workload)).collect();
 
@@ -42,11 +43,15 @@ fn may_use_host_path(pod: &Pod, facts: &Facts) -> bool {
 
 pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {
     for away in pods_away_from_data(input.facts, input.settings) {
-        let NextStep { advice, command, .. } = away.remedy(input.facts, input.now);
+        let NextStep { advice, command, .. } = away.remedy(input.facts, input.settings, input.now);
         let message = format!("{away}. What it has written since is on {}. {advice}: {}", away.node(), command.code());
 
         let object = format!("Pod {}", away.pod.metadata.full_name());
         let evidence = Evidence::new(object, "spec.nodeName", away.node(), &away.data_node);
         draft.push(Problem::new(checks::severity(input), Reason::PodAwayFromData, message, evidence));
+    }
+
+    for (run, entry) in input.facts.moved_by_runs() {
+        draft.push(earlier_runs::problem(checks::severity(input), run, entry));
     }
 }

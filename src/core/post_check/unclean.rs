@@ -8,7 +8,7 @@ use std::ops::Range;
 use jiff::Timestamp;
 
 use super::boot::{BootTimes, exit_by_node};
-use super::{PassResult, PostCheckInput, SHOWN, checks, onset, record};
+use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
 use crate::api::{CheckStatus, Evidence, Reason, after};
 use crate::config::Settings;
 use crate::facts::cnpg::Cluster;
@@ -67,7 +67,7 @@ impl Damage {
     /// The primaries that have changed since the service's record from before the boot of one of these nodes, unless that is
     /// cordoned. A node that was off for minutes has lost the pods that would show that it was not drained.
     pub(crate) fn after_boots_of(nodes: &[&String], facts: &Facts, settings: &Settings) -> Self {
-        let Some(record) = record::stored(facts, settings) else { return Self::default() };
+        let Some(record) = facts.working_record(settings) else { return Self::default() };
         let is_unclean = |node: &Node| !node.unschedulable && record.has_other_boot(&node.metadata.name, &node.boot_id);
         if !nodes.iter().filter_map(|name| facts.nodes.named(name)).any(is_unclean) {
             return Self::default();
@@ -154,7 +154,7 @@ impl UncleanBoot {
 /// The recent unclean boots of the checked nodes.
 fn unclean_boots(input: &GateInput<'_>) -> Vec<UncleanBoot> {
     let GateInput { facts, settings, now, .. } = *input;
-    let (times, record, shutdown) = (BootTimes::of(facts), record::stored(facts, settings), facts.shutdown(settings));
+    let (times, record, shutdown) = (BootTimes::of(facts), facts.working_record(settings), facts.shutdown(settings));
 
     let unclean = |node: &Node| {
         let name = &node.metadata.name;

@@ -80,7 +80,8 @@ fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
         node: pod.node_name.clone()?,
         template: pod.template_digest(),
         needs_node: !dependencies.is_empty(),
-        data_paths: dependencies.data_paths,
+        // Its data is not on this node, and the run follows it until it is back.
+        data_paths: if facts.is_moved_by_run(pod) { Vec::new() } else { dependencies.data_paths },
         is_on_share: !host_paths.is_empty() && host_paths.iter().all(|path| facts.is_on_share(path, pod)),
         host_paths,
     })

@@ -1,5 +1,6 @@
 //! Tests of the plan and of the decisions that the simulator's cluster does not reach.
 
+mod moved;
 mod plan;
 mod policy;
 mod procedure;

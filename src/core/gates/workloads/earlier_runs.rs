@@ -1,6 +1,7 @@
 //! Keeps a run from starting while another has left a workload down, or away from its data.
 
 use crate::api::{Evidence, Reason, SourceId, Status, accept_command};
+use crate::facts::{MaintenanceSummary, Unrecovered};
 use crate::gates::support::reading::installed;
 use crate::gates::{Draft, GateInput, Problem};
 
@@ -13,16 +14,21 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
             && input.facts.nodes.named(input.target).is_some_and(|node| node.unschedulable);
         let status = if continues_work { Status::Warn } else { Status::Block };
         for entry in &run.unrecovered {
-            let accept = accept_command(&run.metadata.name).code();
-            let (reason, needs) = match (entry.is_away_from_data, run.is_finished()) {
-                (true, true) => (Reason::PodAwayFromData, format!("{}. To accept the move: {accept}", entry.needs)),
-                (true, false) => (Reason::PodAwayFromData, entry.needs.clone()),
-                (false, _) => (Reason::WorkloadNotRecovered, format!("the workload's recovery, or {accept}")),
-            };
-
-            let message = format!("since the run of {}, {}", run.node_name, entry.message);
-            let evidence = Evidence::new(&entry.object, "recovered", "false", "true");
-            draft.push(Problem::new(status, reason, message, evidence).since(run.ended()).needs(needs));
+            draft.push(problem(status, run, entry));
         }
     }
+}
+
+/// The problem of a workload that this run has left.
+pub(crate) fn problem(status: Status, run: &MaintenanceSummary, entry: &Unrecovered) -> Problem {
+    let accept = accept_command(&run.metadata.name).code();
+    let (reason, needs) = match (entry.is_away_from_data, run.is_finished()) {
+        (true, true) => (Reason::PodAwayFromData, format!("{}. To accept the move: {accept}", entry.needs)),
+        (true, false) => (Reason::PodAwayFromData, entry.needs.clone()),
+        (false, _) => (Reason::WorkloadNotRecovered, format!("the workload's recovery, or {accept}")),
+    };
+
+    let message = format!("since the run of {}, {}", run.node_name, entry.message);
+    let evidence = Evidence::new(&entry.object, "recovered", "false", "true");
+    Problem::new(status, reason, message, evidence).since(run.ended()).needs(needs)
 }

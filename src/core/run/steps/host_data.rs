@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::v1alpha1::{MaintenanceStatus, OutboxEntry, Regression, Remedy, WorkloadStatus};
 use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Time, WorkloadName};
-use crate::config::Severity;
+use crate::config::{Settings, Severity};
 use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
 use crate::gates::recovery::{self, Workload};
@@ -51,15 +51,15 @@ pub fn record_nodes(run: &mut Run<'_>) {
         // This is decided once. A node that joins or boots during the run is not known to mount the share.
         workload.data_is_shared = !has_data && (workload.data_is_shared || workload.pod_nodes.is_empty());
         if has_data || has_device {
-            workload.pod_nodes = pod_nodes(workload, facts);
+            workload.pod_nodes = pod_nodes(workload, facts, run.input.settings);
         }
     }
 }
 
-fn pod_nodes(workload: &WorkloadStatus, facts: &Facts) -> BTreeMap<String, String> {
-    // A pod that is away already has its data where the earlier run found it.
-    if let Some((_, earlier)) = facts.left_data(&workload.to_string()) {
-        return earlier.pod_nodes.clone();
+fn pod_nodes(workload: &WorkloadStatus, facts: &Facts, settings: &Settings) -> BTreeMap<String, String> {
+    // A pod that is away already has its data where the earlier run or the shutdown found it.
+    if let Some(left) = facts.left_data(&workload.to_string(), settings) {
+        return left.pod_nodes;
     }
 
     let pods = recovery::live_pods(workload, facts);
@@ -195,7 +195,7 @@ fn paths(pod: &Pod, recorded: &WorkloadStatus, facts: &Facts) -> Vec<String> {
 }
 
 fn away_entry(run: &Run<'_>, recorded: &WorkloadStatus, away: &AwayFromData) -> Regression {
-    let step = away.remedy(run.input.facts, run.input.now);
+    let step = away.remedy(run.input.facts, run.input.settings, run.input.now);
     let needs = format!("its return. {}: {}", step.advice, step.command.code());
     let remedy = Remedy { command: step.command.line().to_owned(), advice: step.advice };
     Regression { remedy: Some(remedy), ..entry(recorded, away.to_string(), needs) }

@@ -301,7 +301,9 @@ fn the_next_run_is_blocked_and_a_second_move_gets_no_second_advice() {
     advance_for(&mut sim, 20);
     let blocks = sim.status().findings.iter().any(|one| one.blocks() && one.reason.as_str() == "PodAwayFromData");
     assert!(sim.phase() == Pending && blocks, "{}", sim.describe());
-    let fix = crate::drain::pin_to_node("Deployment", "shop", "web", "worker2", &sim.scene.facts()).unwrap();
+    let fix =
+        crate::drain::pin_to_node("Deployment", "shop", "web", "worker2", &sim.scene.facts(), &sim.scene.settings)
+            .unwrap();
     assert!(fix.command.line().contains("worker1"));
 
     sim.scene.settings.gates.insert(GateId::Workloads, Policy::Warn);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::api::{POWER_OFF_SCOPE, Phase, Shutdown, after};
+use crate::api::{POWER_OFF_SCOPE, Phase, Shutdown, StoppedPod, after};
 use crate::config::Settings;
 use crate::drain::is_pinned;
 use crate::facts::{Facts, Node, Restriction, cnpg};
-use crate::post_check::{running_containers, sample_workloads};
+use crate::post_check::{pods_away_from_data, running_containers, sample_workloads};
 use crate::shutdown::order::is_primary;
 
 /// A shutdown that follows an unfinished one keeps what that knew of the pods that it has stopped.
@@ -48,6 +48,7 @@ pub(super) fn new(
         crashing,
         containers: running_containers(facts),
         pinned_databases,
+        moved_earlier: moved_earlier(earlier.active(), facts, settings),
         has_policy: false,
         heartbeat: Some(now),
         has_finished: false,
@@ -55,6 +56,18 @@ pub(super) fn new(
         is_starting: false,
         has_ended: false,
     }
+}
+
+/// The new record of the pods replaces the only one that says where the data of a moved pod is. An `active` shutdown may
+/// have stopped that pod already.
+fn moved_earlier(active: Option<&Shutdown>, facts: &Facts, settings: &Settings) -> Vec<StoppedPod> {
+    let away = pods_away_from_data(facts, settings);
+    let mut moved = facts.stopped_with_data(settings);
+    moved.retain(|stopped| {
+        away.iter().any(|one| one.workload == stopped.workload)
+            || active.is_some_and(|shutdown| shutdown.moved_earlier.contains(stopped))
+    });
+    moved
 }
 
 /// The document with the boots and the containers of now. A node can reboot while the command runs, as that of a run does.

@@ -16,8 +16,11 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let deletion = DeletionCheck::new(facts, settings);
     let rejected = stopped.iter().filter_map(|pod| Some(format!("{} {}", name_of(pod), deletion.rejection(pod)?)));
 
-    let away =
-        pods_away_from_data(facts, settings).into_iter().map(|away| format!("{away}; the start will leave it there"));
+    let moved = pods_away_from_data(facts, settings);
+    let away = moved.iter().map(ToString::to_string).chain(facts.moved_by_runs().map(|(_, one)| one.message.clone()));
+    let away = away.map(|away| format!("{away}; the start will leave it there"));
+    let is_away =
+        |pod: &Pod| facts.is_moved_by_run(pod) || moved.iter().any(|one| one.pod.metadata.uid == pod.metadata.uid);
 
     let lost = stopped.iter().filter(|pod| keeps_state(pod)).filter_map(|pod| {
         let volumes = Some(lost_volumes(pod)).filter(|volumes| !volumes.is_empty())?;
@@ -25,7 +28,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
         Some(format!("StatefulSet {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
     });
 
-    let (unreturned, returned) = dependencies(stopped, facts, settings);
+    let (unreturned, returned) = dependencies(stopped, is_away, facts, settings);
     let mut seen = BTreeSet::new();
     let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
@@ -58,11 +61,16 @@ fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl It
 }
 
 /// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
-fn dependencies(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> (Vec<String>, Vec<Warning>) {
+fn dependencies(
+    stopped: &[&Pod],
+    is_away: impl Fn(&Pod) -> bool,
+    facts: &Facts,
+    settings: &Settings,
+) -> (Vec<String>, Vec<Warning>) {
     let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
     let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
 
-    for pod in stopped.iter().filter(|pod| !Treatment::of(pod, &settings.drain).accepts_move) {
+    for pod in stopped.iter().filter(|pod| !is_away(pod) && !Treatment::of(pod, &settings.drain).accepts_move) {
         let dependencies = NodeDependencies::of(pod, facts);
         let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
         let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
