@@ -41,7 +41,7 @@ const MAX_NAMES: usize = 5;
 pub enum Step {
     /// Stores the document, and the record of the pods if there is one. The write is guarded by the resourceVersion of
     /// `maint-control`, which is `None` if that does not exist.
-    Record(Shutdown, Option<StoppedPods>, Option<String>),
+    Record(Box<Shutdown>, Option<StoppedPods>, Option<String>),
     /// Cancels these runs.
     Cancel(Vec<String>),
     /// Creates or updates the policy.
@@ -269,7 +269,7 @@ impl Procedure {
         if now.duration_since(self.heartbeat).as_secs().abs() >= Shutdown::HEARTBEAT_SECONDS {
             self.heartbeat = now;
             let alive = Shutdown { heartbeat: Some(now), has_finished: false, ..shutdown };
-            return Err(Box::new(Step::Record(alive, None, control_version(facts, settings))));
+            return Err(Box::new(Step::Record(Box::new(alive), None, control_version(facts, settings))));
         }
 
         let stored = facts.stopped_pods(settings).unwrap_or_else(|| record::empty(shutdown.since));
@@ -282,7 +282,7 @@ impl Procedure {
         let record = record::extended(&stored, plan.pods(), facts);
         if record != stored {
             "recording where the pods run".clone_into(&mut self.progress);
-            return Err(Box::new(Step::Record(shutdown, Some(record), control_version(facts, settings))));
+            return Err(Box::new(Step::Record(Box::new(shutdown), Some(record), control_version(facts, settings))));
         }
         Ok((shutdown, record))
     }
@@ -314,7 +314,7 @@ impl Procedure {
                 let is_continued = earlier.is_set() && facts.shutdown_policy.known().is_some();
                 let record = facts.stopped_pods(settings).filter(|_| is_continued);
                 let record = record.map(|record| record::continued(record, shutdown.since, facts, settings));
-                Step::Record(shutdown, record, control_version(facts, settings))
+                Step::Record(Box::new(shutdown), record, control_version(facts, settings))
             }
         };
         Err(Box::new(step))
@@ -350,7 +350,7 @@ impl Procedure {
             // The node of a run has rebooted by now.
             Some(_) if !shutdown.has_policy => {
                 let shutdown = Shutdown { has_policy: true, ..document::current(shutdown, facts, settings) };
-                Step::Record(shutdown, None, control_version(facts, settings))
+                Step::Record(Box::new(shutdown), None, control_version(facts, settings))
             }
             Some(sent) if matches!(self.phase, CommandPhase::Stopping(_)) => Step::Extend(sent.extended(&rules)?),
             Some(sent) => {
@@ -445,7 +445,7 @@ impl Procedure {
             return step;
         }
         (self.was_stopped, self.last_records) = (false, self.last_records + 1);
-        Step::Record(current, None, control_version(facts, settings))
+        Step::Record(Box::new(current), None, control_version(facts, settings))
     }
 
     /// Gives the service the right for the replacements that have appeared. Without that right the nodes can still be switched
