@@ -18,8 +18,12 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let status = report.status.clone().unwrap_or_default();
     let check = status.check.unwrap_or_default();
+    let is_shutdown = report.spec.kind == ReportKind::Shutdown.as_str();
     let (severity, word) = match verdict_of(report) {
         None => (Status::Warn, "RUNNING"),
+        // A shutdown's verdict says only whether it lasts, not whether it has succeeded or the cluster is healthy.
+        Some(Verdict::Blocked) if is_shutdown => (Status::Warn, "ACTIVE"),
+        Some(Verdict::Clear) if is_shutdown => (Status::Pass, "ENDED"),
         Some(Verdict::Clear) => (Status::Pass, "CLEAR"),
         Some(Verdict::Unknown) => (Status::Unknown, "UNKNOWN"),
         Some(Verdict::Blocked) => (Status::Block, "BLOCKED"),

@@ -233,6 +233,18 @@ mod tests {
     }
 
     #[test]
+    fn a_shutdown_is_active_or_has_ended() {
+        for (verdict, word) in [("blocked", "ACTIVE "), ("clear", "ENDED "), ("unknown", "UNKNOWN ")] {
+            let mut report = report();
+            report.spec.kind = maint_core::api::ReportKind::Shutdown.as_str().into();
+            report.status = Some(MaintenanceReportStatus { verdict: verdict.into(), ..Default::default() });
+
+            let text = report_text(&report, Style::PLAIN, at("06:00:00"));
+            assert!(text.starts_with(word), "{text}");
+        }
+    }
+
+    #[test]
     fn report_without_status_is_being_generated() {
         let mut report = report();
         report.status = None;
