@@ -66,7 +66,11 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
             format!(
                 "SHUTDOWN UNCONFIRMED without a leader, begun by {author}: applications run if you removed the policy"
             ),
-            NextStep::required("After the power-on, or to end the shutdown", start),
+            NextStep::optional(
+                "After a power-on, wait a few minutes: the service starts them when it is back. To end the shutdown \
+                 without it, and without an examination of the disks",
+                start,
+            ),
         ),
         // Another shutdown would cancel the start that the service is waiting for.
         Some(warning) if is_powered_on => (

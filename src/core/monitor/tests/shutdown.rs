@@ -168,8 +168,12 @@ fn a_start_without_a_node_needs_the_user() {
 
 /// What `maint status` says of the shutdown.
 fn status_of(leader: &mut Leader) -> crate::health::Problem {
+    status_with(leader, &Observation::NotQueried)
+}
+
+fn status_with(leader: &mut Leader, lease: &Observation<crate::facts::Lease>) -> crate::health::Problem {
     let case = leader.world.case();
-    let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
+    let (facts, settings) = (&case.facts, &case.settings);
     let input =
         HealthInput { facts, lease, maintenances: &[], reports: &leader.reports, errors: &[], settings, now: now() };
     assess(&input).problems.into_iter().find(|one| one.kind == ProblemKind::ShutDown).unwrap()
@@ -206,6 +210,17 @@ fn only_a_stored_success_is_called_shut_down() {
         assert_eq!(problem.next.to_string().contains("maint shutdown"), warning.is_some(), "{problem:?}");
         assert!(!problem.details.concat().contains("kubectl"), "{problem:?}");
     }
+}
+
+/// No replica leads for a while after each power-on, and `maint start` would skip the examination of the disks.
+#[test]
+fn a_missing_leader_is_no_request_to_start() {
+    let mut leader = shut_down(&Value::Null);
+    change_document(&mut leader, &json!({"heartbeat": now(), "hasFinished": true}));
+
+    let problem = status_with(&mut leader, &Observation::Absent { at: now() });
+    assert!(problem.summary.contains("without a leader") && !problem.next.required, "{problem:?}");
+    assert!(problem.next.advice.contains("wait") && problem.next.advice.contains("disks"), "{problem:?}");
 }
 
 #[test]
