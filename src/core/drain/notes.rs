@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::classify::{Disposition, StayReason, describe_losses};
 use super::database::commits_wait_until;
 use super::destination::Destination;
-use super::loss::{is_scratch, loses_data};
+use super::loss::{is_scratch, lost_volumes};
 use super::view::{DrainView, PodEntry};
 use super::webhooks::lost_webhooks;
 use crate::facts::cnpg::Database;
@@ -36,7 +36,7 @@ crate::api::names! {
         CommitsWait = "commits-wait",
         /// All backends of these fail-closed webhooks are on the node.
         Webhook = "webhook",
-        /// Data in `emptyDir` volumes is lost.
+        /// Data in `emptyDir` and ephemeral volumes is lost.
         EmptyDir = "empty-dir",
         /// Pods that surge have no `preStop` hook, so they may exit before the proxies have dropped them.
         NoPreStop = "no-pre-stop",
@@ -85,7 +85,7 @@ impl NoteKind {
             Self::NoReadinessProbe => {
                 "has no readiness probe, so it is down from its eviction until its replacement listens".to_owned()
             }
-            Self::EmptyDir => "loses its emptyDir data".to_owned(),
+            Self::EmptyDir => "loses its emptyDir or ephemeral data".to_owned(),
         }
     }
 }
@@ -118,9 +118,8 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         if entry.surge.is_planned() && !entry.pod.has_probe && !has_ready_delay(view, entry.pod) {
             add(NoteKind::NoReadinessProbe, workload_name(entry.pod));
         }
-        let directories = entry.pod.placement.empty_dirs.iter().map(|dir| dir.name.as_str());
-        let names: Vec<&str> = directories.filter(|name| !is_scratch(name)).collect();
-        if loses_data(entry.pod) && !names.is_empty() {
+        let names: Vec<&str> = lost_volumes(entry.pod).into_iter().filter(|name| !is_scratch(name)).collect();
+        if !names.is_empty() {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
     }

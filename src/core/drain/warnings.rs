@@ -38,6 +38,8 @@ crate::api::names! {
         NodeName = "node-name",
         /// The drain waits for the pod to complete.
         WaitsForCompletion = "waits-for-completion",
+        /// The eviction interrupts the work of a Job.
+        JobInterrupted = "job-interrupted",
         /// The pod is a database primary, which its operator moves after the cordon.
         PrimaryMoves = "primary-moves",
         /// The kubelet is not responding, so it cannot terminate any pod.
@@ -60,6 +62,8 @@ impl WarningKind {
 
 /// The well-known taint of an unreachable node.
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
+/// Every pod of a Job has this finalizer, and the Job's controller removes it once it has counted the pod.
+const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
 /// A warning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -155,11 +159,9 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
             ),
         );
     }
-    if !pod.finalizers.is_empty() {
-        warn(
-            WarningKind::Finalizers,
-            format!("remains until its finalizers are removed: {}", pod.finalizers.join(", ")),
-        );
+    let finalizers: Vec<&str> = pod.finalizers.iter().map(String::as_str).filter(|one| *one != JOB_TRACKING).collect();
+    if !finalizers.is_empty() {
+        warn(WarningKind::Finalizers, format!("remains until its finalizers are removed: {}", finalizers.join(", ")));
     }
     if let Some(cluster) = cluster_of_instance(pod)
         && database::switches_over(view, pod, true) == Some(true)
@@ -171,6 +173,10 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
         let by = &entry.treatment.source;
         let timeout = crate::text::duration(deadline_seconds);
         warn(WarningKind::WaitsForCompletion, format!("is left to run to completion ({by}), for at most {timeout}"));
+    } else if pod.is_controlled_by("Job") && pod.is_live() {
+        let message =
+            "is interrupted, which can fail its Job; a drain rule with then = \"wait-for-completion\" lets it finish";
+        warn(WarningKind::JobInterrupted, message.to_owned());
     }
     found
 }
@@ -371,6 +377,16 @@ mod tests {
             });
             assert_eq!(found, expected, "{row}");
         }
+    }
+
+    #[test]
+    fn warns_that_a_job_is_interrupted() {
+        let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "import", "uid": "", "controller": true});
+        let pod =
+            pod_document("import-x", json!({"metadata": {"ownerReferences": [owner], "finalizers": [JOB_TRACKING]}}));
+
+        let found = warnings_for(vec![pod], vec![], vec![]);
+        assert!(matches!(&found[..], [only] if only.starts_with("job-interrupted shop/import-x ")), "{found:?}");
     }
 
     #[test]

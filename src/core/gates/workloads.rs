@@ -247,6 +247,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
         | WarningKind::KubeletSilent
         | WarningKind::DaemonSetStays
         | WarningKind::InjectorDown
+        | WarningKind::JobInterrupted
         | WarningKind::SurgeFailed => return,
     };
     draft.warn(

@@ -55,12 +55,23 @@ fn one_line_lists_the_workloads_of_each_effect() {
         "note: has one replica, and is briefly down: shop/flux, shop/sonarr",
         "note: runs only on n1, and waits for it: shop/plex, shop/zigbee2mqtt",
         "note: matches no node, not even n1, and stays Pending: shop/zwave",
-        "note: loses its emptyDir data: shop/flux (data)",
+        "note: loses its emptyDir or ephemeral data: shop/flux (data)",
     ];
     assert_eq!(remarks(&facts), expected);
     let warnings = plan(&facts).warnings;
     let scalable: Vec<_> = warnings.iter().filter(|warning| !warning.remedy.is_empty()).map(|w| &w.object).collect();
     assert_eq!(scalable, ["ReplicaSet shop/flux-7d", "ReplicaSet shop/sonarr-7d"]);
+}
+
+#[test]
+fn the_lost_volumes_are_those_that_a_plain_reboot_would_keep() {
+    let facts = facts(&[
+        ("jellyfin", json!({"volumes": [{"name": "library", "ephemeral": {"volumeClaimTemplate": {}}}]})),
+        ("prometheus", json!({"volumes": [{"name": "config-out", "emptyDir": {"medium": "Memory"}}]})),
+    ]);
+
+    let note = plan(&facts).notes.into_iter().find(|note| note.kind == super::NoteKind::EmptyDir);
+    assert_eq!(note.map(|note| note.objects), Some(vec!["shop/jellyfin (library)".to_owned()]));
 }
 
 #[test]
