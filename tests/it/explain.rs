@@ -92,6 +92,8 @@ fn an_everyday_word_leads_to_its_guide() {
         ("upgrade k3s", "updates"),
         ("slack", "notifications"),
         ("pre-pull", "drain"),
+        ("hostPath", "drain"),
+        ("emptyDir", "drain"),
         ("vacation", "symptoms"),
         ("power off", "power-off"),
         ("power off cluster", "power-off"),

@@ -78,7 +78,13 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
 
 /// The sections about the phrase, best first. Each has all of its words, or most of them with one in its heading.
 pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'a Section> {
-    let (phrase, fillers) = (words(&phrase.to_lowercase()), words(FILLERS));
+    let found = sections_with_words(&words(&phrase.to_lowercase()), sections);
+    // The guides spell out the name of a field, such as `hostPath`.
+    if found.is_empty() { sections_with_words(&words(phrase), sections) } else { found }
+}
+
+fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<&'a Section> {
+    let fillers = words(FILLERS);
     let subject: Vec<&String> = phrase.iter().filter(|word| !fillers.contains(word)).collect();
     let both_ways = |text: &str| [words(text), words(&text.to_lowercase())].concat();
 
@@ -98,12 +104,14 @@ pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'
             continue;
         }
 
-        let is_exact = count(&phrase, section.heading) > 0;
+        // Unless the heading has it too, a word in a command says little about the subject of the section.
+        let text = if in_heading > 0 { section.body.clone() } else { section.body.split("```").step_by(2).collect() };
+        let is_exact = count(phrase, section.heading) > 0;
         let is_whole_guide = section.is_title && in_heading == subject.len();
-        let uses = body.iter().filter(|word| subject.contains(word)).count();
+        let uses = both_ways(&text).iter().filter(|word| subject.contains(word)).count();
         let by_heading =
             (words(section.heading) == phrase, names_file, in_heading + anywhere, is_exact, is_whole_guide);
-        let rank = (by_heading, count(&phrase, &section.body), uses);
+        let rank = (by_heading, count(phrase, &text), uses);
         found.push((Reverse(rank), section));
     }
 
