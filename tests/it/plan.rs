@@ -107,6 +107,39 @@ fn names_data_that_would_stay_behind() {
         assert!(run.stdout.contains("coredns-697968c856-7kxqp uses host path /srv/zones"), "{}", run.stdout);
         assert_eq!(run.code, code);
     }
+
+    let order = maint(&["plan", "--manual", "--from", &path]);
+    let is_named = |line: &str| line.contains("at risk: ") && line.contains("uses host path /srv/zones");
+    assert!(order.stdout.lines().any(is_named), "{order}");
+}
+
+#[test]
+fn names_an_outage_of_the_api() {
+    let (_folder, path) = copied_dump();
+    let file = path.join("nodes.json");
+    let mut nodes: Value = serde_json::from_str(&fs::read_to_string(&file).expect("read")).expect("JSON");
+    // Two of the three servers remain.
+    let agent = &mut nodes["items"][2];
+    agent["metadata"] = serde_json::json!({"name": "worker3"});
+    agent["status"]["conditions"].as_array_mut().expect("conditions").retain(|one| one["type"] != "EtcdIsVoter");
+    fs::write(file, nodes.to_string()).expect("written");
+    let (_folder, config) = folder(&[("maint.toml", "[control_plane]\nallow_quorum_loss = true\n")]);
+    let (dump, config) = (path.display().to_string(), format!("{config}/maint.toml"));
+
+    let run = maint(&["plan", "worker2", "--from", &dump, "--config", &config, "--manual"]);
+    assert_eq!(run.stdout.matches("the API is unavailable while it is down").count(), 1, "{run}");
+}
+
+#[test]
+fn a_run_in_progress_is_not_planned_again() {
+    let (_folder, path) = copied_dump();
+    let run = "apiVersion: maint.dev/v1alpha1\nkind: Maintenance\nmetadata: {name: worker2-b-1, uid: u}\n\
+               spec: {nodeName: worker2, scope: reboot, action: pod, trigger: manual}\nstatus: {phase: Draining}\n";
+    fs::write(path.join("maintenances.yaml"), run).expect("written");
+
+    let run = maint(&["plan", "worker2", "--from", &path.display().to_string(), "--manual", "--complete"]);
+    assert!(run.stdout.contains("IN PROGRESS") && run.stdout.contains("maint show worker2-b-1"), "{run}");
+    assert!(!run.stdout.contains("downtime") && !run.stdout.contains("to create one"), "{run}");
 }
 
 #[test]

@@ -300,6 +300,9 @@ pub struct PlanOrderEntry {
     /// The lines about what goes down.
     #[serde(skip)]
     downtime: Vec<String>,
+    /// The lines about harm that outlasts the run.
+    #[serde(skip)]
+    lasting_harm: Vec<String>,
     /// The verdict as the text shows it.
     #[serde(skip)]
     headline: (Status, String),
@@ -383,6 +386,7 @@ impl PlanOrderEntry {
             lacks_action: lacks_action(&preview),
             drains_in_time: matches!(&preview.drain, Some(Drain::Planned(plan)) if drains_in_time(plan)),
             downtime: effects::downtime_lines(preview.downtime.as_deref().unwrap_or_default(), |_| limit),
+            lasting_harm: effects::lasting_harm(&preview.findings),
             node: preview.node,
             verdict: preview.verdict,
             message,

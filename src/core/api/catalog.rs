@@ -512,10 +512,10 @@ macro_rules! reason_table {
 
         // control-plane
         /// An expected API server does not report ready.
-        APIServerNotReady: Cluster, Perhaps, Protected, [Outage],
+        APIServerNotReady: Cluster, Perhaps, Protected, [Outage, InterruptsApi],
             "the expected API servers to be ready, including one on another node";
         /// The remaining etcd voters would have no quorum.
-        EtcdQuorumAtRisk: Cluster, Perhaps, Protected, [], "enough healthy etcd voters on other nodes";
+        EtcdQuorumAtRisk: Cluster, Perhaps, Protected, [InterruptsApi], "enough healthy etcd voters on other nodes";
         /// An etcd member is not a voter.
         EtcdMemberNotVoter: Cluster, Perhaps, Protected, [], "the member to be healthy and promoted";
         /// An etcd member's heartbeat is stale.
@@ -568,6 +568,8 @@ pub enum Property {
     OutlastsRun,
     /// The plan of the drain describes the same effect, so `plan` does not repeat the warning.
     InDrainPlan,
+    /// As a warning before a run, it is about an outage of the API during the run, so `plan` prints it.
+    InterruptsApi,
     /// A part of the cluster is down, so a notification needs the user now, even if maint has left nothing behind.
     Outage,
     /// It holds many requests at once and says nothing about one node, so a request keeps its place in the queue.

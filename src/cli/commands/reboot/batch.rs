@@ -64,8 +64,9 @@ pub(super) async fn run(
     }
     drop(facts);
     if args.request.dry_run {
-        let report = Box::pin(dry_run(session, scope, &targets)).await;
+        let (report, warnings) = Box::pin(dry_run(session, common, scope, &targets)).await;
         common.print(&report, output::reboot)?;
+        let _ = terminal::stderr(&warnings);
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
     let mode = match targets.first().filter(|_| !args.tonight) {
@@ -93,15 +94,17 @@ pub(super) async fn run(
 }
 
 /// Evaluates each node on its own. With `--tonight`, windows, halts and holds are evaluated at its start time.
-async fn dry_run(session: &Session, scope: &Scope, targets: &[Target]) -> RebootReport {
-    let mut rows = Vec::with_capacity(targets.len());
+/// Also returns the warnings that a confirmation would show.
+async fn dry_run(session: &Session, common: &Common, scope: &Scope, targets: &[Target]) -> (RebootReport, String) {
+    let (mut rows, mut warnings) = (Vec::with_capacity(targets.len()), String::new());
     for target in targets {
         let plan = Box::pin(plan(session, scope, target, true)).await;
+        warnings.push_str(&output::plan_warnings(&plan, stderr_style(common)));
         let starts = target.begins.as_ref().map(|begins| format!("; starts {}", begins.message)).unwrap_or_default();
         let row = target.row(RebootResult::Planned, None, format!("{}{starts}", plan.message));
         rows.push(RebootRow { verdict: Some(plan.verdict), ..row });
     }
-    RebootReport::new(rows, session.now())
+    (RebootReport::new(rows, session.now()), warnings)
 }
 
 async fn plan(session: &Session, scope: &Scope, target: &Target, is_dry_run: bool) -> PlanReport {

@@ -5,6 +5,7 @@ use maint_core::drain::{DownUntil, DrainPlan, ExpectedDowntime, Note, NoteKind};
 use maint_core::text::list;
 
 use super::PlanReport;
+use crate::cli::terminal;
 
 /// One line for each length of downtime, the longest first. `limit` gives the most names in it.
 pub(super) fn downtime_lines(workloads: &[ExpectedDowntime], limit: impl Fn(DownUntil) -> usize) -> Vec<String> {
@@ -30,34 +31,54 @@ pub(super) fn downtime(report: &PlanReport, limit: usize) -> Vec<[String; 2]> {
     labeled("downtime", lines)
 }
 
-/// The rows about what stays and what is at risk. `limit` applies only to what passes by itself and costs no data.
+/// The most names in a note. `limit` applies only to what passes by itself and costs no data.
+pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
+    match kind {
+        NoteKind::Stays | NoteKind::EmptyDir | NoteKind::MatchesNoNode | NoteKind::CommitsWait => usize::MAX,
+        NoteKind::BrieflyDown
+        | NoteKind::WaitsForNode
+        | NoteKind::PulledFirst
+        | NoteKind::NotPulledFirst
+        | NoteKind::Webhook
+        | NoteKind::NoPreStop
+        | NoteKind::NoReadinessProbe => limit,
+    }
+}
+
+/// The rows about what stays and what is at risk.
 pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
     let (mut stays, mut risks) = (Vec::new(), Vec::new());
     for Note { kind, message, objects } in &plan.notes {
-        let line = |limit| format!("{}: {}", message.trim_start_matches("stays "), list(objects, limit));
+        let line = format!("{}: {}", message.trim_start_matches("stays "), list(objects, limit_for(*kind, limit)));
         match kind {
             // The downtime has what these cost.
             NoteKind::BrieflyDown | NoteKind::WaitsForNode | NoteKind::PulledFirst => {}
-            NoteKind::Stays => stays.push(line(usize::MAX)),
-            NoteKind::EmptyDir | NoteKind::MatchesNoNode | NoteKind::CommitsWait => risks.push(line(usize::MAX)),
-            NoteKind::NotPulledFirst | NoteKind::Webhook | NoteKind::NoPreStop | NoteKind::NoReadinessProbe => {
-                risks.push(line(limit));
-            }
+            NoteKind::Stays => stays.push(line),
+            _ => risks.push(line),
         }
     }
     [labeled("stays", stays), labeled("at risk", risks)].concat()
 }
 
-/// What the gates warn of on this node, unless the plan says it elsewhere. Each reason has one line.
+/// The harm on this node that would outlast its run, such as lost data.
+pub(super) fn lasting_harm(findings: &[Finding]) -> Vec<String> {
+    let parts = findings.iter().flat_map(Finding::lasting_effects);
+    parts.filter(|part| part.reason.extent() == Extent::Target).map(|part| part.message.clone()).collect()
+}
+
+/// What the gates warn of on this node, unless the plan says it elsewhere. Without `-v`, each reason has one line.
 pub(super) fn risks(findings: &[Finding], has_drain_plan: bool) -> Vec<String> {
     let is_said =
         |reason: Reason| reason.has(Property::OutlastsRun) || (has_drain_plan && reason.has(Property::InDrainPlan));
     let mut parts: Vec<_> = findings.iter().flat_map(Finding::warnings).collect();
+    // With one server, the API server and etcd each warn of the same outage.
+    let outage = parts.iter().copied().rfind(|part| part.reason.has(Property::InterruptsApi));
     parts.retain(|part| part.reason.extent() == Extent::Target && !is_said(part.reason));
+    parts.extend(outage);
     parts.sort_by_key(|part| part.reason);
 
     let mut lines = Vec::new();
-    for same_reason in parts.chunk_by(|a, b| a.reason == b.reason) {
+    for same_reason in parts.chunk_by(|a, b| a.reason == b.reason && !terminal::is_verbose()) {
         match same_reason {
             [] => {}
             [only] => lines.push(only.message.clone()),

@@ -88,7 +88,7 @@ fn push_warnings(text: &mut String, report: &PlanReport, style: Style) {
 fn push_notes(text: &mut String, report: &PlanReport) {
     let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
     for note in drain_of(report).into_iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
-        indented(text, &note.line(MAX_LISTED));
+        indented(text, &note.line(effects::limit_for(note.kind, MAX_LISTED)));
     }
     for why in &report.unread {
         indented(text, &format!("unknown: {why}"));

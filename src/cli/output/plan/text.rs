@@ -167,6 +167,9 @@ fn push_entry(text: &mut String, node: &PlanOrderEntry, width: usize, style: Sty
     for line in &node.downtime {
         push(text, &format!("{indent}{}", sanitize(line)));
     }
+    for line in &node.lasting_harm {
+        push(text, &format!("{indent}at risk: {}", sanitize(line)));
+    }
     if let Some(request) = &node.wish {
         let waits = node.since.map_or_else(String::new, |at| format!(", waiting for {}", format_age(at, now)));
         push(text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
@@ -188,6 +191,14 @@ fn context(text: &mut String, head: &PlanHeader, style: Style) {
 
 /// Prints `rows`, and below them when the run would start, its action and its duration.
 pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[String; 2]>) {
+    // The rows would describe another run, on a node that this one may have drained.
+    if let Some(run) = &report.in_flight {
+        return push(
+            text,
+            &sanitize(&format!("For what the run does: {}", command!("maint show {}", run.maintenance))),
+        );
+    }
+
     let evaluated = report.head.at.unwrap_or(report.head.now);
     let wait = match (report.begins.when, report.begins.at) {
         (when, Some(at)) if when == Begin::Window || at > evaluated => {
@@ -224,12 +235,6 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[St
     ]);
     rows.extend((!report.is_confirmation).then(|| ["request".to_owned(), request]));
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
-    if let Some(run) = &report.in_flight {
-        rows.push([
-            "in progress".to_owned(),
-            format!("{} is {} ({})", run.maintenance, run.phase, command!("maint show {}", run.maintenance)),
-        ]);
-    }
     let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.map(|cell| sanitize(&cell)).to_vec()).collect();
     text.push_str(&table(&rows));
 }

@@ -222,7 +222,8 @@ impl<'a> Draft<'a> {
         let lists_blocks =
             self.input.moment == Moment::Start && is_small_cluster(self.input.facts, self.input.settings);
         let is_part = |problem: &&Problem| {
-            let warns_of_target = problem.status == Status::Warn && problem.reason.extent() == Extent::Target;
+            let is_of_target = problem.reason.extent() == Extent::Target || problem.reason.has(Property::InterruptsApi);
+            let warns_of_target = problem.status == Status::Warn && is_of_target;
             self.input.moment == Moment::Settle
                 || (self.input.moment == Moment::Verify && problem.status == Status::Block)
                 || (self.input.moment == Moment::Start && warns_of_target)
