@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_shutdown_is_active_or_has_ended() {
-        for (verdict, word) in [("blocked", "ACTIVE "), ("clear", "ENDED "), ("unknown", "UNKNOWN ")] {
+        for (verdict, word) in [("blocked", "ACTIVE"), ("clear", "ENDED"), ("unknown", "UNKNOWN")] {
             let mut report = report();
             report.spec.kind = maint_core::api::ReportKind::Shutdown.as_str().into();
             report.status = Some(MaintenanceReportStatus { verdict: verdict.into(), ..Default::default() });
