@@ -174,8 +174,8 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
         let timeout = crate::text::duration(deadline_seconds);
         warn(WarningKind::WaitsForCompletion, format!("is left to run to completion ({by}), for at most {timeout}"));
     } else if pod.is_controlled_by("Job") && pod.is_live() {
-        let message =
-            "is interrupted, which can fail its Job; a drain rule with then = \"wait-for-completion\" lets it finish";
+        let message = "is interrupted, which can fail its Job; a drain rule with then = \"wait-for-completion\" \
+                       waits for it until the drain timeout";
         warn(WarningKind::JobInterrupted, message.to_owned());
     }
     found
