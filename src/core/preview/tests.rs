@@ -585,7 +585,7 @@ fn a_request_that_is_held_back_starts_when_kured_is_told() {
     })
     .case();
     let input = input(&case, &settings);
-    let held = "held back until 2026-11-30T01:05:00Z, because run worker2-005500 did not reboot the node";
+    let held = "held back until Mon 2026-11-30 01:05 UTC, because run worker2-005500 did not reboot the node";
     let until = "2026-11-30T01:05:00Z".parse().ok();
     let preview = node(&input, "worker2").expect("a configured scope");
     assert_eq!(preview.begins.at, until);

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::{Need, due};
-use crate::api::{Phase, Time, after};
+use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::kured::backoff::Backoff;
@@ -23,6 +23,9 @@ const WEEK_SECONDS: i64 = 7 * 86_400;
 pub struct HeldBack {
     /// When the node can get a request again.
     pub until: Timestamp,
+    /// That time for a message, in the zone of the times beside it.
+    #[serde(skip)]
+    local_until: String,
     /// The run that did not reboot the node.
     pub last_run: String,
     /// What requests a reboot; `None` if no request is known.
@@ -31,7 +34,7 @@ pub struct HeldBack {
 
 impl fmt::Display for HeldBack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "held back until {}, because run {} did not reboot the node", Time::from(self.until), self.last_run)
+        write!(f, "held back until {}, because run {} did not reboot the node", self.local_until, self.last_run)
     }
 }
 
@@ -53,7 +56,8 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
         let backoff = Backoff::of(facts.nodes.named(name)?, runs, now)?;
         let stands = |at: &Timestamp| kured_silence(facts).is_none_or(|silence| now < after(*at, silence));
         let requested_by = backoff.requested_at().filter(stands).map(|_| REQUESTED_BY.to_owned());
-        Some((name.to_owned(), HeldBack { until: backoff.until, last_run: backoff.last.name.to_owned(), requested_by }))
+        let (until, last_run) = (backoff.until, backoff.last.name.to_owned());
+        Some((name.to_owned(), HeldBack { until, local_until: settings.local_time(until), last_run, requested_by }))
     };
     let mut found: BTreeMap<String, HeldBack> = by_node.into_iter().filter_map(of_node).collect();
     if found.is_empty() {
