@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod, Warning};
-use crate::api::Evidence;
+use crate::api::{Evidence, Reason};
 use crate::text::{count, duration};
 
 impl DrainPlan {
@@ -43,19 +43,21 @@ impl DrainPlan {
         )
     }
 
-    /// What keeps the drain from finishing or delays it, each with an indented remedy. Only `with_waves` includes the
-    /// budgets that merely let pods go in turns. The pods and budgets that `reported` names are left out.
-    pub fn obstacles(&self, with_waves: bool, reported: &[&Evidence]) -> Vec<String> {
+    /// What keeps the drain from finishing or delays it, each with an indented remedy. Only `in_full` includes the
+    /// budgets that merely let pods go in turns, and each pod of a budget that blocks. The pods and budgets that
+    /// `reported` names are left out.
+    pub fn obstacles(&self, in_full: bool, reported: &[&Evidence]) -> Vec<String> {
         let is_new = |object: String| reported.iter().all(|evidence| evidence.object != object);
-        let never =
-            self.never.iter().filter(|pod| is_new(format!("Pod {}/{}", pod.namespace, pod.name))).map(|pod| {
-                with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy)
-            });
+        let never = self.never.iter().filter(|pod| in_full || pod.reason != Reason::DisruptionBudgetPermanent);
+        let never = never
+            .filter(|pod| is_new(format!("Pod {}/{}", pod.namespace, pod.name)))
+            .map(|pod| with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy));
         let unknown = self.unknown.iter().map(|why| format!("unknown: {why}"));
         let is_shown = |summary: &&BudgetSummary| match summary.verdict {
             BudgetVerdict::Free => false,
-            BudgetVerdict::Waves => with_waves && !summary.is_routine(),
-            BudgetVerdict::Permanent | BudgetVerdict::Now => !summary.is_routine(),
+            BudgetVerdict::Waves => in_full && !summary.is_routine(),
+            BudgetVerdict::Now => !summary.is_routine(),
+            BudgetVerdict::Permanent => true,
         };
         let budgets = self.budgets.iter().filter(is_shown).filter(|summary| is_new(summary.object())).map(|summary| {
             let BudgetSummary { namespace, name, verdict, why, advice, .. } = summary;
