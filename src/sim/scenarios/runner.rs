@@ -199,10 +199,8 @@ impl Simulation {
             if plan.conditions.contains(&kernels::KIND) {
                 inner.store.seed(kernels::application(super::TARGET), now);
             }
-            if plan.conditions.contains(&daemons::KIND) {
-                for name in daemons::NAMES {
-                    inner.store.seed(cluster::fixture::daemon_set(name), now);
-                }
+            for set in daemons::objects(plan) {
+                inner.store.seed(set, now);
             }
             if let Some(surge) = plan.surge {
                 surge.prepare(&mut inner, now);
