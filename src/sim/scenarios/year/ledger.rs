@@ -46,6 +46,16 @@ pub(super) struct Boot {
 /// The current boot of each node.
 pub(super) type Boots = BTreeMap<&'static str, Boot>;
 
+/// Whether the node got its run in this window, and the operator then cancelled it or put the node on hold.
+fn was_stopped_by_user(history: &History, node: &str, window: &str) -> bool {
+    let written = history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
+    let of_runs = written.filter(|change| change.before.as_deref().is_some_and(in_flight));
+    of_runs.filter_map(|change| change.after.as_deref()).any(|run| {
+        (node_of(run), object::text(run, "/status/window/opening"), phase(run)) == (node, window, "Cancelled")
+            && matches!(object::text(run, "/status/outcome"), "Cancelled" | "NodeOnHold")
+    })
+}
+
 impl Year {
     /// Makes a node request its reboot.
     pub(super) fn request(&mut self, node: &'static str) {
@@ -102,6 +112,10 @@ impl Year {
                 {
                     continue;
                 }
+                if was_stopped_by_user(history, name, &window.id) {
+                    continue;
+                }
+
                 boot.missed += 1;
                 self.result.peak("most windows missed", boot.missed);
                 let id = &window.id;
