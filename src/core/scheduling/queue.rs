@@ -2,11 +2,13 @@
 //!
 //! Manual requests are not queued, but those of a [roll](super::roll) keep its order.
 //! The others start stage by stage, and the oldest first, so none starves. The leader's
-//! node is last in its stage, because it needs a leader change. Only nodes with the primary of a database follow it,
-//! until as many runs have passed them as there are nodes. A blocked request is skipped until it is unblocked, so
-//! that one unhealthy node does not delay all others. A request that a run blocked keeps its position until it has been
-//! evaluated after that run. The gates enforce the limits; the queue only decides who starts. If runs may overlap,
-//! `parallel` adds its rules.
+//! node is last in its stage, because it needs a leader change. Only the nodes that ask for a second
+//! turn follow it, and those with the primary of a database, until as many runs have passed them as there are
+//! nodes.
+//!
+//! A blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. A request
+//! that a run blocked keeps its position until it has been evaluated after that run. The gates enforce the limits; the
+//! queue only decides who starts. If runs may overlap, `parallel` adds its rules.
 //!
 //! With `[drain] steer`, requests count as equally old unless a run ended between their creation. Among them, the node
 //! with the fewest pods that cannot move without an outage is first, because the first node's pods move twice. A node's
@@ -16,6 +18,7 @@ mod parallel;
 mod permission;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 use std::collections::BTreeMap;
 
@@ -29,6 +32,7 @@ use crate::scheduling::repeats::{Rank, Repeats};
 use crate::windows::WindowState;
 
 pub use permission::Permission;
+use turns::Turns;
 
 /// How long a block that has ended can still be in a request's status. Two polls in an open window.
 const STALE_BLOCK_SECONDS: i64 = 60;
@@ -66,6 +70,15 @@ impl Request<'_> {
         let is_later = |run: &MaintenanceSummary| run.in_flight() || (run.started && run.ended() > self.created);
         self.pods_with_outage.is_some() && facts.maintenances.valid().any(is_later)
     }
+}
+
+/// The part of the order that saves changes of the leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    First,
+    OfLeader,
+    /// Also for the leader's node, so that the hand-over before these requests does not change their order.
+    Second,
 }
 
 /// The part of the order that steering adds.
@@ -118,6 +131,7 @@ pub struct Queue<'a> {
     settings: &'a Settings,
     leader: Option<&'a str>,
     repeats: Repeats<'a>,
+    turns: Turns<'a>,
     /// When each run that had started ended, in order. `None` without steering.
     ends: Option<Vec<Timestamp>>,
     now: Timestamp,
@@ -133,7 +147,8 @@ impl<'a> Queue<'a> {
             ends.sort_unstable();
             ends
         });
-        Self { fleet, concurrency, facts, settings, leader, repeats: Repeats::of(facts, now), ends, now }
+        let (repeats, turns) = (Repeats::of(facts, now), Turns::of(facts));
+        Self { fleet, concurrency, facts, settings, leader, repeats, turns, ends, now }
     }
 
     /// Puts requests in the order in which they start. Manual ones are first.
@@ -154,23 +169,23 @@ impl<'a> Queue<'a> {
         requests.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// The order within a stage: nodes that repeat last, before them those with primaries, before them the leader's
-    /// node, then by cost, age and name. A primary that moves to a node that has rebooted switches over only once.
-    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, bool, Option<Cost>, Option<Timestamp>, &'r str) {
+    /// The order within a stage: nodes that repeat last, before them those with primaries, and otherwise by turn,
+    /// cost, age and name. A primary that moves to a node that has rebooted switches over only once.
+    fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Turn, Option<Cost>, Option<Timestamp>, &'r str) {
         let cost = self.ends.as_ref().filter(|_| !request.is_manual).map(|ends| Cost {
             earlier_runs: ends.partition_point(|end| Some(*end) <= request.created),
             pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
         });
         let has_waited = request.created.is_some_and(|created| self.repeats.have_all_had_a_turn_since(created));
-        let is_leader = self.leader == Some(request.node);
-        (
-            self.repeats.rank(request.node),
-            request.has_primary && !has_waited,
-            is_leader,
-            cost,
-            request.created,
-            request.name,
-        )
+        let turn = if self.turns.is_second(request) {
+            Turn::Second
+        } else if self.leader == Some(request.node) {
+            Turn::OfLeader
+        } else {
+            Turn::First
+        };
+
+        (self.repeats.rank(request.node), request.has_primary && !has_waited, turn, cost, request.created, request.name)
     }
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.

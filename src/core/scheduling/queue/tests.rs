@@ -1,4 +1,4 @@
-//! Tests of the order with steering and with databases.
+//! Tests of the order with steering, with databases and over several windows.
 
 use serde_json::{Value, json};
 
@@ -41,6 +41,51 @@ fn nodes_with_primaries_go_last_until_all_have_had_a_turn() {
         let settings = settings("");
         let queued = Queue::new(&facts, &settings, leader, now()).queued();
         assert_eq!(queued.iter().map(|request| request.node_name.as_str()).collect::<String>(), expected, "{row}");
+    }
+}
+
+/// The nodes that reboot in each of six weekly windows, if all need a reboot before each. The leader begins on `a`.
+fn weekly_reboots(per_window: usize, steer: bool) -> String {
+    const DAY: i64 = 86_400;
+    let settings = settings(&format!("drain.steer = {steer}"));
+    let (mut all, mut leader, mut weeks) = (Vec::<Value>::new(), "a", Vec::new());
+    let is_pending = |run: &Value, node: &str| run["spec"]["nodeName"] == node && run["status"]["phase"] == "Pending";
+
+    for opens in (1..=6).rev().map(|week| week * 7 * DAY) {
+        for node in ["a", "b", "c"] {
+            if !all.iter().any(|run| is_pending(run, node)) {
+                let mut new = request(node, opens + DAY, Some(0));
+                new["metadata"]["name"] = json!(format!("{node}-{opens}"));
+                all.push(new);
+            }
+        }
+
+        let order = |all: &[Value], leader: &str| -> String {
+            let facts = Facts { maintenances: known(all), ..Facts::default() };
+            let queued = Queue::new(&facts, &settings, Some(leader), after(now(), -opens)).queued();
+            queued.iter().map(|request| request.node_name.as_str()).collect()
+        };
+        let forecast = order(&all, leader);
+        for place in 0..per_window {
+            let node = &forecast[place..=place];
+            if node == leader {
+                leader = if leader == "a" { "b" } else { "a" };
+            }
+            assert_eq!(order(&all, leader), forecast[place..], "the order has changed during the night");
+            let served = all.iter_mut().find(|run| is_pending(run, node)).expect("a request");
+            served["status"] = run("Succeeded", opens)["status"].take();
+        }
+        weeks.push(forecast[..per_window].to_owned());
+    }
+    weeks.join(" ")
+}
+
+#[test]
+fn the_node_of_the_leader_gets_its_turn_although_others_always_have_requests() {
+    for steer in [false, true] {
+        assert_eq!(weekly_reboots(1, steer), "b c a b c a");
+        assert_eq!(weekly_reboots(2, steer), "bc ab ca ba ca ba");
+        assert_eq!(weekly_reboots(3, steer), "bca acb bca acb bca acb");
     }
 }
 
