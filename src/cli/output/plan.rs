@@ -250,7 +250,7 @@ pub struct PlanOrderReport {
     pub requested: bool,
     /// Why the reboot requests could not be determined.
     pub unknown: Option<String>,
-    /// The node that runs the leader's pod and therefore goes last; `None` if unknown.
+    /// The node that runs the leader's pod, which usually goes last; `None` if unknown.
     pub leader: Option<String>,
     /// Whether nodes with the primary of a database go after it.
     #[serde(skip)]

@@ -103,10 +103,6 @@ impl Wait {
     pub fn short(why: impl Into<String>) -> Self {
         Self { why: why.into(), is_long: false }
     }
-
-    fn behind(first: &MaintenanceSummary) -> Self {
-        Self::short(format!("{} is ahead in the queue ({})", first.node_name, first.metadata.name))
-    }
 }
 
 /// What a node competes with for a slot, now or in a forecast.
@@ -177,15 +173,19 @@ impl<'a> Queue<'a> {
             pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
         });
         let has_waited = request.created.is_some_and(|created| self.repeats.have_all_had_a_turn_since(created));
-        let turn = if self.turns.is_second(request) {
+        let turn = self.turn(request);
+
+        (self.repeats.rank(request.node), request.has_primary && !has_waited, turn, cost, request.created, request.name)
+    }
+
+    fn turn(&self, request: Request<'_>) -> Turn {
+        if self.turns.is_second(request) {
             Turn::Second
         } else if self.leader == Some(request.node) {
             Turn::OfLeader
         } else {
             Turn::First
-        };
-
-        (self.repeats.rank(request.node), request.has_primary && !has_waited, turn, cost, request.created, request.name)
+        }
     }
 
     /// The unattended requests that are not blocked, or whose status still shows a run that has just ended, in order.
@@ -208,15 +208,25 @@ impl<'a> Queue<'a> {
         }
         let first = self.queued().into_iter().next().filter(|first| self.is_ahead(first, own));
         let first = first.or_else(|| self.unevaluated_before_last(own))?;
+        self.wait_behind(&[first])
+    }
+
+    /// The wait for these requests, if there are any.
+    fn wait_behind(&self, ahead: &[&MaintenanceSummary]) -> Option<Wait> {
+        let first = ahead.iter().copied().min_by_key(|request| self.key((*request).into()))?;
+        let why = format!("{} is ahead in the queue ({})", first.node_name, first.metadata.name);
+
         // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
         // request of its node counts as blocked.
-        Some(Wait { is_long: self.leader == Some(first.node_name.as_str()), ..Wait::behind(first) })
+        let is_long = ahead.iter().any(|request| self.leader == Some(request.node_name.as_str()));
+        Some(Wait { why, is_long })
     }
 
     /// A request that has not been evaluated since the window opened, and is ahead of one that goes last. An early
-    /// hand-over would put another node last, and an early switchover would need a second one.
+    /// hand-over would put another node last, an early switchover would need a second one, and an early second turn
+    /// could fill the window.
     fn unevaluated_before_last(&self, own: &MaintenanceSummary) -> Option<&'a MaintenanceSummary> {
-        if self.leader != Some(own.node_name.as_str()) && own.primaries == 0 {
+        if self.turn(own.into()) == Turn::First && own.primaries == 0 {
             return None;
         }
         let WindowState::Open(open) = self.settings.schedule_of(None).state(self.now) else { return None };

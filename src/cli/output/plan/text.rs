@@ -134,8 +134,8 @@ fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
         || "the node of maint's leader (unknown here) goes last".to_owned(),
         |node| format!("{node} runs maint's leader and goes last"),
     );
-    let primaries = if report.has_primaries { " or have database primaries" } else { "" };
-    let leader = format!("{leader}, except for nodes that ask for a second turn{primaries}");
+    let primaries = if report.has_primaries { ", or has a database primary" } else { "" };
+    let leader = format!("{leader}, unless a node has rebooted ahead of another and asks again{primaries}");
     let per_window = format!("at most {}", count(report.max_nodes_per_window, "node"));
     let order = if report.night.has_pools {
         format!(

@@ -65,10 +65,7 @@ pub(super) fn wait(queue: &Queue<'_>, own: &MaintenanceSummary, passing_since: O
     if ahead.len() < queue.free_slots(&own.node_name, view.usage()) {
         return None;
     }
-    Some(match ahead.into_iter().min_by_key(|other| (other.created, &other.metadata.name)) {
-        Some(first) => Wait::behind(first),
-        None => Wait { why: "no slot is free".to_owned(), is_long: true },
-    })
+    queue.wait_behind(&ahead).or_else(|| Some(Wait { why: "no slot is free".to_owned(), is_long: true }))
 }
 
 impl Queue<'_> {
