@@ -142,7 +142,7 @@ pub struct RunRow {
     /// Queue position, starting at 1, of an unattended request that is not blocked.
     #[serde(rename = "place")]
     pub position: Option<usize>,
-    /// Whether gates block this unattended request, so that later requests go first.
+    /// Whether this unattended request has no position: gates block it, or it waits for a stage, a slot or the leader's node.
     pub passed_over: bool,
     /// When the current step started.
     pub since: Option<Timestamp>,

@@ -37,7 +37,7 @@ pub struct MaintenanceSummary {
     pub action: Lenient<Action>,
     /// `spec.strategy`: a user's choice of a stronger strategy than the scope's.
     pub strategy: Option<Lenient<Strategy>>,
-    /// Whether gates block the run (`status.blockedSince` is set), as opposed to it waiting for its turn.
+    /// Whether `status.blockedSince` is set: gates block the run, or it has a long wait in the queue.
     pub blocked: bool,
     /// For a pending run, the reasons of the findings that block it.
     pub blockers: Vec<String>,

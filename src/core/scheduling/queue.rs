@@ -218,8 +218,12 @@ impl<'a> Queue<'a> {
 
         // The leader must hand over first, perhaps to the replica on this node. That one takes the Lease only while the
         // request of its node counts as blocked.
-        let is_long = ahead.iter().any(|request| self.leader == Some(request.node_name.as_str()));
-        Some(Wait { why, is_long })
+        Some(Wait { why, is_long: self.has_leader(ahead) })
+    }
+
+    /// Whether one of the requests is for the leader's node.
+    fn has_leader(&self, requests: &[&MaintenanceSummary]) -> bool {
+        requests.iter().any(|request| self.leader == Some(request.node_name.as_str()))
     }
 
     /// A request that has not been evaluated since the window opened, and is ahead of one that goes last. An early

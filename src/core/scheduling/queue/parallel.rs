@@ -62,7 +62,11 @@ pub(super) fn wait(queue: &Queue<'_>, own: &MaintenanceSummary, passing_since: O
             ahead.push(other);
         }
     }
-    if ahead.len() < queue.free_slots(&own.node_name, view.usage()) {
+
+    // The leader hands over only while no run is in flight, so even a run in a spare slot would pass its node.
+    let usage = view.usage();
+    let awaits_hand_over = usage.running == 0 && queue.has_leader(&ahead);
+    if !awaits_hand_over && ahead.len() < queue.free_slots(&own.node_name, usage) {
         return None;
     }
     queue.wait_behind(&ahead).or_else(|| Some(Wait { why: "no slot is free".to_owned(), is_long: true }))

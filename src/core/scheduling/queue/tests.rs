@@ -91,25 +91,30 @@ fn the_node_of_the_leader_gets_its_turn_although_others_always_have_requests() {
 
 #[test]
 fn a_second_turn_waits_for_the_leaders_node_and_lets_its_replica_take_over() {
-    let server = |name| {
-        json!({"metadata": {"name": name, "labels": {"node-role.kubernetes.io/control-plane": "true"}}, "spec": {},
+    let node = |name, labels: &Value| {
+        json!({"metadata": {"name": name, "labels": labels}, "spec": {},
             "status": {"nodeInfo": {"bootID": "b"}, "conditions": [{"type": "Ready", "status": "True"}]}})
     };
     let window = "windows = [{ name = 'w', days = ['mon'], start = '01:00', end = '05:00', zone = 'UTC' }]";
 
-    for (max_unavailable, has_seen_window) in [(1, true), (1, false), (2, true), (2, false)] {
+    // Only workers can have a spare slot.
+    let (server, worker) = (json!({"node-role.kubernetes.io/control-plane": "true"}), json!({}));
+    let rows = [(1, &server), (2, &server), (2, &worker)].into_iter().flat_map(|row| [(row, true), (row, false)]);
+
+    for ((max_unavailable, labels), has_seen_window) in rows {
         let mut all = [request("a", 300, None), run("Succeeded", 200), request("other", 100, None)];
         if !has_seen_window {
             all[0]["status"]["blockedSince"] = json!(ago(300));
             all[0]["status"]["findings"] = json!([{"gate": "window", "status": "block", "reason": "OutsideWindow"}]);
         }
-        let facts = Facts { maintenances: known(&all), nodes: known(&["a", "other"].map(server)), ..Facts::default() };
+        let nodes = known(&["a", "other"].map(|name| node(name, labels)));
+        let facts = Facts { maintenances: known(&all), nodes, ..Facts::default() };
         let settings = settings(&format!("{window}\nlimits.max_unavailable = {max_unavailable}"));
 
         let queue = Queue::new(&facts, &settings, Some("a"), after(now(), 5));
         let second = queue.queued().pop().expect("a request");
         let expected = Wait { why: "a is ahead in the queue (a)".to_owned(), is_long: true };
-        assert_eq!(queue.wait(second, None), Some(expected), "{max_unavailable}, {has_seen_window}");
+        assert_eq!(queue.wait(second, None), Some(expected), "{max_unavailable}, {labels}, {has_seen_window}");
     }
 }
 
