@@ -114,6 +114,16 @@ fn names_data_that_would_stay_behind() {
 }
 
 #[test]
+fn the_order_names_a_volume_that_the_drain_deletes() {
+    let volume = "    volumes: [{name: zones, emptyDir: {}}]\n    nodeName: worker2";
+    let (_folder, path) = edited_dump("pods.yaml", "    nodeName: worker2", volume);
+
+    let order = maint(&["plan", "--from", &path]);
+    let is_named = |line: &str| line.contains("at risk: loses its emptyDir") && line.contains("(zones)");
+    assert_eq!(order.stdout.lines().filter(|line| is_named(line)).count(), 1, "{order}");
+}
+
+#[test]
 fn names_an_outage_of_the_api() {
     let (_folder, path) = copied_dump();
     let file = path.join("nodes.json");

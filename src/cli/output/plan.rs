@@ -382,11 +382,17 @@ impl PlanOrderEntry {
             }
         });
         let limit = short::in_terminal(MAX_DOWN_IN_ORDER);
+
+        let mut lasting_harm = effects::lasting_harm(&preview.findings);
+        if let Some(Drain::Planned(plan)) = &preview.drain {
+            lasting_harm.extend(effects::lost_volumes(plan));
+        }
+
         Self {
             lacks_action: lacks_action(&preview),
             drains_in_time: matches!(&preview.drain, Some(Drain::Planned(plan)) if drains_in_time(plan)),
             downtime: effects::downtime_lines(preview.downtime.as_deref().unwrap_or_default(), |_| limit),
-            lasting_harm: effects::lasting_harm(&preview.findings),
+            lasting_harm,
             node: preview.node,
             verdict: preview.verdict,
             message,

@@ -48,9 +48,9 @@ pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
 /// The rows about what stays and what is at risk.
 pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
     let (mut stays, mut risks) = (Vec::new(), Vec::new());
-    for Note { kind, message, objects } in &plan.notes {
-        let line = format!("{}: {}", message.trim_start_matches("stays "), list(objects, limit_for(*kind, limit)));
-        match kind {
+    for note in &plan.notes {
+        let line = note_line(note, limit);
+        match note.kind {
             // The downtime has what these cost.
             NoteKind::BrieflyDown | NoteKind::WaitsForNode | NoteKind::PulledFirst => {}
             NoteKind::Stays => stays.push(line),
@@ -58,6 +58,15 @@ pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
         }
     }
     [labeled("stays", stays), labeled("at risk", risks)].concat()
+}
+
+fn note_line(Note { kind, message, objects }: &Note, limit: usize) -> String {
+    format!("{}: {}", message.trim_start_matches("stays "), list(objects, limit_for(*kind, limit)))
+}
+
+/// The line about the volumes that the drain deletes with their pods, if any.
+pub(super) fn lost_volumes(plan: &DrainPlan) -> Option<String> {
+    plan.notes.iter().find(|note| note.kind == NoteKind::EmptyDir).map(|note| note_line(note, usize::MAX))
 }
 
 /// The harm on this node that would outlast its run, such as lost data.

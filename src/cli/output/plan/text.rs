@@ -131,18 +131,18 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
 /// Says what decides the order.
 fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
     let leader = report.leader.as_ref().map_or_else(
-        || "the node of maint's leader (unknown here) goes last".to_owned(),
-        |node| format!("{node} runs maint's leader and goes last"),
+        || "the node of maint's leader (unknown here)".to_owned(),
+        |node| format!("{node}, which runs maint's leader"),
     );
-    let primaries = if report.has_primaries { ", or has a database primary" } else { "" };
-    let leader = format!("{leader}, unless a node has rebooted ahead of another and asks again{primaries}");
-    let per_window = format!("at most {}", count(report.max_nodes_per_window, "node"));
+    let primaries = if report.has_primaries { "; then nodes with a database primary" } else { "" };
+    let turns = format!(
+        "oldest request first; then {leader}; then nodes that have rebooted ahead of another and ask again{primaries}; \
+         blocked nodes are skipped"
+    );
     let order = if report.night.has_pools {
-        format!(
-            "pools first, one zone at a time; servers last; then oldest request first; {leader}; blocked nodes are skipped"
-        )
+        format!("pools first, one zone at a time; servers last; within these, {turns}")
     } else {
-        format!("oldest request first; {leader}; blocked nodes are skipped; {per_window} per window")
+        format!("{turns}; at most {} per window", count(report.max_nodes_per_window, "node"))
     };
     push(text, &format!("  {}", style.dim(&sanitize(&order))));
     let evaluated =
