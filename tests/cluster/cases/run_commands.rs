@@ -263,6 +263,11 @@ async fn check_persisted_state(cluster: &Cluster, maint: &Maint, mark: &str) -> 
         .partition(|entry| entry.request["data"].as_object().is_some_and(|data| data.keys().all(is_run)));
     ensure!(of_runs.len() == 1, "the run was not stored once: {of_runs:?}");
 
+    // So are the receivers, when they are first checked and when their state changes.
+    let (of_receivers, of_state): (Vec<&Entry>, Vec<&Entry>) =
+        of_state.into_iter().partition(|entry| entry.request["data"]["receivers"].is_string());
+    ensure!(of_receivers.len() <= 1, "the receivers were stored again: {of_receivers:?}");
+
     let times: Vec<&str> = of_state.iter().map(|entry| entry.time.as_str()).collect();
     for pair in times.windows(2) {
         let [first, second] = pair else { continue };
