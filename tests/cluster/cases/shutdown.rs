@@ -314,7 +314,9 @@ async fn pods_return_after_a_missed_deadline(cluster: Arc<Cluster>) -> Result<()
 async fn the_plan_names_a_replacement_that_is_refused(cluster: Arc<Cluster>) -> Result<()> {
     let home = Home::prepare(cluster).await?;
     let text = home.maint.cli(1, &["shutdown", "--dry-run"], 0).await?;
-    ensure!(!text.contains("refuses") && !text.contains("unknown"), "{text}");
+    // The path of the settings can contain a target's name, such as x86_64-unknown-linux-gnu.
+    let mut lines = text.lines().filter(|line| !line.starts_with("settings: from "));
+    ensure!(!lines.any(|line| line.contains("refuses") || line.contains("unknown")), "{text}");
 
     let quota = json!({ "metadata": { "name": "memory" }, "spec": { "hard": { "requests.memory": "1Gi" } } });
     home.client.create(&format!("/api/v1/namespaces/{APPS}/resourcequotas"), &quota).await?;
