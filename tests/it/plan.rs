@@ -216,6 +216,14 @@ fn node_order() {
 }
 
 #[test]
+fn the_rules_of_the_order_are_listed_as_they_apply() {
+    let run = maint(&["plan", "--from", DUMP, "-v"]);
+    let rules = ["oldest request", "steering", "maint's leader", "ask again", "keep needing a reboot"];
+    let positions = rules.map(|rule| run.stdout.find(rule).unwrap_or_else(|| panic!("{rule}: {run}")));
+    assert!(positions.is_sorted(), "{run}");
+}
+
+#[test]
 fn the_night_of_a_pool() {
     let config = format!("expected_duration_seconds = 2700\n{NIGHT}[[pools]]\nname = \"all\"\nsoak_seconds = 300\n");
     let (_folder, path) = folder(&[("maint.toml", &config)]);

@@ -136,8 +136,8 @@ fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
     );
     let primaries = if report.has_primaries { "; then nodes with a database primary" } else { "" };
     let turns = format!(
-        "oldest request first; then {leader}; then nodes that have rebooted ahead of another and ask again{primaries}; \
-         blocked nodes are skipped"
+        "oldest request first, or with steering the fewest outages; then {leader}; then nodes that have rebooted ahead \
+         of another and ask again{primaries}; nodes that keep needing a reboot go last; blocked nodes are skipped"
     );
     let order = if report.night.has_pools {
         format!("pools first, one zone at a time; servers last; within these, {turns}")
