@@ -100,8 +100,10 @@ start_night() {
   place_workloads "$@"
   [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
+  # Until kube-proxy drops a pod that has exited, half the requests of two endpoints fail. Six in a second can all fail by
+  # chance, so the workloads that may have no downtime get twenty.
   for name in "${WORKLOADS[@]}"; do
-    if [[ $name == single || $name == graceful ]]; then kind="load"; else kind="get"; fi
+    if [[ $name =~ ^(single|graceful|pair|budgeted)$ ]]; then kind="load"; else kind="get"; fi
     targets+=("$name=$kind:$(service_address night "$name")")
   done
   start_recording "$2.$1"
