@@ -62,7 +62,9 @@ impl Shutdowns<'_> {
         // Without its binding, the policy has no effect, so a failure does not matter.
         let request = api::all::<ValidatingAdmissionPolicy>().delete(SHUTDOWN_POLICY, &DeleteParams::default());
         drop(self.requests().calls.call(request.map_err(WriteError::from)?).await);
-        Ok(Started { was_shut_down: had_policy || had_document, ..started })
+
+        // The service also returns the pods, and may have ended the shutdown first.
+        Ok(Started { was_shut_down: started.was_shut_down || had_policy || had_document, ..started })
     }
 
     /// Binds the replacements until the policy may be removed.

@@ -174,6 +174,25 @@ fn a_deadline_is_kept_and_the_policy_stays() {
     });
 }
 
+/// The command prints its warnings only if the cluster was shut down.
+#[test]
+fn a_start_that_the_service_finishes_first_reports_the_shutdown() {
+    run_script(Transport::Typed, async |sim| {
+        let (person, before) = (Person::new(sim, "person"), serving(sim));
+        assert_eq!(person.shut_down(DEADLINE).await, STOPPED);
+
+        // The command begins the start, and is then not polled until the service has ended the shutdown.
+        let mut start = Box::pin(person.start());
+        assert!(tokio::time::timeout(Duration::from_millis(500), &mut start).await.is_err());
+        wait_until_serving(sim, before).await;
+        sleep(MINUTE).await;
+        assert_eq!((person.is_shut_down(), person.has_finished_shutdown().await), (false, None));
+
+        assert_eq!(start.await, Ok(true));
+        sleep(3 * MINUTE).await;
+    });
+}
+
 /// Kills the command at its write `k`. Returns false if it has fewer.
 async fn kill_at(sim: &Simulation, k: u64, fault: Fault, command: impl Future) -> bool {
     let last = {
