@@ -9,7 +9,7 @@ mod placement;
 mod sorting;
 mod successors;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -239,7 +239,7 @@ impl Start {
 
     /// The pods that are likely to return soon, each with its obstacle. `was_held` if any process has had a hold, so
     /// that the effects of the boot have had their time.
-    fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> Vec<String> {
+    fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> BTreeSet<String> {
         let has_time =
             self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;
         let is_awaited = |obstacle: &Obstacle| match obstacle {

@@ -98,6 +98,16 @@ fn each_replica_returns_to_the_node_of_one_predecessor_and_a_new_one_is_left() {
 }
 
 #[test]
+fn the_progress_names_the_replicas_that_wait_for_one_node_once() {
+    let before = world(&["aaaaa", "bbbbb"].map(photos));
+    let mut starting = Starting::after(before, &["ccccc", "ddddd"].map(photos));
+    starting.world.switch_off_worker("worker2");
+
+    assert_eq!(starting.step(), "wait");
+    assert_eq!(starting.start.progress.matches("/photos").count(), 1, "{}", starting.start.progress);
+}
+
+#[test]
 fn the_only_replacement_goes_to_the_node_that_can_take_it() {
     let before = world(&[on("worker1", app("web", "aaaaa")), on("worker3", app("web", "bbbbb"))]);
     let mut starting = Starting::after(before, &[app("web", "ccccc")]);
