@@ -102,7 +102,9 @@ pub struct Start {
     pub progress: String,
     /// The pods that wait, as of the last step.
     pub waiting: Waiting,
-    /// Those that the user has released.
+    /// Those that the user has agreed to release.
+    agreed: Waiting,
+    /// Those of them that still could not return afterwards.
     pub released: Waiting,
 }
 
@@ -158,8 +160,17 @@ impl Start {
     }
 
     /// Lets the pods that wait now start without their disks, or on any node. Only a user may decide that.
+    /// The answer can take long, so it applies only to those that still wait in a later step.
     pub fn release(&mut self) {
-        self.released.0.append(&mut self.waiting.0);
+        self.agreed.0.append(&mut self.waiting.0);
+    }
+
+    /// Releases those of the pods that the user has agreed to. Returns whether there are any.
+    fn release_agreed(&mut self, waiting: &Waiting) -> bool {
+        let before = self.released.0.len();
+        let is_agreed = |(stopped, _): &&(StoppedPod, Obstacle)| self.agreed.pods().any(|agreed| agreed == stopped);
+        self.released.0.extend(waiting.0.iter().filter(is_agreed).cloned());
+        self.released.0.len() > before
     }
 
     fn is_released(&self, stopped: &StoppedPod) -> bool {
@@ -199,7 +210,10 @@ impl Start {
             return self.wait(format!("waiting for the backend of webhook {webhook}"));
         }
 
-        let sorted = sorting::sort(self, pairs, record, facts, settings);
+        let mut sorted = sorting::sort(self, pairs.clone(), record, facts, settings);
+        if self.release_agreed(&sorted.waiting) {
+            sorted = sorting::sort(self, pairs, record, facts, settings);
+        }
         self.waiting.clone_from(&sorted.waiting);
         if let Some(step) = self.bind(&sorted, facts.since_of_policy(record.since)) {
             return step;

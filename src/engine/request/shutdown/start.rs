@@ -77,6 +77,7 @@ impl Shutdowns<'_> {
 
         // The time limits of the start end this loop.
         let (clock, mut start, mut shown) = (&self.requests().clock, Start::by_user(), String::new());
+        let mut has_declined = false;
         loop {
             let facts = self.facts(&Start::SOURCES).await;
             if let Some(forbidden) = Start::forbidden(&facts) {
@@ -101,7 +102,11 @@ impl Shutdowns<'_> {
                     let requests = bindings.iter().map(shutdown_policy::bind_request).collect::<Result<_, _>>()?;
                     drop(self.send_all(requests).await);
                 }
-                StartStep::Hold if releases(&start.waiting) => start.release(),
+                // The cluster can change until the user answers, so another step follows either answer.
+                StartStep::Hold if !has_declined => match releases(&start.waiting) {
+                    true => start.release(),
+                    false => has_declined = true,
+                },
                 StartStep::Hold => {
                     if facts.shutdown_policy.known().is_some_and(|policy| policy.has_parameter) {
                         self.release_others(facts.since_of_policy(since), &start.waiting).await?;

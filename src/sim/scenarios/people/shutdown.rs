@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::names::SHUTDOWN_POLICY;
-use maint_core::shutdown::{Ending, Procedure};
+use maint_core::shutdown::{Ending, Procedure, Waiting};
 use maint_engine::observe::Observer;
-use maint_engine::request::{Outcome, Shutdowns, StartError};
+use maint_engine::request::{Outcome, Shutdowns, StartError, Started};
 use maint_engine::runtime::Clock;
 
 use super::Person;
@@ -71,8 +71,16 @@ impl Person<'_> {
 
     /// `maint start`, with this answer to whether the pods that cannot return are released.
     pub(crate) async fn start_and_answer(&self, releases: bool) -> Result<bool, StartError> {
+        Ok(self.start_with_prompt(&mut |_| releases).await?.was_shut_down)
+    }
+
+    /// `maint start`, where `prompt` is what the user does and answers when pods cannot return.
+    pub(crate) async fn start_with_prompt(
+        &self,
+        prompt: &mut (dyn FnMut(&Waiting) -> bool + Send),
+    ) -> Result<Started, StartError> {
         let shutdowns = Shutdowns { stops: self.stops(), observe: &self.observer(), settings: &self.sim.settings };
-        Ok(shutdowns.start(&mut |_| {}, &mut |_| releases).await?.was_shut_down)
+        shutdowns.start(&mut |_| {}, prompt).await
     }
 
     /// Whether a notification has had this text.

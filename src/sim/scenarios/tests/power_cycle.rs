@@ -3,6 +3,7 @@
 //! Each cluster is simulated twice, with the same pods on the same nodes. The outcome is read from the objects.
 
 mod components;
+mod prompt;
 mod site;
 
 use maint_core::api::Verdict;
