@@ -224,6 +224,15 @@ fn the_rules_of_the_order_are_listed_as_they_apply() {
 }
 
 #[test]
+fn with_pools_the_nodes_that_repeat_are_a_group_after_the_servers() {
+    let (_folder, path) = folder(&[("maint.toml", "[[pools]]\nname = \"all\"\n")]);
+    let run = maint(&["plan", "--from", DUMP, "--config", &format!("{path}/maint.toml"), "-v"]);
+    let rules = ["pools first", "then servers", "keep needing a reboot", "Within a group", "oldest request"];
+    let positions = rules.map(|rule| run.stdout.find(rule).unwrap_or_else(|| panic!("{rule}: {run}")));
+    assert!(positions.is_sorted(), "{run}");
+}
+
+#[test]
 fn the_night_of_a_pool() {
     let config = format!("expected_duration_seconds = 2700\n{NIGHT}[[pools]]\nname = \"all\"\nsoak_seconds = 300\n");
     let (_folder, path) = folder(&[("maint.toml", &config)]);

@@ -137,12 +137,13 @@ fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
     let primaries = if report.has_primaries { "; then nodes with a database primary" } else { "" };
     let turns = format!(
         "oldest request first, or with steering the fewest outages; then {leader}; then nodes that have rebooted ahead \
-         of another and ask again{primaries}; nodes that keep needing a reboot go last; blocked nodes are skipped"
+         of another and ask again{primaries}"
     );
+    let last = "nodes that keep needing a reboot go after all others; blocked nodes are skipped";
     let order = if report.night.has_pools {
-        format!("pools first, one zone at a time; servers last; within these, {turns}")
+        format!("pools first, one zone at a time; then other workers; then servers; {last}. Within a group, {turns}")
     } else {
-        format!("{turns}; at most {} per window", count(report.max_nodes_per_window, "node"))
+        format!("{turns}; {last}; at most {} per window", count(report.max_nodes_per_window, "node"))
     };
     push(text, &format!("  {}", style.dim(&sanitize(&order))));
     let evaluated =
