@@ -101,7 +101,7 @@ start_night() {
   [[ $2 == broken ]] || wait_until 120 kured_has_started
   [[ $1 == kured ]] || wait_until 120 is_clear
   # Until kube-proxy drops a pod that has exited, half the requests of two endpoints fail. Six in a second can all fail by
-  # chance, so the workloads that may have no downtime get twenty.
+  # chance, so the workloads that must stay up get twenty.
   for name in "${WORKLOADS[@]}"; do
     if [[ $name =~ ^(single|graceful|pair|budgeted)$ ]]; then kind="load"; else kind="get"; fi
     targets+=("$name=$kind:$(service_address night "$name")")
