@@ -59,6 +59,8 @@ struct Truth<'a> {
     boots: BTreeMap<&'a str, Vec<&'a str>>,
     /// The node and boot of every `maint.dev/proven` annotation.
     verified: BTreeSet<(&'a str, String)>,
+    /// Whether a user has run `maint shutdown`.
+    had_shutdown: bool,
 }
 
 impl<'a> Truth<'a> {
@@ -115,7 +117,10 @@ pub fn report_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     views::all(&history.initial, "", "nodes").for_each(|(_, node)| truth.observe_node(node));
     views::maintenances(&history.initial)
         .for_each(|maintenance| truth.observe_maintenance(first.at, None, Some(maintenance)));
+    truth.had_shutdown = views::shutdown(&history.initial).is_some();
     for step in &history.steps[..=last] {
+        let mut maps = changes(step, "", "configmaps").filter_map(|change| change.after.as_deref());
+        truth.had_shutdown |= maps.any(|map| map.at("/data/shutdown").is_some());
         for node in changes(step, "", "nodes").filter_map(|change| change.after.as_deref()) {
             truth.observe_node(node);
         }
@@ -283,7 +288,10 @@ impl Claims<'_> {
         if seen != runs.iter().chain(skipped).map(|entry| object::text(entry, "/node")).collect::<BTreeSet<_>>() {
             errors.push(format!("`{message}` does not name the nodes of the listed runs and requests"));
         }
-        let needs_attention = ["held", "not maintained", "not verified"].iter().any(|label| labels.contains(label));
+        let is_after_shutdown =
+            self.truth.had_shutdown && ["shut down", "shutdown"].iter().any(|word| message.contains(word));
+        let needs_attention =
+            is_after_shutdown || ["held", "not maintained", "not verified"].iter().any(|label| labels.contains(label));
         let fits = match verdict {
             "quiet" => labels.is_empty(),
             "done" => skipped.is_empty() && labels == BTreeSet::from([VERIFIED]),

@@ -67,6 +67,13 @@ pub(crate) const REPORT_IS_TRUE: &[Row] = &[
         history.record("n1", |status| status["phase"] = json!("Verifying"));
         report(history, "attention", "1 node held (n1)", &[json!({"record": "n1-a", "node": "n1", "phase": "Held"})]);
     }),
+    ("attention after a shutdown", false, |history| {
+        let control = json!({"apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"shutdown": "{}"}});
+        history.seed("person", vec![control]);
+        report(history, "attention", "the cluster is shut down", &[]);
+    }),
+    ("a shutdown that never was", true, |history| report(history, "attention", "the cluster is shut down", &[])),
     ("a window before the installation", true, |history| {
         report_of(history, "night-2026-11-29", "quiet", "no maintenance was requested", json!({}));
     }),
