@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Lease, Observation};
-use maint_core::health::{Health, HealthInput, Level, SOURCES, assess, regression_sources};
+use maint_core::health::{Health, HealthInput, Level, SOURCES, assess, further_sources};
 use maint_core::history::shown_runs;
 use maint_core::jiff::Timestamp;
 use maint_core::setup::uninstall::{CLEANUP_SOURCES, after_removal};
@@ -49,7 +49,15 @@ impl Observed {
         let mut errors = Vec::new();
         let maintenances = keep(maintenances, facts.maintenances.known().map(|_| "Maintenances"), &mut errors);
         let reports = keep(reports, facts.maintenance_reports.known().map(|_| "reports"), &mut errors);
-        let mut sources = regression_sources(&maintenances);
+        let mut sources = further_sources(&HealthInput {
+            facts: &facts,
+            lease: &lease,
+            maintenances: &maintenances,
+            reports: &reports,
+            errors: &errors,
+            settings: &session.settings,
+            now: session.now(),
+        });
         if session.installation.presence == Presence::Absent {
             sources.extend(CLEANUP_SOURCES);
         }

@@ -3,12 +3,11 @@
 //! [`assess`] is the only place that decides this while maint is installed. `maint status`, `maint doctor` and
 //! `maint report` show its result.
 
-mod accepted;
 mod delivery;
+mod failures;
 mod kured;
 mod lock;
 mod nodes;
-mod other_workloads;
 mod regressions;
 mod requests;
 mod runs;
@@ -16,6 +15,8 @@ mod service;
 #[cfg(test)]
 mod tests;
 mod unattended;
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -28,7 +29,6 @@ use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
 
 pub use lock::holder_level;
-pub use regressions::regression_sources;
 
 /// The sources that [`assess`] reads from the facts.
 pub const SOURCES: &[SourceId] = &[
@@ -105,6 +105,8 @@ crate::api::names! {
         LockStuck = "lock-stuck",
         /// A node is not Ready or cordoned outside a run.
         NodeUnavailable = "node-unavailable",
+        /// A Longhorn volume is faulted while something else needs the user.
+        VolumeFaulted = "volume-faulted",
         /// A notification was not delivered.
         NotDelivered = "not-delivered",
         /// A reboot request is older than `[monitor] overdue_days`.
@@ -144,6 +146,9 @@ pub struct Problem {
     /// The nodes and the reason, if the problem is that a gate blocks their requests.
     #[serde(skip)]
     pub blocked: Vec<(String, String)>,
+    /// Whether it is a node or a volume whose failure can explain other problems.
+    #[serde(skip)]
+    pub is_cause: bool,
 }
 
 impl Problem {
@@ -157,6 +162,7 @@ impl Problem {
             since: None,
             next,
             blocked: Vec::new(),
+            is_cause: false,
         }
     }
 
@@ -195,7 +201,7 @@ impl Health {
 /// The input of [`assess`].
 #[derive(Debug, Clone, Copy)]
 pub struct HealthInput<'a> {
-    /// The [`SOURCES`] and the [`regression_sources`].
+    /// The [`SOURCES`] and the [`further_sources`].
     pub facts: &'a Facts,
     /// The leader's Lease; absent if it does not exist.
     pub lease: &'a Observation<Lease>,
@@ -223,10 +229,19 @@ impl HealthInput<'_> {
     }
 }
 
+/// The sources beyond the [`SOURCES`] that show whether the recorded failures still exist. Usually there are none.
+pub fn further_sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
+    regressions::sources(input.maintenances).into_iter().chain(failures::sources(input)).collect()
+}
+
 /// Finds everything that is wrong.
 pub fn assess(input: &HealthInput<'_>) -> Health {
     let mut problems = runs::problems(input);
-    problems.extend(service::problems(input));
+    let (failures, known): (Vec<_>, Vec<_>) =
+        failures::problems(input).into_iter().partition(|problem| problem.level > Level::Warning);
+    let names_broken = failures.iter().any(|problem| problem.kind == ProblemKind::CheckFailed);
+    problems.extend(failures);
+    problems.extend(service::problems(input, names_broken));
     problems.extend(unattended::open_breaker(input));
     problems.extend(lock::problems(input));
     problems.extend(nodes::problems(input));
@@ -238,12 +253,21 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     }
     problems.extend(runs::skipped_checks(input));
     problems.extend(regressions::problems(input));
-    problems.extend(accepted::problem(input));
-    problems.extend(other_workloads::problems(input));
+    problems.extend(known);
     problems.extend(kured::not_gated(input));
     problems.extend(requests::problems(input));
     problems.extend(unattended::warnings(input));
-    problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), problem.kind));
+
+    // A cause is as serious as its effects, and comes before them.
+    let may_be_effect = |problem: &&Problem| {
+        matches!(problem.kind, ProblemKind::RunHeld | ProblemKind::RunLeftProblem | ProblemKind::CheckFailed)
+    };
+    let of_effects = problems.iter().filter(may_be_effect).map(|problem| problem.level).max();
+    for cause in problems.iter_mut().filter(|problem| problem.is_cause) {
+        cause.level = cause.level.max(of_effects.unwrap_or(Level::Ok));
+    }
+    let is_first = |problem: &Problem| problem.is_cause && of_effects.is_some();
+    problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), !is_first(problem), problem.kind));
     Health { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
 }
 

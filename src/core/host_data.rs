@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 
+use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, NextStep, Reason, WorkloadName};
 use crate::command::Command;
 use crate::config::{Settings, Severity};
@@ -135,6 +136,14 @@ impl AwayFromData {
     /// The node on which the pod is now.
     pub fn node(&self) -> &str {
         self.pod.node_name.as_deref().unwrap_or_default()
+    }
+
+    /// What a chat shows of it.
+    pub fn short(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> ShortForm {
+        let step = self.remedy(facts, settings, now);
+        ShortForm::new(format!("{} is away from its data", self.workload.name))
+            .line(self.to_string())
+            .step(&step.advice, &step.command)
     }
 
     /// The command that brings the pod back. It also removes a cordon that nothing else will remove.

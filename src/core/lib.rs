@@ -28,6 +28,7 @@ mod working;
 pub mod cordon;
 pub mod drain;
 pub mod election;
+pub mod failures;
 pub mod gates;
 mod host_data;
 pub mod kured;

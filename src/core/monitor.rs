@@ -6,7 +6,8 @@
 //! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
 //! the node conditions. `working` and `hosts` record the workloads and the disks for a later post-check, and `shutdown`
 //! ends a shutdown. `overdue` reports the nodes that have waited too long.
-//! `accepted` follows the faults that a user has accepted.
+//! `accepted` follows the faults that a user has accepted, `incidents` reports what fails while another alert is open, and
+//! `kernels` the nodes that get no updates.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -20,6 +21,8 @@ mod dns;
 mod expected;
 mod halts;
 mod hosts;
+mod incidents;
+mod kernels;
 mod outages;
 mod overdue;
 mod post_check;
@@ -33,6 +36,7 @@ mod tests;
 mod warnings;
 mod working;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -43,6 +47,7 @@ use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
 use crate::facts::{Facts, Metadata, ShutdownPolicy};
+use crate::failures::{self, Failures, RunRecord};
 use crate::gates::NO_NODE;
 use crate::gates::other_pods::is_small_cluster;
 use crate::post_check::{PostCheckInput, WORKLOAD_SOURCES, evaluate_at_settle, sources};
@@ -54,6 +59,7 @@ pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
 pub use dns::DnsHealth;
 pub use expected::expected_run;
 pub use hosts::HostPod;
+pub(crate) use incidents::has_open_call;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
 pub use warnings::{MAX_FORECAST_NODES, can_forecast};
 
@@ -128,6 +134,7 @@ pub struct MonitorState {
     samples: working::Samples,
     hosts: hosts::Examinations,
     shutdown: shutdown::Memory,
+    incidents: incidents::Incidents,
     /// Whether the pods are read to find out when an accepted workload recovers.
     follows_accepted: bool,
 }
@@ -143,6 +150,7 @@ impl MonitorState {
         let mut required = BTreeSet::from(BASE_SOURCES);
         required.extend(self.samples.sources(now));
         required.extend(self.hosts.sources());
+        required.extend(self.incidents.sources(reports));
         if open(reports, ReportKind::Shutdown).is_some() {
             required.extend(crate::shutdown::release::SOURCES);
             required.extend(Start::SOURCES.into_iter().filter(|_| self.shutdown.is_starting()));
@@ -165,6 +173,8 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let (mut step, mut next) = self.check_cluster(input);
+        let incident = next.incidents.step(&Input { reports: &with_updates(input.reports, &step.reports), ..*input });
+        step.reports.extend(reports::changed(input, [incident]));
         let hosts = next.hosts.step(input);
 
         step.state.extend(hosts.record.map(|record| (names::STATE_HOSTS_KEY, serde_json::json!(record).to_string())));
@@ -204,6 +214,7 @@ impl MonitorState {
                 .is_none_or(|accepted| status.check.as_ref().is_some_and(|check| check.round != accepted.round))
         });
         let record = next.samples.step(input, is_checking);
+        let (kernels, old_kernels) = kernels::step(input);
 
         let is_pending = next.settling.is_some()
             || (checked.is_some() && accepted_record.is_some())
@@ -226,12 +237,14 @@ impl MonitorState {
                     dns_report.flatten(),
                     resolved,
                     overdue::step(input),
+                    old_kernels,
                 ],
             ),
             state: record
                 .iter()
                 .map(|record| (names::STATE_WORKING_KEY, serde_json::json!(record).to_string()))
                 .chain(accepted_record.map(|record| (names::STATE_ACCEPTED_KEY, record)))
+                .chain(kernels.map(|record| (names::STATE_KERNELS_KEY, record)))
                 .collect(),
             verified_boots,
             breaker,
@@ -275,6 +288,19 @@ impl MonitorState {
     }
 }
 
+/// The reports as they are once the updates are written.
+fn with_updates<'a>(
+    reports: &'a [MaintenanceReport],
+    updates: &[(MaintenanceReport, MaintenanceReportStatus)],
+) -> Cow<'a, [MaintenanceReport]> {
+    let mut all = Cow::Borrowed(reports);
+    for (report, status) in updates {
+        all.to_mut().retain(|other| other.metadata.name != report.metadata.name);
+        all.to_mut().push(MaintenanceReport { status: Some(status.clone()), ..report.clone() });
+    }
+    all
+}
+
 /// The other checks would report what the user has stopped, or the nodes that are still booting.
 fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
     let is_ending = effects.lift.is_some() || effects.ended.is_some();
@@ -295,8 +321,10 @@ fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
         state.extend(keys.into_iter().filter(|(key, text)| stored.and_then(|map| map.data.get(*key)) != Some(text)));
     }
 
+    // A pod can wait for its node for weeks, and no node reboots meanwhile.
+    let overdue = input.facts.is_starting(input.settings).then(|| overdue::step(input)).flatten();
     Step {
-        reports: reports::changed(input, [effects.report, halts::step(input)]),
+        reports: reports::changed(input, [effects.report, halts::step(input), overdue]),
         state,
         bindings: effects.bindings,
         lift: effects.lift,
@@ -309,6 +337,12 @@ fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
 impl<'a> Input<'a> {
     const fn post_check_input(&self) -> PostCheckInput<'a> {
         PostCheckInput { facts: self.facts, settings: self.settings, nodes: &[], is_dump: false, now: self.now }
+    }
+
+    /// What is wrong now, as far as this poll has read it.
+    fn failures(&self) -> Failures {
+        let Self { facts, settings, reports, now, .. } = *self;
+        Failures::of(&failures::Input { facts, settings, runs: &RunRecord::all(facts), reports, now })
     }
 
     fn node_count(&self) -> i64 {

@@ -4,20 +4,22 @@
 //! notification under a new ID and replaces it, so an outbox has one open notification for each problem.
 
 mod calls;
+mod short;
 #[cfg(test)]
 mod tests;
 
 use jiff::Timestamp;
 
 use crate::api::stored_text::{self, REMINDER};
-use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
 use crate::command::{Command, plain};
 use crate::config::{Settings, Severity};
 use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
-pub(crate) use calls::{Calls, ProblemKey};
+pub(crate) use calls::{Calls, OpenCalls, ProblemKey};
+pub(crate) use short::{OtherProblem, SUBJECT_CHARACTERS, few};
 
 /// Maximum number of entries in an outbox.
 const MAX_OUTBOX: usize = 40;
@@ -37,11 +39,14 @@ pub(crate) struct Notification {
     pub(crate) kind: MessageKind,
     pub(crate) severity: Severity,
     pub(crate) content: Content,
+    /// Further problems that its short form must name, whichever failure leads it.
+    pub(crate) others: Vec<OtherProblem>,
 }
 
 impl Notification {
     pub(crate) fn new(kind: MessageKind, severity: Severity, headline: impl Into<String>) -> Self {
-        Self { kind, severity, content: Content { headline: headline.into(), ..Content::default() } }
+        let content = Content { headline: headline.into(), ..Content::default() };
+        Self { kind, severity, content, others: Vec::new() }
     }
 
     /// Restores a queued notification without the marks of a reminder. Release 0.1.0 stored only a text.
@@ -56,6 +61,9 @@ impl Notification {
             headline.truncate(stored_text::without_reminder(headline).len());
             lines.drain(..lines.len().min(1));
         }
+
+        let derived = ShortForm::of(&restored.content).bounded();
+        restored.content.short.take_if(|short| **short == derived);
         Some(restored)
     }
 
@@ -126,6 +134,11 @@ impl Notification {
     /// The outbox entry. Every part is sanitized and bounded, and `text` contains all of them.
     pub(crate) fn into_entry(self, id: String, now: Timestamp) -> OutboxEntry {
         let mut content = self.content;
+        let is_alert = content.needs_action || self.severity == Severity::Critical;
+        let short = content.short.take().filter(|_| is_alert);
+        content.short =
+            is_alert.then(|| Box::new(short.map_or_else(|| ShortForm::of(&content), |short| *short).bounded()));
+
         if content.lines.len() > MAX_LINES {
             // The last line can lead to the command.
             let omitted = MAX_LINES - 2..content.lines.len() - 1;
@@ -172,7 +185,7 @@ impl Notification {
         let replaced =
             outbox.iter_mut().filter(|entry| self.content.reminder && self.content.resolves.contains(&entry.id));
         for content in replaced.filter_map(|entry| entry.content.as_mut()) {
-            content.explanation = None;
+            (content.explanation, content.short) = (None, None);
             content.problems.clear();
         }
         let id = format!("{owner}/{next}/{}", self.kind);

@@ -457,9 +457,9 @@ spec:
                           description: The object, as `Kind namespace/name` or `Kind name`.
                           type: string
                         ready:
-                          description: >-
-                            The Ready pods that a workload still has. Losing one is a new fault, except for
-                            the DaemonSet of an application.
+                          description: |-
+                            The Ready pods that a workload still has. Losing one is a new fault, but for the DaemonSet of an application
+                            only losing the last.
                           format: int64
                           type: integer
                         reason:
@@ -676,6 +676,11 @@ spec:
                     status:
                       description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                       type: string
+                    warned:
+                      description: If the finding blocks, the objects in its evidence that only cause a warning.
+                      items:
+                        type: string
+                      type: array
                   required:
                   - gate
                   - message
@@ -1173,6 +1178,11 @@ spec:
                     status:
                       description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                       type: string
+                    warned:
+                      description: If the finding blocks, the objects in its evidence that only cause a warning.
+                      items:
+                        type: string
+                      type: array
                   required:
                   - gate
                   - message
@@ -1914,6 +1924,13 @@ spec:
                       The number of the node's pods in each workload, budget and database at the
                       start. Set only if runs may overlap.
                     type: object
+                  servedAt:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      How each single replica served at the node's address at the start, by its
+                      workload.
+                    type: object
                   sharedAddresses:
                     description: The addresses that another node also had at the start, as behind NAT.
                     items:
@@ -1996,7 +2013,9 @@ spec:
                       nullable: true
                       properties:
                         attention:
-                          description: "How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity."
+                          description: |-
+                            How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity.
+                            `none` is stored only if nothing is broken and unattended reboots go on.
                           type: string
                         command:
                           description: The command that helps.
@@ -2149,6 +2168,47 @@ spec:
                           items:
                             type: string
                           type: array
+                        short:
+                          description: What a chat shows if the user is needed.
+                          nullable: true
+                          properties:
+                            clauses:
+                              description: Clauses that continue the subject. The first line has as many as fit.
+                              items:
+                                type: string
+                              type: array
+                            failures:
+                              description: >-
+                                Keys of the failing nodes, volumes and workloads that it reports. One that no
+                                open alert has is news.
+                              items:
+                                type: string
+                              type: array
+                            lines:
+                              description: The cause, and what else is wrong.
+                              items:
+                                type: string
+                              type: array
+                            steps:
+                              description: The commands to paste.
+                              items:
+                                description: A command for the user.
+                                properties:
+                                  advice:
+                                    default: ""
+                                    description: What it does, and when to run it.
+                                    type: string
+                                  command:
+                                    default: ""
+                                    description: A line for a shell.
+                                    type: string
+                                type: object
+                              type: array
+                            subject:
+                              default: ""
+                              description: The failing object and its state, such as `worker2 is down`.
+                              type: string
+                          type: object
                       type: object
                     createdAt:
                       description: When the notification was queued.
@@ -2912,6 +2972,11 @@ spec:
                         status:
                           description: "`not-applicable`, `pass`, `warn`, `unknown` or `block`."
                           type: string
+                        warned:
+                          description: If the finding blocks, the objects in its evidence that only cause a warning.
+                          items:
+                            type: string
+                          type: array
                       required:
                       - gate
                       - message
@@ -3053,7 +3118,9 @@ spec:
                       nullable: true
                       properties:
                         attention:
-                          description: "How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity."
+                          description: |-
+                            How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity.
+                            `none` is stored only if nothing is broken and unattended reboots go on.
                           type: string
                         command:
                           description: The command that helps.
@@ -3206,6 +3273,47 @@ spec:
                           items:
                             type: string
                           type: array
+                        short:
+                          description: What a chat shows if the user is needed.
+                          nullable: true
+                          properties:
+                            clauses:
+                              description: Clauses that continue the subject. The first line has as many as fit.
+                              items:
+                                type: string
+                              type: array
+                            failures:
+                              description: >-
+                                Keys of the failing nodes, volumes and workloads that it reports. One that no
+                                open alert has is news.
+                              items:
+                                type: string
+                              type: array
+                            lines:
+                              description: The cause, and what else is wrong.
+                              items:
+                                type: string
+                              type: array
+                            steps:
+                              description: The commands to paste.
+                              items:
+                                description: A command for the user.
+                                properties:
+                                  advice:
+                                    default: ""
+                                    description: What it does, and when to run it.
+                                    type: string
+                                  command:
+                                    default: ""
+                                    description: A line for a shell.
+                                    type: string
+                                type: object
+                              type: array
+                            subject:
+                              default: ""
+                              description: The failing object and its state, such as `worker2 is down`.
+                              type: string
+                          type: object
                       type: object
                     createdAt:
                       description: When the notification was queued.

@@ -44,7 +44,7 @@ pub struct Resume {
     /// Name of a run, or of a node for its current run
     #[arg(value_name = "RUN|NODE")]
     name: String,
-    /// Continue as if verification had passed; this is recorded
+    /// Accept what the run waits for or has left broken; this is recorded
     #[arg(long)]
     accept: bool,
     /// Watch the run until it ends
@@ -137,8 +137,8 @@ impl Resume {
         }
         let author = session.author(given).await;
         let command = OperatorCommand { accept: self.accept, ..session.command(&author, &maintenance) };
-        // A finished run leaves nothing to watch.
-        if !self.wait || maintenance.phase().is_terminal() {
+        // A finished run leaves nothing to watch, and a request waits for its window.
+        if !self.wait || !maintenance.phase().is_in_flight() {
             send(session, &name, Field::Resume, &command).await?;
             print_result(common, &name, Field::Resume, &command, effect, None)?;
             return Ok(Exit::Success);
@@ -266,6 +266,14 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         }
         phase if accept && phase.is_terminal() && !maintenance.unrecovered().is_empty() => {
             Ok("accepted; once the leader has recorded this, no node waits for the workloads of this run")
+        }
+        phase if accept && phase.is_terminal() && maintenance.has_harmed_workloads() => {
+            Ok("accepted; the workloads that this run has left failing or moved no longer need attention")
+        }
+        Phase::Pending
+            if accept && maintenance.status.as_ref().is_some_and(|status| !status.last_daemon_pods().is_empty()) =>
+        {
+            Ok("accepted; the node may reboot although that can leave the DaemonSet without a working pod")
         }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         phase => Err(format!("the run is {phase}: only a Held run can be resumed")),

@@ -90,6 +90,8 @@ impl Report {
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt".to_owned()),
             Ok(kind @ ReportKind::Shutdown) => (kind, "the service has reported no shutdown".to_owned()),
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault".to_owned()),
+            Ok(kind @ ReportKind::Incident) => (kind, "the service has reported no incident".to_owned()),
+            Ok(kind @ ReportKind::Kernel) => (kind, "the service has reported no old kernel".to_owned()),
             Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker".to_owned()),
             Ok(kind @ ReportKind::Forecast) => (
                 kind,

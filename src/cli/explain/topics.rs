@@ -26,6 +26,7 @@ const OPERATIONS: &[(&str, &str)] = operations![
     "inert-hpa",
     "lost-lock",
     "no-leader",
+    "old-kernel",
     "overdue-reboot",
     "removed-during-a-run",
     "repeated-reboots",

@@ -490,6 +490,7 @@ mod tests {
             status.timeline =
                 vec![TimelineEntry { at: "2026-11-30T01:20:00Z".into(), phase: "Held".into(), message: "red".into() }];
             status.findings = vec![FindingStatus {
+                warned: Vec::new(),
                 gate: "kubelet-reachability".into(),
                 status: "block".into(),
                 reason: "KubeletUnreachable".into(),

@@ -373,6 +373,8 @@ macro_rules! reason_table {
         PodsRemaining: Target, Perhaps, Protected, [], "the pod to leave the node";
         /// A DaemonSet's pod on the target is no longer Ready.
         DaemonSetPodNotReady: Target, Perhaps, Exemptible, [], "a Ready pod of the DaemonSet on the node";
+        /// An accepted DaemonSet has its last working pod on the target.
+        DaemonSetLastPodOnTarget: Target, No, Exemptible, [], "a working pod on another node, or another acceptance";
         /// A workload has fewer Ready pods than before the run.
         WorkloadNotRecovered: Target, Perhaps, Exemptible, [], "as many Ready pods as before the run";
         /// A node offers fewer GPUs, other devices or huge pages than before, or than its pods need.

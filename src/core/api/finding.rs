@@ -92,7 +92,22 @@ impl From<&Finding> for FindingStatus {
             }),
             explanation: finding.explanation.is_some().then(|| finding.explain()),
             evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
+            warned: FindingPart::warned_beside_blocks(&finding.parts),
         }
+    }
+}
+
+impl FindingPart {
+    /// The objects that only cause a warning, if another one blocks.
+    pub(crate) fn warned_beside_blocks(parts: &[Self]) -> Vec<String> {
+        let objects = |is_blocking: bool| {
+            let alike = parts.iter().filter(move |part| (part.status >= Status::Unknown) == is_blocking);
+            alike.filter_map(|part| part.evidence.as_ref()).map(|evidence| &evidence.object)
+        };
+
+        let blocking: Vec<&String> = objects(true).collect();
+        let warned = objects(false).filter(|object| !blocking.is_empty() && !blocking.contains(object));
+        warned.take(Finding::MAX_EVIDENCE).cloned().collect()
     }
 }
 

@@ -90,6 +90,8 @@ pub const SHUTDOWN_POLICY: &str = "maint-shutdown";
 pub const SHUTDOWN_SERVICE_POLICY: &str = "maint-shutdown-service";
 /// Annotation of the first policy's binding, and of each pod that a start returns to its node: the start time of the shutdown.
 pub const ANNOTATION_SHUTDOWN: &str = "maint.dev/shutdown";
+/// Key in [`STATE_CONFIG_MAP`] for the kernel of each node, and since when it has run it.
+pub const STATE_KERNELS_KEY: &str = "kernels";
 /// Start of the keys in [`STATE_CONFIG_MAP`] for the runs that ended recently. The UID of the Maintenance follows.
 pub const STATE_RUN_PREFIX: &str = "run.";
 /// Key in [`STATE_CONFIG_MAP`] for the circuit breaker: {failedRuns, openedAt, countsFrom}.

@@ -75,6 +75,9 @@ impl Regression {
     pub fn next_step(&self) -> NextStep {
         match &self.remedy {
             Some(remedy) => NextStep::required(&remedy.advice, Command::new(&remedy.command)),
+            None if self.is_away_from_data() => {
+                NextStep::required("Let it return to its node; see", Command::explain(&self.reason))
+            }
             None => NextStep::required("Fix the new problem; see", Command::explain(&self.reason)),
         }
     }
@@ -182,6 +185,10 @@ impl Subject<'_> {
     fn pending(&self) -> Option<NextStep> {
         if self.cause() == Some(Reason::ApprovalRequired) {
             return Some(NextStep::required("To approve it", command!("maint approve {}", self.name)));
+        }
+        if !self.status.last_daemon_pods().is_empty() {
+            let accept = command!("maint resume {} --accept", self.name);
+            return Some(NextStep::required("Repair the DaemonSet, or go on without it", accept));
         }
         match self.status.findings.iter().find(|finding| finding.needs_fix()) {
             Some(finding) => Some(NextStep::required("Fix the cause; see", Command::explain(&finding.reason))),

@@ -144,7 +144,7 @@ names! {
         PostCheck = "post-check",
         /// Paths broke outside a run, or recovered.
         Matrix = "matrix",
-        /// Something failed during a run that continues: the API, another node, or kured.
+        /// Something failed during a run that continues, or while another alert was open.
         Incident = "incident",
         /// A halt started or ended.
         Halt = "halt",
@@ -162,6 +162,8 @@ names! {
         Shutdown = "shutdown",
         /// A node has waited too long for its reboot, or no longer does.
         Overdue = "overdue",
+        /// A node has had no new kernel for a long time, or has one again.
+        Kernel = "kernel",
     }
 }
 

@@ -237,7 +237,12 @@ impl Shutdown {
     /// The halt that the shutdown implies.
     pub fn halt(&self) -> Halt {
         let is_finished = self.result() == ShutdownResult::Finished;
-        let reason = if is_finished { "the cluster is shut down" } else { "a shutdown has begun" }.to_owned();
+        let reason = match is_finished {
+            _ if self.is_starting => "not all applications have started since the shutdown",
+            true => "the cluster is shut down",
+            false => "a shutdown has begun",
+        }
+        .to_owned();
         Halt { by: self.by.clone(), username: None, reason, since: self.since, until: None }
     }
 }

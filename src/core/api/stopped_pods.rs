@@ -37,6 +37,18 @@ pub struct WorkloadName {
 }
 
 impl WorkloadName {
+    /// Reads `Deployment shop/web`. Some records have no kind, which is then empty.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (kind, full_name) = text.rsplit_once(' ').unwrap_or(("", text));
+        let (namespace, name) = full_name.split_once('/')?;
+        Some(Self { namespace: namespace.to_owned(), kind: kind.to_owned(), name: name.to_owned() })
+    }
+
+    /// `namespace/name`
+    pub fn full_name(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+
     /// Whether the replacement of its pod with this name has the same name.
     pub fn keeps_name(&self, pod: &str) -> bool {
         let is_generated = ["Deployment", "ReplicaSet", "ReplicationController", "DaemonSet", "Job"];
@@ -48,7 +60,8 @@ impl WorkloadName {
 /// As in `Deployment shop/web`.
 impl std::fmt::Display for WorkloadName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}/{}", self.kind, self.namespace, self.name)
+        let separator = if self.kind.is_empty() { "" } else { " " };
+        write!(f, "{}{separator}{}/{}", self.kind, self.namespace, self.name)
     }
 }
 

@@ -25,6 +25,7 @@ mod prediction;
 mod regression;
 mod report;
 mod roll;
+mod short_form;
 mod skipped_check;
 mod stability;
 mod workload;
@@ -61,6 +62,7 @@ pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
 };
 pub use roll::Roll;
+pub use short_form::ShortForm;
 pub use skipped_check::SkippedCheck;
 pub use stability::StorageWait;
 pub use workload::WorkloadStatus;
@@ -467,6 +469,9 @@ pub struct NodeStatus {
     /// Whether the pods that depend on a node stay for the reboot, by `namespace/name` of the pod or its ReplicaSet.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub stays: BTreeMap<String, bool>,
+    /// How each single replica served at the node's address at the start, by its workload.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub served_at: BTreeMap<String, String>,
     /// The number of the node's pods in each workload, budget and database at the start. Set only if runs may overlap.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub members: BTreeMap<String, i64>,
@@ -582,6 +587,9 @@ pub struct FindingStatus {
     /// The number of evidence entries omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence_left_out: Option<i64>,
+    /// If the finding blocks, the objects in its evidence that only cause a warning.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warned: Vec<String>,
     /// How to resolve the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<RemediationStatus>,

@@ -19,7 +19,7 @@ use super::rules::Treatment;
 use super::servers::volume_clients;
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::api::v1alpha1::HostStatus;
-use crate::api::{Action, POWER_OFF_SCOPE, Time};
+use crate::api::{Action, POWER_OFF_SCOPE, Time, WorkloadName};
 use crate::config::{Scope, Settings};
 use crate::facts::{Distribution, Facts, Pod, Storage, cnpg, components};
 
@@ -153,23 +153,29 @@ fn key(pod: &Pod) -> String {
     }
 }
 
-/// Says what a new pod lacks, if its predecessor was to stay on `node` only for its state or its address.
+/// Says what a new pod has lost, if its predecessor was to stay on `node` for its state.
 pub fn loss_by_replacement(pod: &Pod, node: &str, decisions: &BTreeMap<String, bool>, facts: &Facts) -> Option<String> {
-    if decisions.get(&key(pod)) != Some(&true) {
-        return None;
-    }
-
-    let replaced = format!("pod {} has replaced the one that was to stay on {node}", pod.metadata.full_name());
-    if let Some(state) = loss::of_state(pod, facts) {
-        return Some(format!("{replaced}, and has lost the data in its {state}"));
-    }
-    let other = pod.node_name.as_deref().filter(|other| *other != node)?;
-    let has_other_cause = !NodeDependencies::of(pod, facts).is_empty();
-    (!has_other_cause)
-        .then(|| format!("{replaced}, and runs on {other}; clients that use the address of {node} do not reach it"))
+    let state = loss::of_state(pod, facts).filter(|_| decisions.get(&key(pod)) == Some(&true))?;
+    let name = pod.metadata.full_name();
+    Some(format!("pod {name} has replaced the one that was to stay on {node}, and has lost the data in its {state}"))
 }
 
 impl DrainView<'_> {
+    /// How each single replica serves at the address of the node, whether it stays or not.
+    pub fn served_at(&self) -> BTreeMap<WorkloadName, String> {
+        let address = |entry: &PodEntry<'_>| {
+            let losses = match &entry.disposition {
+                Disposition::Stays(StayReason::Kept(losses)) => losses.clone(),
+                _ if loss::is_protected(entry) => loss::of(self, entry),
+                _ => return None,
+            };
+            let address =
+                losses.iter().find_map(|loss| if let Loss::Address(address) = loss { Some(address) } else { None })?;
+            Some((entry.pod.workload_name()?, address.to_string()))
+        };
+        self.entries.iter().filter_map(address).collect()
+    }
+
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
         let depends = |entry: &PodEntry<'_>| {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, TriState};
+use super::{Condition, Fields, Harm, Malformed, Metadata, Reboot, Request, TriState};
 use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, WorkloadStatus};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
@@ -14,6 +14,7 @@ use crate::api::{
 
 /// The fields of a Maintenance that the gates and the queue read.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct MaintenanceSummary {
     /// Name and uid.
     pub metadata: Metadata,
@@ -73,6 +74,10 @@ pub struct MaintenanceSummary {
     pub workload_namespaces: BTreeSet<String>,
     /// `status.unrecovered`
     pub unrecovered: Vec<Unrecovered>,
+    /// The failing workloads that it has recorded, and its open alerts. `None` if it has met no trouble.
+    pub harm: Option<Box<Harm>>,
+    /// Whether `status.otherWorkloads` is set.
+    pub has_compared_workloads: bool,
     /// `status.acceptedFaults`
     pub accepted_faults: Option<Box<AcceptedFaults>>,
     /// `status.dataLeftAt`: when a pod last left its data on the node.
@@ -170,6 +175,26 @@ fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unre
         })
     };
     status.objects("unrecovered")?.iter().map(read).collect()
+}
+
+/// Reads the whole status of a run that has met trouble, which few have. No gate depends on the result, so an invalid
+/// status does not make the run unreadable.
+fn harm(spec: &Fields<'_>, status: &Fields<'_>, workloads: &[Fields<'_>]) -> Option<Box<Harm>> {
+    let has_names = |fields: &Fields<'_>, key| fields.strings(key).is_ok_and(|names| !names.is_empty());
+    let has_entries = |key| status.objects(key).is_ok_and(|entries| !entries.is_empty());
+    let others = status.object_or_empty("otherWorkloads").ok()?;
+
+    let is_troubled = status.str("phase") == Ok(Phase::Held.as_str())
+        || has_names(status, "outages")
+        || ["unrecovered", "regressions", "incidents"].into_iter().any(has_entries)
+        || ["failingBefore", "newlyFailing"].into_iter().any(|key| has_names(&others, key))
+        || workloads.iter().any(|workload| workload.i64("ready") == Ok(0) || has_names(workload, "unready"));
+    if !is_troubled {
+        return None;
+    }
+
+    let resume = spec.optional_object("resume").ok().flatten().and_then(|resume| resume.deserialize().ok());
+    Some(Box::new(Harm::of(&status.deserialize().ok()?, resume.as_ref())))
 }
 
 /// Reads `acceptedFaults` of a status. An invalid one excuses nothing, so it does not make the run unreadable.
@@ -287,6 +312,8 @@ impl Source for MaintenanceSummary {
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             unrecovered: unrecovered(&status, &workloads)?,
+            harm: harm(&spec, &status, &workloads),
+            has_compared_workloads: status.optional_object("otherWorkloads").is_ok_and(|others| others.is_some()),
             accepted_faults: accepted_faults(&status),
             data_left_at: status.optional_time("dataLeftAt")?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),

@@ -105,6 +105,16 @@ impl Facts {
         matches!(self.shutdown(settings), Restriction::Active(_))
     }
 
+    /// Whether a shutdown is active, but pods are being started, or all have been that do not wait for their nodes.
+    pub fn is_starting(&self, settings: &Settings) -> bool {
+        self.shutdown(settings).active().is_some_and(|shutdown| shutdown.is_starting)
+    }
+
+    /// Whether a shutdown keeps all applications stopped.
+    pub fn are_applications_stopped(&self, settings: &Settings) -> bool {
+        self.shutdown(settings).active().is_some_and(|shutdown| !shutdown.is_starting)
+    }
+
     /// The command that ends the halt that applies.
     pub fn unhalt_command(&self, settings: &Settings) -> Command {
         if self.shutdown(settings).is_set() { command!("maint start") } else { command!("maint unhalt") }

@@ -62,7 +62,10 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::Namespaces if pods().any(Pod::is_recreated) || webhooks().any(needs_labels) => everything(),
         SourceId::DaemonPods => {
             let is_small = is_small_cluster(facts, settings);
-            lacking_pods().filter(|set| is_small || is_node_service(set)).map(pods_of).collect()
+            // An accepted one may count a crashing pod as Ready just now.
+            let accepted = crate::facts::accepted::Accepted::stored(facts, settings);
+            let accepted = accepted.workloads().filter_map(|(_, fault)| fault.daemon_set(facts));
+            lacking_pods().filter(|set| is_small || is_node_service(set)).chain(accepted).map(pods_of).collect()
         }
         SourceId::CiliumConfig => {
             let agents = facts.daemon_sets.valid().filter(|set| is_cilium(set));

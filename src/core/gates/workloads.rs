@@ -1,8 +1,9 @@
 //! Gate `workloads`: the drain loses no pod, leaves no pod behind, and the workloads recover. Verify and settle apply
-//! to all scopes. Start and handover apply only to strategy drain, except for the first three checks.
+//! to all scopes. Start and handover apply only to strategy drain, except for the first four checks.
 //!
 //! Checks:
 //! - Start: no finished run has left a workload down.
+//! - Start: a reboot does not take the last working pod of a DaemonSet that was accepted with some.
 //! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume, controller or namespace is
 //!   being deleted.
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
@@ -44,12 +45,13 @@
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
 //! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `EmptyDirDataLost.md`, `PodAddressChanges.md`,
-//! `PodAwayFromData.md`
+//! `PodAwayFromData.md`, `DaemonSetLastPodOnTarget.md`
 
 pub(crate) mod bystanders;
 mod capacity;
 pub(crate) mod earlier_runs;
 mod impact;
+mod last_daemon_pod;
 mod left_running;
 mod members;
 mod obstacles;
@@ -91,6 +93,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::Jobs,
         SourceId::Namespaces,
         SourceId::Maintenances,
+        SourceId::DaemonPods,
     ],
     reasons: &[
         Reason::PodWithoutController,
@@ -118,6 +121,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::IdentityProviderOnlyOnTarget,
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
+        Reason::DaemonSetLastPodOnTarget,
         Reason::WorkloadNotRecovered,
         Reason::PodAwayFromData,
         Reason::DeviceMissing,
@@ -158,6 +162,7 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::Jobs,
     SourceId::Namespaces,
     SourceId::Maintenances,
+    SourceId::DaemonPods,
 ];
 
 /// Maximum number of DaemonSets recorded at the start.
@@ -167,6 +172,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Workloads, input);
     if input.moment == Moment::Start {
         earlier_runs::check(&mut draft, input);
+        last_daemon_pod::check(&mut draft, input);
     }
     match (input.moment, input.strategy) {
         (Moment::Verify, _) => return check_daemon_sets(draft, input),

@@ -35,7 +35,8 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         let (level, label, what) = state.text();
         let summary =
             format!("{label} {}: {what}other nodes wait", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
-        Some(Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1))
+        let problem = Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
+        Some(Problem { is_cause: state == State::NotReady, ..problem })
     };
     groups.into_iter().filter_map(problem).collect()
 }

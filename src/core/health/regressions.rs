@@ -1,4 +1,4 @@
-//! Problems that a finished run left behind, for as long as they last.
+//! Problems that a finished run left behind, for as long as they last. Its workloads are in the list of failures.
 //!
 //! The gate that found a problem is evaluated again. If that is not possible, because it needs a probe, the run itself
 //! or a permission that the user lacks, the problem counts for a day.
@@ -13,11 +13,9 @@ use jiff::Timestamp;
 use super::{DAY, HealthInput, Level, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, Regression};
 use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status};
-use crate::gates::other_pods::is_small_cluster;
-use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE, recovery};
+use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
 use crate::notification::started_at;
 use crate::post_check::{PostCheckInput, evaluate_at_settle};
-use crate::working::is_stable;
 
 /// A regression that no later run has shown to be over.
 struct Open<'a> {
@@ -32,7 +30,11 @@ fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
     let mut all = Vec::new();
     for (maintenance, status) in statuses() {
         let ended = status.step_started_at.as_ref().and_then(crate::api::Time::instant);
-        all.extend(status.regressions.iter().map(|regression| Open { regression, maintenance, ended }));
+        all.extend(status.regressions.iter().filter(|one| !is_about_workload(one)).map(|regression| Open {
+            regression,
+            maintenance,
+            ended,
+        }));
     }
     all.sort_by_key(|entry| std::cmp::Reverse(entry.ended));
     let mut seen = BTreeSet::new();
@@ -60,31 +62,13 @@ fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
 }
 
 /// The further sources that show whether the problems that runs left behind still exist. Usually there are none.
-pub fn regression_sources(maintenances: &[Maintenance]) -> BTreeSet<SourceId> {
-    let mut sources = BTreeSet::new();
-    for Open { regression, .. } in open(maintenances) {
-        sources.extend(gate_of(regression).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
-        sources.extend(recovery::READS.into_iter().filter(|_| is_about_workload(regression)));
-    }
-    sources.extend(recovery::READS.into_iter().filter(|_| !super::other_workloads::open(maintenances).is_empty()));
-    sources
+pub(super) fn sources(maintenances: &[Maintenance]) -> BTreeSet<SourceId> {
+    let gates = open(maintenances).into_iter().filter_map(|entry| gate_of(entry.regression));
+    gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
 }
 
 fn is_about_workload(regression: &Regression) -> bool {
-    regression.reason == Reason::WorkloadNotRecovered.as_str()
-}
-
-/// Whether the workload of a regression has all its pods. `None` if that is unknown.
-fn has_recovered(input: &HealthInput<'_>, regression: &Regression) -> Option<bool> {
-    let HealthInput { facts, settings, now, .. } = *input;
-    if !is_about_workload(regression) || !is_small_cluster(facts, settings) {
-        return None;
-    }
-
-    let (kind, name) = regression.object.split_once(' ')?;
-    let (namespace, name) = name.split_once('/')?;
-    let workload = recovery::all(facts)?.remove(&(namespace, kind, name)).unwrap_or_default();
-    Some(workload.count(|pod| is_stable(pod, now)) >= workload.wanted(kind)?)
+    matches!(regression.reason.parse(), Ok(Reason::WorkloadNotRecovered | Reason::PodAddressChanges))
 }
 
 /// One problem for each run that has a lasting regression.
@@ -116,10 +100,6 @@ fn current(input: &HealthInput<'_>, open: &Open<'_>, finding: Option<&Finding>) 
     {
         let (reason, message, needs) = (part.reason.to_string(), part.message.clone(), part.outlook.needs.clone());
         return Some(Regression { reason, message, needs, ..stored });
-    }
-    if let Some(has_recovered) = has_recovered(input, &stored) {
-        let message = format!("{} has not recovered", stored.object);
-        return (!has_recovered).then_some(Regression { message, ..stored });
     }
 
     let is_checked = finding.is_some_and(|finding| finding.status != Status::NotApplicable)

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
-use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, SkippedCheck};
-use crate::api::{NextStep, Phase, Reason, Time, Trigger};
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
+use crate::api::{NextStep, Phase, Time, Trigger};
 use crate::command::Command;
 use crate::config::Mode;
 use crate::scheduling::backlog::FirstRequests;
@@ -25,9 +25,6 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     }
     let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
-    problems.extend(input.maintenances.iter().flat_map(away_from_data));
-    problems.extend(input.maintenances.iter().filter_map(outage));
-    problems.extend(input.maintenances.iter().filter_map(unrecovered));
     problems.extend(overdue(input));
     problems
 }
@@ -78,46 +75,6 @@ fn held_cause_returned(maintenance: &Maintenance) -> Option<Problem> {
     let summary = format!("STILL FAILING {}: {}", maintenance.spec.node_name, finding.reason);
     let next = NextStep::required("Fix the cause; see", Command::explain(&finding.reason));
     Some(Problem::new(ProblemKind::RunHeld, Level::Attention, summary, next).detail(&finding.message))
-}
-
-/// The workloads of a run in flight that are down with a lasting error.
-fn outage(maintenance: &Maintenance) -> Option<Problem> {
-    let status = maintenance.status.as_ref().filter(|status| !status.outages.is_empty())?;
-    let (node, names) = (&maintenance.spec.node_name, crate::text::list(&status.outages, 5));
-    let summary = format!("DOWN since the drain of {node}: {names}");
-    let next = NextStep::required("For the remedies, see", Command::explain(Reason::WorkloadNotRecovered));
-    maintenance
-        .phase()
-        .is_in_flight()
-        .then(|| Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next))
-}
-
-/// One problem for each workload that is away from its data, because each has its own command.
-fn away_from_data(maintenance: &Maintenance) -> Vec<Problem> {
-    let Some(status) = &maintenance.status else { return Vec::new() };
-    let accept = maintenance.phase().is_terminal().then(|| NextStep::to_accept_move(maintenance.name()).to_string());
-
-    let problem = |entry: &Regression| {
-        let summary = format!("AWAY FROM ITS DATA on {}: {}", maintenance.spec.node_name, entry.object);
-        Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, entry.next_step())
-            .detail(if entry.remedy.is_some() { entry.message.clone() } else { entry.to_string() })
-            .detail(accept.clone().unwrap_or_default())
-            .since(status.data_left_at.as_ref().and_then(Time::instant))
-    };
-    status.away_from_data().map(problem).collect()
-}
-
-/// The workloads that a finished run has left down.
-fn unrecovered(maintenance: &Maintenance) -> Option<Problem> {
-    let workloads =
-        maintenance.status.as_ref().map(MaintenanceStatus::left_down).filter(|workloads| !workloads.is_empty())?;
-    let names = list(workloads.iter().map(|workload| &workload.object), MAX_NAMES);
-    let state = if Regression::are_unread(&workloads) { "RECOVERY UNKNOWN" } else { "NOT RECOVERED" };
-    let summary = format!("{state} since the run of {}: {names}", maintenance.spec.node_name);
-    let next = NextStep::for_unrecovered(maintenance.name(), &workloads);
-    let problem = Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next);
-    let details = workloads.iter().map(|workload| workload.message.clone()).collect();
-    Some(Problem { details, ..problem }.since(entered(maintenance)))
 }
 
 /// The failure of a node's latest run, while it counts.

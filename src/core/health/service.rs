@@ -17,8 +17,10 @@ const START_SECONDS: i64 = 5 * MINUTE;
 /// How long a leader may take to write the first status of a request.
 const FIRST_STATUS_SECONDS: i64 = MINUTE;
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = input.facts.maintenance_reports.valid().filter_map(failed_check).collect();
+/// `names_broken` is whether the list of failures has a workload for which a post-check waits.
+pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<Problem> {
+    let reports = input.facts.maintenance_reports.valid();
+    let mut problems: Vec<Problem> = reports.filter_map(|report| failed_check(report, names_broken)).collect();
     problems.extend(shut_down(input));
     if let Ok(Restriction::Active(halt)) = input.facts.user_halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
@@ -186,7 +188,7 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
     Some(problem.detail(pod.not_ready_reason()).since(since))
 }
 
-fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
+fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Problem> {
     if !report.is_open() {
         return None;
     }
@@ -197,7 +199,7 @@ fn failed_check(report: &MaintenanceReport) -> Option<Problem> {
         return Some(problem.detail(message).since(Some(report.created)));
     }
     if report.verdict.is_none() {
-        return awaited_workloads(report, command);
+        return awaited_workloads(report, command).filter(|_| !names_broken);
     }
 
     let (level, accepted) = match &report.accepted_by {

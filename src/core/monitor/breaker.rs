@@ -3,6 +3,7 @@
 
 use super::Input;
 use super::reports::{self, Update};
+use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, Reason, ReportKind, Verdict};
 use crate::command;
 use crate::config::Severity;
@@ -42,7 +43,13 @@ fn opened(input: &Input<'_>, state: &Breaker) -> Update {
     let runs = state.failed_runs.iter().map(|run| {
         format!("{run} on {}: {}", input.settings.local_time(run.at), command!("maint show {}", run.maintenance))
     });
-    blocks(input, update, Verdict::Blocked, state.cause(), warning("the circuit breaker is open").lines(runs))
+    let mut short = ShortForm::new("the circuit breaker is open").clause(", so reboots wait").line(state.cause());
+    if let Some(last) = state.failed_runs.last() {
+        short = short.step("See why", &command!("maint show {}", last.maintenance));
+    }
+    let reset = breaker::next_step();
+    let opened = warning("the circuit breaker is open").lines(runs).short(short.step(&reset.advice, &reset.command));
+    blocks(input, update, Verdict::Blocked, state.cause(), opened)
 }
 
 fn blocks(

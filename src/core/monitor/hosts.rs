@@ -141,6 +141,8 @@ struct Context<'a> {
     is_accepted: bool,
     /// Whether an examination may start that nothing waits for.
     is_idle: bool,
+    /// Whether a halt is known not to be set. Otherwise a host is examined only to learn that it needs a reboot.
+    is_free: bool,
 }
 
 impl<'a> Context<'a> {
@@ -152,9 +154,9 @@ impl<'a> Context<'a> {
         let is_accepted = !settings.monitor.post_check || (accepted.is_some() && !has_just_ended(input));
         let is_idle = settings.monitor.post_check
             && (settings.mode != Mode::Observe || settings.requests.reboot_required)
-            && in_flight.is_empty()
-            && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
-        Self { input, is_accepted: is_accepted && shutdown.is_none(), shutdown, in_flight, is_idle }
+            && in_flight.is_empty();
+        let is_free = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
+        Self { input, is_accepted: is_accepted && shutdown.is_none(), shutdown, in_flight, is_idle, is_free }
     }
 
     /// Starts an examination that is due, and stores the result of one that has ended.
@@ -223,7 +225,7 @@ impl<'a> Context<'a> {
             self.input.settings.requests.reboot_required && (reboot_file::is_due(record, window, age) || is_refuted());
         match &self.shutdown {
             Some(shutdown) => record.shutdown != Some(shutdown.since) || may_repeat,
-            None => self.is_idle && (age >= RENEW_SECONDS || may_repeat || needs_file),
+            None => self.is_idle && (needs_file || (self.is_free && (age >= RENEW_SECONDS || may_repeat))),
         }
     }
 

@@ -4,18 +4,21 @@
 
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::v1alpha1::SkippedNode;
+use crate::api::v1alpha1::{ShortForm, SkippedNode};
 use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, ReportKind, Verdict, accept_command, after};
 use crate::command;
 use crate::command::Command;
 use crate::config::{Mode, Severity};
 use crate::facts::MaintenanceSummary;
-use crate::notification::{self, Notification, ProblemKey};
+use crate::failures::blockers;
+use crate::notification::{self, Notification, ProblemKey, few};
 use crate::scheduling::backlog::{self, Overdue};
 use crate::text::{duration, list, plural, quoted};
 
 /// The most nodes that a notification describes.
 const MAX_LISTED: usize = 3;
+/// How much earlier than its interval a reminder may follow a window.
+const EARLY_SECONDS: i64 = 4 * 3_600;
 const WEEK_SECONDS: i64 = 7 * 86_400;
 
 /// The update of the report, if a node is or was overdue.
@@ -65,14 +68,24 @@ fn is_between_requests(input: &Input<'_>, node: &str) -> bool {
         })
 }
 
-/// Reminders are daily, or weekly if a user has decided that all these nodes wait.
+/// Reminders are daily, or weekly if a user has decided that all these nodes wait. Each follows a window, because until
+/// then nothing shows whether the user has removed the cause.
 fn is_reminder_due(update: &Update, input: &Input<'_>, late: &[Overdue<'_>]) -> bool {
     notification::open(&update.status.outbox).next_back().is_none_or(|last| {
         let mut seconds = notification::first_reminder_seconds(last, input.settings);
         if seconds > 0 && late.iter().all(|one| one.is_intended) {
             seconds = seconds.max(WEEK_SECONDS);
         }
-        notification::is_reminder_due(last, input.now, seconds, input.now)
+
+        let windows = reports::of_kind(input.reports, ReportKind::Window).flat_map(|report| &report.status);
+        match windows.filter_map(|status| status.made_at.instant()).max() {
+            // Windows are not exactly a day apart.
+            Some(ended) => {
+                let due = last.created_at.instant().map(|at| after(at, seconds - EARLY_SECONDS));
+                seconds > 0 && Some(ended) > due && !input.is_run_active()
+            }
+            None => notification::is_reminder_due(last, input.now, seconds, input.now),
+        }
     })
 }
 
@@ -103,11 +116,46 @@ fn alert(input: &Input<'_>, oldest: &Overdue<'_>, late: &[Overdue<'_>]) -> Notif
     let waits = late.iter().take(MAX_LISTED).filter_map(|one| last_wait(input, one.request));
     let reason = last_skip(input, oldest.request).map(|skip| skip.reason.as_str()).unwrap_or_default();
 
+    let step = way_out(input, oldest, reason.parse().ok());
+
+    let names: Vec<&str> = nodes().collect();
+    let age = duration(input.now.duration_since(oldest.since).as_secs());
+    let cause = short_cause(input, oldest).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let (in_subject, all) = (few(&names), list(&names, MAX_LISTED));
+    let short = ShortForm::new(format!("{in_subject} {state}"))
+        .line(format!("{} has waited for {age}{cause}.", oldest.request.node_name))
+        .lines((all != in_subject).then(|| format!("Overdue: {all}.")));
+    let short = blockers::with_way_out(
+        short,
+        reason.parse().ok().filter(|_| !input.facts.is_shut_down(input.settings)),
+        &oldest.request.metadata.name,
+    );
+
     Notification::new(MessageKind::Overdue, Severity::Warning, format!("{} {state}", list(nodes(), MAX_LISTED)))
+        .short(short.step(if step.advice.contains('`') { "Details" } else { &step.advice }, &step.command))
         .lines(late.iter().take(MAX_LISTED).map(|one| describe(input, one)))
         .reason(reason)
         .about(nodes().map(ProblemKey::overdue).chain(waits))
-        .next_step(way_out(input, oldest, reason.parse().ok()))
+        .next_step(step)
+}
+
+/// What keeps the node waiting, in a few words.
+fn short_cause(input: &Input<'_>, late: &Overdue<'_>) -> Option<String> {
+    let Input { facts, settings, now, .. } = *input;
+    if facts.is_starting(settings) {
+        return Some("pods have waited for their nodes since the shutdown".to_owned());
+    }
+    if facts.halt(settings, now).is_ok_and(|halt| halt.is_set()) {
+        return Some(blockers::subject(Some(Reason::Halted), "", ""));
+    }
+    if let Some(run) = stopping_run(input) {
+        return Some(format!("the run of {} stops all others", run.node_name));
+    }
+
+    let request = late.request;
+    let wait = request.last_wait.as_ref();
+    let of_window = wait.map(|wait| blockers::subject(Some(wait.reason), &wait.object, &request.node_name));
+    of_window.or_else(|| request.is_finished().then(|| format!("its last run ended with {}", request.outcome)))
 }
 
 /// The problem that [`describe`] names, unless the request has met another one since.
@@ -137,8 +185,10 @@ fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> Nex
         NextStep::required("Leave mode observe, or reboot it yourself", command!("maint reboot {node}"))
     } else if late.is_intended {
         NextStep::required("To end its hold", command!("maint release {node}"))
+    } else if input.facts.is_starting(input.settings) {
+        NextStep::required("To see which pods wait", command!("maint status"))
     } else if is_blocked_by(Reason::Halted) {
-        NextStep::required("To end the halt", command!("maint unhalt"))
+        NextStep::required("To end the halt", input.facts.unhalt_command(input.settings))
     } else if let Some(run) = stopping_run(input) {
         let (name, accept) = (quoted(&run.metadata.name), accept_command(&run.metadata.name).code());
         let advice = format!("Fix what the run of {} waits for, or accept it with {accept}; see", run.node_name);

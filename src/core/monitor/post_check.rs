@@ -9,17 +9,18 @@ use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, accepted, reboots, sweep};
-use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus};
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus, ShortForm};
 use crate::api::{
-    Attention, CheckStatus, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving, Status, Time,
-    Verdict, after,
+    Attention, CheckStatus, FindingPart, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving,
+    Status, Time, Verdict, after,
 };
 use crate::config::Severity;
 use crate::facts::accepted::Accepted;
+use crate::failures::{Failure, Record};
 use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{self, Calls, Notification, ProblemKey};
+use crate::notification::{self, Calls, Notification, OtherProblem, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, pods_away_from_data,
 };
@@ -166,6 +167,7 @@ fn evaluate(
             Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
                 .needs_action(true)
                 .attention(Attention::Tomorrow)
+                .short(short_of_damage(&found, update))
                 .about(damage(check, &found))
                 .following(&Calls::default().and(&update.status.outbox), input.now),
             None => Notification::new(MessageKind::PostCheck, Severity::Info, headline),
@@ -205,9 +207,23 @@ fn exceptions(accepted: &Accepted, found: &PostCheck) -> String {
 
 /// The result, followed by what an unclean stop has done and by the cause of the boots.
 fn headline(result: &str, check: &CheckStatus, found: &PostCheck) -> String {
-    let started = check.after_shutdown.then(|| "the shutdown has ended".to_owned());
+    let started = check.after_shutdown.then(|| "applications were started after the shutdown".to_owned());
     let parts = [Some(result.to_owned()), found.damage.headline(), started, reboots::headline(check)];
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
+}
+
+fn short_of_damage(found: &PostCheck, update: &Update) -> ShortForm {
+    let name = update.report.metadata.name.as_deref().unwrap_or_default();
+    ShortForm::new(found.damage.subject())
+        .clause(" after an unclean stop")
+        .lines(found.damage.headline())
+        .line("The cluster is healthy again. Check the latest data of the applications.")
+        .step("Details", &command!("maint report {name}"))
+}
+
+/// Whether the post-check has recorded the failure.
+fn is_own(failure: &Failure) -> bool {
+    failure.record == Some(Record::PostCheck)
 }
 
 /// What an unclean stop has done, as one problem that changes with each affected volume or database.
@@ -284,6 +300,8 @@ fn handle_failure(
     .line(format!("maint restarted nothing{meanwhile}"))
     .needs_action(acceptance(&update.report).is_none());
     let way_out = format!("to let runs start despite this: {}", code!("maint report post-check --accept WHY"));
+    // The alert is written from the report.
+    update.status.check = Some(check.clone());
     let mut failed = reports::with_failures(failed.lines(blocks_runs.then_some(way_out)), update, &failures);
 
     let blocking = found.lines.iter().filter(|line| line.status >= Status::Unknown);
@@ -293,7 +311,23 @@ fn handle_failure(
     if is_new && are_all_named {
         failed = failed.following(&Calls::default().and(&update.status.outbox), input.now);
     }
-    reports::notify_failure(update, failed, is_new, input);
+
+    // A pod that is away from its data has its own command. No alert may seem to be only about a crash meanwhile.
+    if let Some(first) = away.first() {
+        failed = failed.short(first.short(input.facts, input.settings, input.now));
+    }
+    let damaged = found.damage.headline().map(|_| found.damage.subject());
+    failed.others.splice(..0, damaged.map(|subject| OtherProblem { object: String::new(), subject }));
+
+    let mut short = failed.take_short();
+    if blocks_runs {
+        short = short.step("To let runs start despite this", &command!("maint report post-check --accept WHY"));
+    }
+    let of_worst: Vec<&str> = failures.first().map(|worst| worst.failing_workloads().collect()).unwrap_or_default();
+    let is_subject = |failure: &Failure| {
+        away.is_empty() && (failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object)))
+    };
+    reports::notify_about(update, failed.short(short), is_subject, is_new, input);
 }
 
 fn away_headline(away: &[AwayFromData]) -> Option<String> {
@@ -311,7 +345,12 @@ fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, check: &mut Chec
 
     let headline = format!("{} since the shutdown", away_headline(away).unwrap_or_default());
     let described = away.iter().map(|one| (one.to_string(), one.remedy(input.facts, input.settings, input.now)));
-    reports::queue(update, host_data::alert(MessageKind::PostCheck, headline, described.collect()), input);
+    let mut alert = host_data::alert(MessageKind::PostCheck, headline, described.collect());
+    if let Some(first) = away.first() {
+        let others = away_headline(&away[1..]).map(|others| format!("Also: {others}."));
+        alert = alert.short(first.short(input.facts, input.settings, input.now).lines(others));
+    }
+    reports::queue(update, alert, input);
 }
 
 /// Tells the user of a workload whose error will not pass, as early as a run does. The post-check goes on until its deadline.
@@ -346,7 +385,8 @@ fn notify_of_broken_workloads(
         .needs_action(true)
         .next_step(NextStep::required("To see what fails", command!("maint post-check --timeout 0s")));
     check.told.push(CheckStatus::TOLD_BROKEN.to_owned());
-    reports::queue(update, down, input);
+    update.status.check = Some(check.clone());
+    reports::queue_about(update, down, is_own, input);
 }
 
 fn to_finding_status(line: &CheckEntry) -> FindingStatus {
@@ -359,6 +399,7 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
         since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
+        warned: FindingPart::warned_beside_blocks(&line.parts),
         // Only this gate has text of its own.
         explanation: line.explanation.clone().filter(|_| line.id == GateId::KubeletReachability.as_str()),
         outlook: line.until.map(|until| RemediationStatus {

@@ -8,10 +8,12 @@ use crate::api::v1alpha1::{
 };
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::command;
-use crate::notification::{self, Notification};
+use crate::config::Severity;
+use crate::failures::{Failure, blockers};
+use crate::notification::{self, Notification, OtherProblem};
 
 /// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 8] = [
+const KINDS: [ReportKind; 10] = [
     ReportKind::PostCheck,
     ReportKind::Sweep,
     ReportKind::Halt,
@@ -20,6 +22,8 @@ const KINDS: [ReportKind; 8] = [
     ReportKind::Forecast,
     ReportKind::Shutdown,
     ReportKind::Overdue,
+    ReportKind::Incident,
+    ReportKind::Kernel,
 ];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
@@ -55,7 +59,7 @@ pub fn open(reports: &[MaintenanceReport], kind: ReportKind) -> Option<&Maintena
 
 /// The user's acceptance, if it applies to the report's current round.
 pub fn acceptance(report: &MaintenanceReport) -> Option<&Acceptance> {
-    report.spec.accepted.as_ref().filter(|value| value.round == report.round())
+    report.acceptance()
 }
 
 pub(super) fn of_kind(reports: &[MaintenanceReport], kind: ReportKind) -> impl Iterator<Item = &MaintenanceReport> {
@@ -119,19 +123,47 @@ pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> boo
 }
 
 /// Queues a notification in the same write as the status change. It replaces the report's earlier notifications.
-pub(super) fn queue(Update { report, status }: &mut Update, new: Notification, input: &Input<'_>) {
+pub(super) fn queue(update: &mut Update, new: Notification, input: &Input<'_>) {
+    queue_about(update, new, |_| false, input);
+}
+
+/// Like [`queue`]. An alert also says what is wrong now, and is about the first failure that `is_subject`, if any.
+pub(super) fn queue_about(
+    update: &mut Update,
+    mut new: Notification,
+    is_subject: impl Fn(&Failure) -> bool,
+    input: &Input<'_>,
+) {
+    if new.content.needs_action || new.severity == Severity::Critical {
+        let reports = super::with_updates(input.reports, &[(update.report.clone(), update.status.clone())]);
+        new = Input { reports: &reports, ..*input }.failures().tell(new, is_subject);
+    }
+
+    let Update { report, status } = update;
     let owner = report.metadata.uid.as_deref().or(report.metadata.name.as_deref()).unwrap_or_default();
     new.resolves(notification::open(&status.outbox)).queue(&mut status.outbox, owner, input.now);
 }
 
 /// Adds the most severe failures and the command for the details.
-pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
+pub(super) fn with_failures(mut new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
     let name = update.report.metadata.name.as_deref().unwrap_or_default();
     let Some((worst, others)) = failures.split_first() else {
         return new.next_step(NextStep::optional("Details", command!("maint report {name}")));
     };
     let line = |failure: &&FindingStatus| format!("also {}: {}", failure.reason, failure.cause());
-    new.explained(worst.explain())
+    // A host's finding does not name its node in the evidence.
+    let rebooted = update.status.check.as_ref().map(|check| check.rebooted.as_slice());
+    let node = if let Some([only]) = rebooted { only.as_str() } else { "" };
+    let short = blockers::of_finding(worst, node).step("Details", &command!("maint report {name}"));
+
+    let other = |finding: &&FindingStatus| {
+        let object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
+        OtherProblem { object, subject: blockers::of_finding(finding, node).subject }
+    };
+    new.others.extend(others.iter().map(other));
+
+    new.short(short)
+        .explained(worst.explain())
         .lines(others.iter().take(MAX_LINES - 1).map(line))
         .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
         .reason(worst.reason.as_str())
@@ -140,9 +172,20 @@ pub(super) fn with_failures(new: Notification, update: &Update, failures: &[&Fin
 
 /// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.
 pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new: bool, input: &Input<'_>) {
+    notify_about(update, failure, |_| false, is_new, input);
+}
+
+/// Like [`notify_failure`], with the subject of [`queue_about`].
+pub(super) fn notify_about(
+    update: &mut Update,
+    failure: Notification,
+    is_subject: impl Fn(&Failure) -> bool,
+    is_new: bool,
+    input: &Input<'_>,
+) {
     let outbox = &update.status.outbox;
     if is_new && outbox.iter().filter(|entry| !notification::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
-        return queue(update, failure, input);
+        return queue_about(update, failure, is_subject, input);
     }
     let created = update.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
     let is_due = notification::open(outbox).next_back().is_some_and(|last| {
@@ -150,7 +193,7 @@ pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new:
         notification::is_reminder_due(last, created, first, input.now)
     });
     if is_due && failure.content.needs_action {
-        queue(update, failure.reminder(created, input.now), input);
+        queue_about(update, failure.reminder(created, input.now), is_subject, input);
     }
 }
 

@@ -5,6 +5,7 @@ mod breaker;
 mod conditions;
 mod dns;
 mod hosts;
+mod incidents;
 mod overdue;
 mod reboots;
 mod shutdown;

@@ -14,7 +14,8 @@ use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep,
 use crate::command;
 use crate::config::{Mode, Severity};
 use crate::facts::Facts;
-use crate::notification::{Calls, Notification, ProblemKey};
+use crate::failures::blockers;
+use crate::notification::{Calls, Notification, ProblemKey, few};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};
@@ -211,12 +212,20 @@ fn warning(headline: &str, forecast: &Forecast, new: &Cause<'_>, causes: &[Cause
         .filter(|cause| !cause.is_in(&[new.key()]))
         .map(|cause| format!("{} ({})", cause.node, cause.finding.reason))
         .collect();
+    let plan = command!("maint plan {}", quoted(new.node));
+    let nodes: Vec<&str> = causes.iter().filter(|cause| cause.is_in(&[new.key()])).map(|cause| cause.node).collect();
+    let short = blockers::of_finding(&FindingStatus::from(new.finding), new.node)
+        .clause(format!(", so {} cannot reboot", few(&nodes)));
+    let request = forecast.node(new.node).and_then(|node| node.need.as_ref()?.maintenance.as_deref());
+    let short = blockers::with_way_out(short, request.and(Some(new.finding.reason)), request.unwrap_or_default());
+
     Notification::new(MessageKind::Forecast, Severity::Warning, headline)
+        .short(short.step("Details", &plan))
         .attention(Attention::BeforeWindow)
         .explained(explanation.bounded())
         .lines((!others.is_empty()).then(|| format!("also blocked: {}", list(&others, MAX_LISTED))))
         .reason(new.finding.reason.as_str())
-        .next_step(NextStep::required("Details", command!("maint plan {}", quoted(new.node))))
+        .next_step(NextStep::required("Details", plan))
 }
 
 /// Closes the open report, if there is one.

@@ -35,6 +35,11 @@ impl ProblemKey {
         Self::new(MessageKind::Overdue.as_str(), node)
     }
 
+    /// An entry of the list of failures, by its key. Every alert that names it is about it.
+    pub(crate) const fn of_failure(key: String) -> Self {
+        Self(key)
+    }
+
     /// Whatever the latest open call of an outbox is about.
     pub(crate) fn of_outbox(outbox: &[OutboxEntry]) -> Option<Self> {
         open(outbox).rfind(|entry| call(entry).is_some()).map(|entry| Self(entry.id.clone()))
@@ -48,6 +53,23 @@ impl ProblemKey {
             keys.collect::<Option<Vec<_>>>().filter(|keys| !keys.is_empty())
         };
         findings.map(of_finding).collect::<Option<Vec<_>>>().unwrap_or_default().concat()
+    }
+}
+
+/// What the open alerts of one outbox have told the user.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct OpenCalls {
+    /// Whether any needs the user.
+    pub is_open: bool,
+    /// The keys of the failures that they name.
+    pub failures: Vec<String>,
+}
+
+impl OpenCalls {
+    pub(crate) fn of(outbox: &[OutboxEntry]) -> Self {
+        let calls = || open(outbox).filter_map(call);
+        let failures = calls().flat_map(|content| &content.short).flat_map(|short| &short.failures);
+        Self { is_open: calls().next().is_some(), failures: failures.cloned().collect() }
     }
 }
 
@@ -83,7 +105,10 @@ impl<'a> Calls<'a> {
     /// The delivered calls for a problem that had at least this severity.
     fn about(&self, problem: &String, severity: Severity) -> Vec<&'a OutboxEntry> {
         let is_about = |entry: &&OutboxEntry| {
-            call(entry).is_some_and(|content| entry.id == *problem || content.problems.contains(problem))
+            call(entry).is_some_and(|content| {
+                let names_it = content.short.as_ref().is_some_and(|short| short.failures.contains(problem));
+                entry.id == *problem || content.problems.contains(problem) || names_it
+            })
         };
         let is_as_severe = |entry: &&OutboxEntry| severity != Severity::Critical || entry.severity == severity.as_str();
 

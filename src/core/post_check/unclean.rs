@@ -100,6 +100,13 @@ impl Damage {
         (!parts.is_empty()).then(|| format!("writes may be missing: {}", parts.join(", and ")))
     }
 
+    /// The first volume or database and its state, for the first line of an alert.
+    pub fn subject(&self) -> String {
+        let first = self.volumes.iter().chain(&self.databases).next().map_or("", String::as_str);
+        let kind = if self.volumes.is_empty() { "database" } else { "volume" };
+        format!("{kind} {} may lack its last writes", first.rsplit('/').next().unwrap_or(first))
+    }
+
     /// [`Self::describe`] with the usual limit.
     pub fn headline(&self) -> Option<String> {
         self.describe(SHOWN)

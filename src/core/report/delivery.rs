@@ -48,6 +48,14 @@ pub enum Subscription {
 }
 
 impl Subscription {
+    /// Lays out an entry for this receiver. `resolved` is whether its problem ended before the delivery.
+    pub fn layout(self, entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
+        match self {
+            Self::Chat(_) => layout::for_chat(entry, resolved, origin),
+            Self::Messages(_) | Self::Alerts(_) | Self::Reports => layout(entry, resolved, origin),
+        }
+    }
+
     fn includes(self, receiver: &str, entry: &OutboxEntry, earlier: &[OutboxEntry]) -> bool {
         let mut omitted_for = entry.content.iter().flat_map(|content| &content.omitted_for);
         match self {

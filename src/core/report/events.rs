@@ -220,6 +220,8 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
             | ReportKind::Breaker
             | ReportKind::Forecast
             | ReportKind::Overdue
+            | ReportKind::Incident
+            | ReportKind::Kernel
             | ReportKind::Shutdown,
             _,
         ) => {

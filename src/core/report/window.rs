@@ -8,17 +8,22 @@ mod databases;
 mod news;
 pub mod schedule;
 mod skipped;
+mod state;
 mod summary;
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{
     DowntimeStatus, Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan,
 };
-use crate::api::{Outcome, Phase, Time, Trigger};
+use crate::api::{Outcome, Phase, SourceId, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::facts::Facts;
+use crate::failures::{self, RunRecord, WORKLOAD_SOURCES};
 use crate::gates::host::unread_hosts;
+use crate::gates::other_pods::is_small_cluster;
 use crate::mutant;
 use crate::notification::started_at;
 
@@ -104,6 +109,8 @@ struct Results<'a> {
     notes: Vec<String>,
     /// The applications are stopped, so that no result is good news.
     is_shut_down: bool,
+    /// Some pods wait for their nodes after a shutdown, and the others run.
+    is_starting: bool,
     /// The nodes of which it is unknown whether an update needs their reboot, each with the reason.
     unread: Vec<(String, String)>,
 }
@@ -111,7 +118,7 @@ struct Results<'a> {
 impl<'a> Results<'a> {
     /// The last run of each node, in start order.
     fn last_runs(&self) -> Vec<&WindowRun<'a>> {
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let mut last: Vec<_> = self.runs.iter().rev().filter(|run| seen.insert(run.reported.node.clone())).collect();
         last.reverse();
         last
@@ -131,7 +138,7 @@ impl<'a> Results<'a> {
     fn verdict(&self, mode: Mode) -> WindowVerdict {
         match self.last_runs().iter().map(|run| NodeResult::of(&run.reported)).min() {
             Some(NodeResult::Held | NodeResult::Failed | NodeResult::Unverified) => WindowVerdict::Attention,
-            _ if self.is_shut_down => WindowVerdict::Attention,
+            _ if self.is_shut_down || self.is_starting => WindowVerdict::Attention,
             _ if mode == Mode::Observe => WindowVerdict::Observed,
             _ if !self.unread.is_empty() => WindowVerdict::Waiting,
             None if self.skipped.is_empty() => WindowVerdict::Quiet,
@@ -166,6 +173,17 @@ fn was_evaluated_in(span: &WindowSpan, maintenance: &Maintenance) -> bool {
     })
 }
 
+/// The sources beyond [`WINDOW_READS`] that show what is still wrong. Usually there are none.
+pub fn further_window_reads(
+    input: &WindowInput<'_>,
+    earlier: &[MaintenanceReport],
+    facts: &Facts,
+) -> BTreeSet<SourceId> {
+    let (runs, WindowInput { settings, now, .. }) = (RunRecord::all(facts), *input);
+    let has_records = failures::has_records(&failures::Input { facts, settings, runs: &runs, reports: earlier, now });
+    WORKLOAD_SOURCES.into_iter().filter(|_| has_records && is_small_cluster(facts, settings)).collect()
+}
+
 /// Builds the report status. It includes the queued notification, so that one write stores both. `facts` has
 /// [`WINDOW_READS`]. `earlier` has the stored reports of all kinds.
 pub fn window_report(
@@ -176,15 +194,21 @@ pub fn window_report(
 ) -> MaintenanceReportStatus {
     let runs = runs(input);
     let notes = if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() };
-    let is_shut_down = facts.is_shut_down(input.settings);
+    let (is_shut_down, is_starting) =
+        (facts.are_applications_stopped(input.settings), facts.is_starting(input.settings));
     let unread = unread_hosts(facts, input.settings).into_iter().map(|(node, why)| (node.to_owned(), why)).collect();
-    let results = Results { runs, skipped: skipped::find(input, facts), notes, is_shut_down, unread };
+    let results = Results { runs, skipped: skipped::find(input, facts), notes, is_shut_down, is_starting, unread };
     let verdict = results.verdict(input.settings.mode);
     let next = input.settings.schedule().next(input.now, 1).pop();
     let mut outbox = Vec::new();
     let uid = report.metadata.uid.as_deref().unwrap_or_default();
+
+    let (records, WindowInput { settings, now, .. }) = (RunRecord::all(facts), *input);
+    let failures = failures::Failures::of(&failures::Input { facts, settings, runs: &records, reports: earlier, now });
     let notification = summary::notification(input, &results, verdict, next.as_ref());
-    news::mark(notification, input, &results, earlier).queue(&mut outbox, uid, input.now);
+    let notification = state::add(notification, input, &results, &failures, facts);
+    news::mark(notification, input, &results, earlier, &failures).queue(&mut outbox, uid, input.now);
+
     MaintenanceReportStatus {
         verdict: verdict.as_str().to_owned(),
         message: summary::verdict_line(input, &results, verdict),

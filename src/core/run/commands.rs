@@ -4,6 +4,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::actions::retry;
 use super::state::{Run, Target};
+use super::steps::acceptance;
 use super::transition::{Flow, enter};
 use crate::api::{Action, Author, Outcome, Phase};
 use crate::code;
@@ -14,7 +15,12 @@ impl Run<'_> {
         if let Some(command) = self.new_resume()
             && !matches!(phase, Phase::Held | Phase::Verifying)
             && !(command.accept && self.input.maintenance.has_left_hold())
+            // What a finished run does not wait for is accepted by the command itself, for as long as that is unanswered.
+            && !(command.accept && phase.is_terminal() && self.status.unrecovered.is_empty())
         {
+            if command.accept {
+                acceptance::of_last_daemon_pods(self, &command.author());
+            }
             self.acknowledge_resume();
             if phase.is_in_flight() {
                 self.note(format!("ignored a resume by {}: the run is not held", command.author()));

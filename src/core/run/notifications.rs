@@ -6,7 +6,7 @@ use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::workloads::MAX_IN_HEADLINE;
 use super::steps::{hooks, host, host_data, other_workloads, workloads};
-use crate::api::v1alpha1::{Content, SkippedCheck};
+use crate::api::v1alpha1::{Content, FindingStatus, SkippedCheck};
 use crate::api::{
     Attention, Author, Circumstances, Explanation, MessageKind, Moment, NextStep, Outcome, POWER_OFF_SCOPE, Phase,
     Reason, Strategy, Time, Trigger, accept_command, explain_run, next_steps,
@@ -16,6 +16,7 @@ use crate::command::Command;
 use crate::config::{Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
+use crate::failures::{Object, blockers};
 use crate::matrix::WORKING_PATHS;
 use crate::notification::{self, Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
@@ -143,7 +144,10 @@ impl Run<'_> {
             .command(step.command)
     }
 
-    pub fn notify_held(&mut self, severity: Severity) {
+    /// The notification of the hold, from the findings and the failures of this step.
+    fn held(&mut self, severity: Severity) -> Notification {
+        other_workloads::observe(self);
+
         let is_path = [Reason::KubeletUnreachable, Reason::KubeletUnhealthy, Reason::APIServerUnreachable]
             .iter()
             .chain(&[Reason::KubeletPathUnknown])
@@ -163,6 +167,20 @@ impl Run<'_> {
             held = self.with_way_out(held).about(ProblemKey::of_parts(blocking.map(|finding| &finding.parts[..])));
         }
 
+        let current =
+            self.evaluated.iter().flat_map(|(_, findings)| findings).map(FindingStatus::from).collect::<Vec<_>>();
+        let short = blockers::of_run(self.input.maintenance, &self.status, &current);
+        let is_for_workloads = blockers::of_status(&self.status, &current)
+            .is_some_and(|finding| finding.failing_workloads().next().is_some());
+        let is_away = self.status.outcome == Outcome::NodeNotBack;
+        self.failures().tell(held.short(short), |failure| match &failure.object {
+            Object::Node(name) => is_away && name == self.node_name(),
+            _ => is_for_workloads && failure.is_of_run(self.name()),
+        })
+    }
+
+    pub fn notify_held(&mut self, severity: Severity) {
+        let mut held = self.held(severity);
         if let Some(since) = self.repeated_hold_since() {
             held = self.with_way_out(held).reminder(since, self.input.now);
         } else if self.status.heard_resume.is_none() {
@@ -177,7 +195,7 @@ impl Run<'_> {
         if self.status.phase != Phase::Held {
             return held;
         }
-        // A reminder repeats the earlier lines, and more may be failing by now.
+        // The notification may have the line already.
         held.content.lines.retain(|line| !line.contains(accept.line()));
         let extent =
             self.status.extent_of_acceptance().map(|extent| format!("; maint then {extent}")).unwrap_or_default();
@@ -246,10 +264,29 @@ impl Run<'_> {
         if !alerts.is_empty() {
             ended = ended.attention(Attention::Now);
         }
+        ended = self.with_failures(ended, is_explained);
         let calls = Calls::default().and(&self.status.outbox);
         let ended = ended.about(self.problems_left(phase)).following(&calls, self.input.now);
         let ended = ended.resolves(notification::open(&self.status.outbox).filter(|entry| !alerts.contains(entry)));
         self.notify(ended);
+    }
+
+    /// Lets a result say what is wrong, or that nothing is.
+    fn with_failures(&self, mut ended: Notification, is_explained: bool) -> Notification {
+        let (failures, input) = (self.failures(), self.input);
+        if !ended.content.needs_action {
+            let is_clean = ended.kind == MessageKind::Finished && ended.severity == Severity::Info;
+            let is_fine = is_clean && failures.allow_no_action(input.facts, input.settings, input.now);
+            return if is_fine { ended.attention(Attention::Never) } else { ended };
+        }
+
+        if is_explained {
+            ended = ended.short(blockers::of_run(input.maintenance, &self.status, &[]));
+        } else if let Some(problem) = self.status.regressions.first() {
+            let short = blockers::of_regression(problem, self.node_name());
+            ended = ended.short(short.step("Details", &self.show_command()));
+        }
+        failures.tell(ended, |failure| failure.is_of_run(self.name()))
     }
 
     /// The end of the headline of a run that has not succeeded: the workloads that worked before it, and do not now.
@@ -358,10 +395,17 @@ impl Run<'_> {
         let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
         let first = notification::first_reminder_seconds(&last, self.input.settings);
         let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
-        if notification::is_reminder_due(&last, since, first, now)
-            && let Some(again) = Notification::of(&last, &format!("{} is held", self.node_name()))
-        {
-            self.notify(self.with_way_out(again).reminder(since, now).resolves([&last]));
+        if !notification::is_reminder_due(&last, since, first, now) {
+            return;
+        }
+
+        // An instruction stays as it was given, but a hold is described as it is now.
+        let again = match phase {
+            Phase::Held => Some(self.held(last.severity.parse().unwrap_or(Severity::Critical))),
+            _ => Notification::of(&last, &format!("{} is held", self.node_name())).map(|again| again.resolves([&last])),
+        };
+        if let Some(again) = again {
+            self.notify(self.with_way_out(again).reminder(since, now));
         }
     }
 

@@ -1,6 +1,7 @@
 //! The parts of a run that several phases use, or that span several steps.
 
 pub mod acceptance;
+pub mod addresses;
 pub mod canary;
 pub mod cordon;
 pub mod denial;

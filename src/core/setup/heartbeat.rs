@@ -4,6 +4,9 @@ use crate::config::Settings;
 use crate::drain::is_only_node;
 use crate::facts::Facts;
 
+/// Why any cluster should have one.
+pub(super) const WHY_USEFUL: &str = "maint cannot report that it has stopped working itself";
+
 /// Why no replica outlives a reboot, if none does. Elsewhere, a run starts only under a leader on another node.
 pub(super) fn why_needed(facts: &Facts, settings: &Settings) -> Option<&'static str> {
     if is_only_node(facts) {

@@ -143,12 +143,11 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         "Where maint sends notifications. The file holds a Slack webhook URL.",
         "# [[notify.slack]]\n# name = \"ops\"\n# url_file = \"/etc/maint/secrets/slack-url\"",
     );
-    if let Some(why) = super::heartbeat::why_needed(input.facts, &file.settings) {
-        file.add(
-            &format!("{why}. A service such as Healthchecks alerts you if this call is missing after a window."),
-            "# [[notify.heartbeat]]\n# name = \"heartbeat\"\n# url_file = \"/etc/maint/secrets/heartbeat-url\"",
-        );
-    }
+    let why = super::heartbeat::why_needed(input.facts, &file.settings).unwrap_or(super::heartbeat::WHY_USEFUL);
+    file.add(
+        &format!("{why}. A service such as Healthchecks alerts you if this call is missing after a window."),
+        "# [[notify.heartbeat]]\n# name = \"heartbeat\"\n# url_file = \"/etc/maint/secrets/heartbeat-url\"",
+    );
     triggers::add_file(&mut file, input.facts);
     file
 }
@@ -343,13 +342,13 @@ mod tests {
     }
 
     #[test]
-    fn proposes_a_heartbeat_only_for_a_single_node() {
+    fn proposes_a_heartbeat_for_every_cluster() {
         for nodes in [1, 2] {
             let mut world = World::healthy();
             world.of(SourceId::Nodes).truncate(nodes);
             let (facts, now) = (world.case().facts, crate::testing::now());
             let text = propose(&InitInput { facts: &facts, namespace: "maint", context: None, now }).text;
-            assert_eq!(text.contains("# [[notify.heartbeat]]"), nodes == 1, "{text}");
+            assert!(text.contains("# [[notify.heartbeat]]"), "{text}");
         }
     }
 

@@ -123,6 +123,11 @@ impl Waiting {
         self.0.iter().map(|(stopped, _)| stopped)
     }
 
+    /// The names of their workloads.
+    pub fn workloads(&self) -> Vec<&str> {
+        self.pods().map(|pod| pod.workload.name.as_str()).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
     /// A regular expression for `NAMESPACE/NAME` of their replacements.
     pub fn pattern(&self) -> String {
         one_of(&self.pods().map(of_successor).collect::<BTreeSet<_>>())
@@ -159,7 +164,12 @@ impl Waiting {
                 Obstacle::MissingDisk { mounts, .. } => {
                     Some(format!("{name} starts without {} on {node}", list(mounts, MAX_NAMES)))
                 }
-                _ if stopped.needs_node => Some(format!("{name} needs node {node}, but can start on another")),
+                _ if !stopped.data_paths.is_empty() && stopped.needs_node => {
+                    Some(format!("{name} starts on another node, without its data on {node}"))
+                }
+                _ if stopped.needs_node => {
+                    Some(format!("{name} starts on another node, without what it has on {node}"))
+                }
                 _ if obstacle.is_absence() => Some(format!("{name} can start without its disk on {node}")),
                 _ => None,
             }

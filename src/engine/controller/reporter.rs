@@ -9,7 +9,9 @@ use maint_core::api::SourceId;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
 use maint_core::report::schedule;
-use maint_core::report::{WINDOW_READS, WindowInput, affects_report, window_report, window_report_name};
+use maint_core::report::{
+    WINDOW_READS, WindowInput, affects_report, further_window_reads, window_report, window_report_name,
+};
 use maint_core::state;
 
 use super::Ports;
@@ -149,8 +151,15 @@ impl Reporter {
             Some(report) => report.clone(),
             None => self.context.reports.create(&self.context.guard, &schedule::new_report(span)).await?,
         };
-        let wanted = Wanted { sources: WINDOW_READS.into(), target: None, all_paths: false };
-        let status = window_report(input, &report, earlier, &self.ports.observe.observe(&wanted).await);
+        let mut wanted = Wanted { sources: WINDOW_READS.into(), target: None, all_paths: false };
+        let mut facts = self.ports.observe.observe(&wanted).await;
+        let further = further_window_reads(input, earlier, &facts);
+        if !further.is_empty() {
+            wanted.sources.extend(further);
+            facts = self.ports.observe.observe(&wanted).await;
+        }
+
+        let status = window_report(input, &report, earlier, &facts);
         tracing::info!(
             report = window_report_name(span),
             verdict = status.verdict,

@@ -126,7 +126,7 @@ impl Receiver {
             secrets,
             notification,
             origin: &self.origin,
-            layout: delivery::layout(entry, delivery::is_resolved(outbox, entry), &self.origin),
+            layout: self.subscription().layout(entry, delivery::is_resolved(outbox, entry), &self.origin),
             // Only the messages of a run replace each other.
             edit: owner.node.as_ref().and(delivery::message_to_edit(entry, outbox, self.name())),
             now,

@@ -190,7 +190,9 @@ async fn acceptance(cluster: Arc<Cluster>) -> Result<()> {
 
     let is_shown = || async {
         let status = cluster.run_in_hub(maint.command(1, &["status"])?, wait::SHORT).await?;
-        anyhow::Ok(String::from_utf8_lossy(&status.stdout).contains(&format!("NOT RECOVERED: {NAMED}")))
+        let names_it =
+            |line: &str| line.contains("NOT RECOVERED: ") && NAMED.rsplit('/').take(1).all(|name| line.contains(name));
+        anyhow::Ok(String::from_utf8_lossy(&status.stdout).lines().any(names_it))
     };
     ensure!(is_shown().await?, "status does not show {NAMED}");
     client.delete(PODS, None).await?;

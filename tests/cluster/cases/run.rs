@@ -369,7 +369,7 @@ async fn broken_path_holds(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(message.contains("worker1") && message.contains(NODE), "the path is not named: {message}");
     maint.wait_notified(&name, &["started", "held"]).await?;
     ensure!(
-        maint.webhooks.texts()[1].contains(" needs you: it rebooted, but API server"),
+        maint.webhooks.texts()[1].contains("API server worker1 cannot reach worker2, so reboots wait"),
         "{:?}",
         maint.webhooks.texts()
     );

@@ -119,10 +119,7 @@ async fn alerts_fire_and_resolve() {
         "alertname": "MaintBackedOut", "app": "maint", "cluster": "home", "namespace": "maint", "node": "n1",
         "record": "n1-a", "severity": "warning",
     });
-    assert_eq!(
-        (&alert["labels"], &alert["annotations"]["summary"]),
-        (&labels, &json!("home: no action needed: news 6"))
-    );
+    assert_eq!((&alert["labels"], &alert["annotations"]["summary"]), (&labels, &json!("home: news 6")));
 }
 
 #[tokio::test]

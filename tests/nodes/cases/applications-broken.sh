@@ -12,11 +12,11 @@ expect 0 "has.a.pull.secret.*night/private" maint plan worker1
 on worker1 touch /var/run/reboot-required
 wait_until 300 first_crash crashing
 crashed=$(first_crash crashing)
-wait_until 400 notified "down since the drain of worker1.*Deployment night/crashing: "
+wait_until 400 notified "crashing (has crashed|is down)"
 limited_figure applications.told_seconds $((EPOCHSECONDS - crashed)) s 180
-wait_until 120 notified "night/configured: .*restore the Secret, ConfigMap or setting"
-wait_until 120 notified "night/private: .*pin the workload to worker1"
-expect 5 "DOWN.*night/crashing" maint status
+wait_until 120 event_has "night/configured: .*restore the Secret, ConfigMap or setting"
+wait_until 120 event_has "night/private: .*pin the workload to worker1"
+expect 5 "DOWN: crashing" maint status
 
 kubectl -n night create configmap settings
 wait_until 60 expect 0 "no license" kubectl -n night logs deployment/crashing --previous

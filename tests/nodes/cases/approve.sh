@@ -4,7 +4,8 @@ declare -A before
 for node in worker3 worker2; do
   before[$node]=$(boot_id "$node")
   on "$node" touch /var/run/reboot-required
-  wait_until 300 notified "$node needs your approval.*window always.*strategy drain.*maint approve $node-"
+  wait_until 300 notified "$node needs your approval.*window always.*maint approve $node-"
+  wait_until 30 event_has "$node needs your approval.*strategy drain"
   run_has "$node" '.phase == "Pending" and .approval.valid == false'
 done
 expect 0 "WAITING for your approval.*maint --config [^ ]+/maint.toml approve --all" maint status

@@ -12,7 +12,7 @@ before=$(boot_id worker2)
 before_reboot worker2 'echo "Operation inhibited by backup"; exit 3'
 maint reboot worker2 --action pod --yes --detach
 wait_until 360 run_has worker2 '.committedAt != null'
-wait_until 30 notified "needs you: it is held.*exit code 3.*Operation inhibited by backup"
+wait_until 30 notified "worker2 .*exit code 3.*Operation inhibited by backup.*This needs you now"
 run_has worker2 '.actionFailure | .exitCode == 3 and .output == "Operation inhibited by backup"'
 
 before_reboot worker2 true

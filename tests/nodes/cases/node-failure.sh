@@ -5,7 +5,7 @@ victim=worker3
 [[ $(leader_node) != worker3 ]] || victim=worker1
 
 power_off "$victim"
-wait_until 150 notified "$victim became NotReady"
+wait_until 150 notified "$victim is down"
 power_on "$victim"
 wait_until 120 maint matrix
 

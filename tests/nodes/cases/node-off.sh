@@ -7,7 +7,7 @@ wait_until 240 is_clear
 log "off for longer than the deadline"
 paste "$(for_worker3 "--action external")" --answer "to confirm:" worker3 >"$STATE/user/screen" &
 terminal=$!
-wait_until 300 notified "worker3 needs you: .*power it off now"
+wait_until 300 notified "worker3 .*power it off now.*This needs you now"
 power_off worker3
 ! wait "$terminal" || fail "the command succeeded while the node was off"
 cat "$STATE/user/screen"

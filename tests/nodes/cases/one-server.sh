@@ -67,8 +67,7 @@ before=$(boot_id worker1)
 before_reboot worker1 ': >/run/node/power/off'
 maint reboot worker1 --action pod --yes --detach
 wait_until 180 test ! -e "$STATE/worker1/init.pid"
-wait_until 200 notified "worker1: the Kubernetes API is not back in time"
-notified "needs you now: worker1: the Kubernetes API is not back in time.*console and power of worker1"
+wait_until 200 notified "worker1 has probably not returned.*console and power of worker1.*This needs you now"
 power_on worker1
 has_returned "$before"
 notified "worker1: the Kubernetes API is back"

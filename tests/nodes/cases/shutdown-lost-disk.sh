@@ -27,7 +27,8 @@ power_on "${NODES[@]}"
 wait_until 60 on worker3 test -S /run/containerd/containerd.sock
 pretend_systemd worker3
 
-wait_until 400 notified "a disk is missing.*$DISK on worker3; waiting: home/notes"
+wait_until 400 notified "notes is still stopped.*$DISK"
+wait_until 30 event_has "a disk is missing.*$DISK on worker3; waiting: home/notes"
 wait_until 60 is_available wiki
 assert_equal "$(app_node wiki) $(app_node notes)" "worker3 "
 expect 3 "wait for their nodes" maint status
@@ -38,7 +39,7 @@ wait_until 90 is_available photos
 assert_equal "$(app_node notes)" ""
 
 mount_disk
-wait_until 400 notified "post-check passed; the shutdown has ended.*hosts with their mounts again: worker3"
+wait_until 400 notified "post-check passed; applications were started.*hosts with their mounts again: worker3"
 assert_equal "$(app_node notes)" worker3
 assert_equal "$(kubectl -n home exec deployment/notes -- cat /data/token)" kept
 

@@ -21,9 +21,9 @@ while ((SECONDS < watch_until)); do
   sleep 10
 done
 is_in_force
-notified "the cluster is still shut down.* and worker1, worker3 never went off"
+event_has "the cluster is still shut down.* and worker1, worker3 never went off"
 expect 3 "waiting for a new boot of worker1, worker3" maint status
-expect 1 "" notified "post-check passed|the shutdown has ended"
+expect 1 "" notified "post-check passed|applications are starting"
 
 power_off worker1 worker3
 power_on worker1 worker3

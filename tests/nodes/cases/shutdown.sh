@@ -19,7 +19,7 @@ kubectl -n "$NAMESPACE" delete pods -l app.kubernetes.io/name=maint --wait=false
 kubectl -n kube-system delete pods -l k8s-app=kube-dns --wait=false
 power_off "${NODES[@]}"
 power_on "${NODES[@]}"
-wait_until 600 notified "no action needed: post-check passed; the shutdown has ended"
+wait_until 600 notified "post-check passed; applications were started"
 expect 1 "NotFound" has_policy
 wait_until 120 is_clear
 assert_equal "$(specs)" "$before"

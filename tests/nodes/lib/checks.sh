@@ -55,6 +55,9 @@ notifications() { tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications
 # notified PATTERN: Slack has received such a message during this case. Its lines are joined.
 notified() { notifications | jq -r 'select(.path == "/slack").body.text | gsub("\n"; " ")' | grep -E "$1"; }
 
+# event_has PATTERN: the same for the webhook, whose text has the evidence that an alert in the chat leaves out.
+event_has() { notifications | jq -r 'select(.path == "/webhook").body.data.text | gsub("\n"; " ")' | grep -E "$1"; }
+
 # bot_has JQ_CONDITION: about the list of requests that the Slack bot sent during this case.
 bot_has() { notifications | jq -es "map(select(.path | startswith(\"/bot/\"))) | $1"; }
 

@@ -202,7 +202,7 @@ judge_home() {
 
   switch_registry_on
   wait_until 120 are_gone clusterroles,roles,rolebindings
-  wait_until 300 notified "post-check passed; the shutdown has ended"
+  wait_until 300 notified "post-check passed; applications were started"
 }
 
 # cycle_with_service CYCLE
@@ -256,7 +256,7 @@ cycle_with_rollout() {
   wait_until 60 has_app_pods wiki 2
   cycle_home_power
 
-  wait_until 400 notified "the service cannot return applications.*waiting: home/notes, home/wiki.*maint start"
+  wait_until 400 event_has "the service cannot return applications.*waiting: home/notes, home/wiki.*maint start"
   wait_until 120 only_notes_is_down
   expect 3 "wait for their nodes" maint status
 

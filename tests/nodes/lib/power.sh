@@ -195,7 +195,7 @@ orderly_cycle() {
   "${@:4}"
   cut_power "$2"
   restore_power "$3"
-  wait_until 900 notified "post-check passed.*the shutdown has ended"
+  wait_until 900 notified "post-check passed.*applications were started"
   end_cycle
 
   lost=$(lost_writes)
@@ -212,6 +212,6 @@ orderly_cycle() {
   cycle_figure "$1" stop_seconds "$STOP_SECONDS" s 60
   cycle_figure "$1" clear_seconds "$clear" s 90
 
-  notified "no action needed: post-check passed; the shutdown has ended"
-  expect 1 "" notified "needs you|may be missing"
+  notified "post-check passed; applications were started"
+  expect 1 "" notified "needs you|soon enough|may be missing"
 }

@@ -17,7 +17,7 @@ shop_was_replaced() {
 
 # applications_return PODS_BEFORE: after a power-on, and without a command.
 applications_return() {
-  wait_until 600 notified "post-check passed; the shutdown has ended"
+  wait_until 600 notified "post-check passed; applications were started"
   expect 1 NotFound has_shutdown_policy
   wait_until 60 shop_was_replaced "$1"
 }

@@ -1,12 +1,12 @@
 //! The faults that maint no longer waits for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FindingStatus, MaintenanceStatus};
-use crate::api::{GateId, Lenient, Reason, Time};
+use super::{EvidenceStatus, FindingStatus, MaintenanceStatus};
+use crate::api::{GateId, Lenient, Phase, Reason, Time};
 use crate::text::list;
 
 /// The most objects that a message names.
@@ -39,7 +39,8 @@ pub struct AcceptedFault {
     pub reason: Lenient<Reason>,
     /// The object, as `Kind namespace/name` or `Kind name`.
     pub object: String,
-    /// The Ready pods that a workload still has. Losing one is a new fault, except for the DaemonSet of an application.
+    /// The Ready pods that a workload still has. Losing one is a new fault, but for the DaemonSet of an application
+    /// only losing the last.
     #[serde(skip_serializing_if = "super::is_zero")]
     pub ready: i64,
     /// The node of a mount or a systemd unit.
@@ -47,19 +48,41 @@ pub struct AcceptedFault {
     pub node: String,
 }
 
+impl FindingStatus {
+    /// The workloads and DaemonSets for whose pods it blocks.
+    pub(crate) fn failing_workloads(&self) -> impl Iterator<Item = &str> {
+        let is_about_pods =
+            matches!(self.reason.get(), Ok(Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady));
+        let is_count =
+            move |evidence: &&EvidenceStatus| is_about_pods && self.blocks() && evidence.object.contains('/');
+        let objects = self.evidence.iter().filter(is_count).map(|evidence| &evidence.object);
+        objects.filter(|object| !self.warned.contains(object)).map(String::as_str)
+    }
+}
+
 impl MaintenanceStatus {
+    /// The DaemonSets whose last working pod keeps a request from starting, now or in its latest window.
+    pub fn last_daemon_pods(&self) -> BTreeSet<&str> {
+        const REASON: Reason = Reason::DaemonSetLastPodOnTarget;
+        let evidence =
+            self.findings.iter().filter(|finding| finding.reason == REASON).flat_map(|finding| &finding.evidence);
+        let waited = self.waited.iter().filter(|waited| waited.reason == REASON.as_str()).map(|waited| &waited.object);
+
+        let objects = evidence.map(|evidence| &evidence.object).chain(waited).map(String::as_str);
+        objects.filter(|object| self.phase == Phase::Pending && object.starts_with("DaemonSet ")).collect()
+    }
+
     /// Tells the user which workloads an acceptance of the run would name now, if any.
     pub fn extent_of_acceptance(&self) -> Option<String> {
-        let is_lasting = |finding: &&FindingStatus| {
-            let reasons = [Reason::WorkloadNotRecovered, Reason::DaemonSetPodNotReady];
-            finding.gate == GateId::Workloads.as_str() && reasons.iter().any(|reason| finding.reason == *reason)
-        };
-        let finding = self.findings.iter().filter(is_lasting).find(|finding| finding.blocks())?;
+        let mut of_gate = self.findings.iter().filter(|finding| finding.gate == GateId::Workloads.as_str());
+        let finding = of_gate.find(|finding| finding.failing_workloads().next().is_some())?;
 
         let objects = list(finding.evidence.iter().map(|evidence| &evidence.object), SHOWN);
         let mut extent = format!("no longer waits for {objects}");
         if finding.reason == Reason::DaemonSetPodNotReady {
-            extent.push_str(", also after the reboots of other nodes unless the cluster needs it");
+            extent.push_str(
+                ", also after the reboots of other nodes unless the cluster needs it or it would lose its last pod",
+            );
         }
         Some(extent)
     }

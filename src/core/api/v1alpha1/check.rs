@@ -27,6 +27,10 @@ names! {
         Shutdown = "shutdown",
         /// The nodes that have waited too long for their reboot.
         Overdue = "overdue",
+        /// What has failed while another alert was open, tracked until it recovers.
+        Incident = "incident",
+        /// The nodes that have had no new kernel for a long time.
+        Kernel = "kernel",
     }
 }
 
@@ -114,6 +118,11 @@ impl Acceptance {
 }
 
 impl MaintenanceReport {
+    /// The user's acceptance, if it applies to the report's current round.
+    pub fn acceptance(&self) -> Option<&Acceptance> {
+        self.spec.accepted.as_ref().filter(|value| value.round == self.round())
+    }
+
     /// Returns `status.check.round`, or 0 before the first round.
     pub fn round(&self) -> i64 {
         self.status.as_ref().and_then(|status| status.check.as_ref()).map_or(0, |check| check.round)

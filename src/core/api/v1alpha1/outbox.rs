@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DowntimeStatus, Explanation};
+use super::{DowntimeStatus, Explanation, ShortForm};
 use crate::api::{Lenient, Time, names};
 
 names! {
-    /// How soon a notification needs the user. Its first line says so.
+    /// How soon a notification needs the user.
     Attention, "attention", {
         /// The user has nothing to do.
         Never = "none",
@@ -78,6 +78,7 @@ pub struct Content {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_action: bool,
     /// How soon: `now`, `before-window`, `tomorrow` or `none`. If it is empty, it follows from the kind and severity.
+    /// `none` is stored only if nothing is broken and unattended reboots go on.
     #[serde(skip_serializing_if = "Lenient::is_empty")]
     pub attention: Lenient<Attention>,
     /// The node of the run, if the notification is about one.
@@ -86,6 +87,9 @@ pub struct Content {
     /// The problem in separate parts. `lines` contains them too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
+    /// What a chat shows if the user is needed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub short: Option<Box<ShortForm>>,
     /// In the result of a run or a window: how long workloads had no Ready pod. `lines` contains a summary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub downtime: Option<DowntimeStatus>,

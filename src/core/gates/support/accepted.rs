@@ -4,12 +4,19 @@
 //! Every other fault has a gate at the start of a run, where no acceptance applies: a broken path or a degraded volume
 //! makes the next reboot unsafe, whoever has seen it.
 
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
 use super::baseline;
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, FindingStatus};
-use crate::api::{Evidence, FindingPart, Moment, Reason, Status};
+use crate::api::{Evidence, FindingPart, Moment, Reason, Status, WorkloadName};
+use crate::config::Settings;
 use crate::facts::accepted::Accepted;
 use crate::facts::components::is_infrastructure;
+use crate::facts::{DaemonSet, Facts, Node, Pod};
 use crate::gates::{GateInput, Problem};
+use crate::working::is_stable;
 
 /// The most faults, and the most boots, of one acceptance.
 pub(crate) const MAX_NAMED: usize = 100;
@@ -50,12 +57,10 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
         return None;
     }
 
+    let GateInput { facts, settings, now, .. } = *input;
     let mut fault = AcceptedFault::new(problem.reason, problem.evidence.first()?, node);
-    if is_optional_daemon_set(input, &fault) {
-        // Its pods fail one by one as their nodes reboot, which is still the same fault.
-        fault.ready = i64::MAX;
-    } else if fault.is_of_workload() && input.run.is_some() {
-        // A run waits only for the pods that worked at its cordon, so their loss is always new.
+    // A run waits only for the pods that worked at its cordon, so their loss is always new.
+    if !relax_for_daemon_set(&mut fault, facts, settings, now) && fault.is_of_workload() && input.run.is_some() {
         return None;
     }
     if !fault.is_of_workload() && !fault.is_of_host() {
@@ -69,11 +74,51 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
     Accepted::of(input.facts, input.settings, input.now).acceptances.iter().find(applies).map(AcceptedFaults::describe)
 }
 
-/// Whether the fault is that of a DaemonSet that is known not to be a component of the cluster.
-fn is_optional_daemon_set(input: &GateInput<'_>, fault: &AcceptedFault) -> bool {
-    let GateInput { facts, settings, .. } = *input;
-    let Some(set) = fault.daemon_set(facts) else { return false };
+/// The acceptance that covers a workload with this many working pods. If the number is unknown,
+/// any acceptance of the workload does.
+pub(crate) fn covering(
+    workload: &WorkloadName,
+    working: Option<i64>,
+    facts: &Facts,
+    settings: &Settings,
+    now: Timestamp,
+) -> Option<AcceptedFaults> {
+    let accepted = Accepted::of(facts, settings, now);
+    let is_it = |object: &str| {
+        WorkloadName::parse(object).is_some_and(|named| {
+            named.full_name() == workload.full_name() && [named.kind.as_str(), ""].contains(&workload.kind.as_str())
+        })
+    };
+    let covers = |(one, named): &(&AcceptedFaults, &AcceptedFault)| {
+        let mut fault = AcceptedFault { ready: working.unwrap_or(i64::MAX), ..(*named).clone() };
+        relax_for_daemon_set(&mut fault, facts, settings, now);
+        one.covers(&fault)
+    };
+    accepted.workloads().filter(|(_, named)| is_it(&named.object)).find(covers).map(|(one, _)| one.clone())
+}
 
-    let pods = set.pods_by_node(facts.target_pods.valid().chain(facts.workload_pods.valid()));
-    !pods.is_empty() && !pods.values().any(|pod| is_infrastructure(pod, facts, settings))
+/// The pods of an application's DaemonSet fail one by one as their nodes reboot, which is the same fault until the last
+/// has. Returns whether the fault is that of a DaemonSet that is known not to be a component of the cluster.
+fn relax_for_daemon_set(fault: &mut AcceptedFault, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
+    let Some(set) = fault.daemon_set(facts) else { return false };
+    let pods = daemon_pods(set, facts);
+    if pods.is_empty() || pods.values().any(|pod| is_infrastructure(pod, facts, settings)) {
+        return false;
+    }
+
+    fault.ready = if working_daemon_pods(set, facts, now) > 0 { i64::MAX } else { 0 };
+    true
+}
+
+/// The pods of a DaemonSet that were read, by node.
+pub(crate) fn daemon_pods<'a>(set: &DaemonSet, facts: &'a Facts) -> BTreeMap<&'a str, &'a Pod> {
+    set.pods_by_node(facts.workload_pods.valid().chain(facts.daemon_pods.valid()).chain(facts.target_pods.valid()))
+}
+
+/// How many pods of a DaemonSet work. Its status counts one that keeps crashing whenever that has just started.
+pub(crate) fn working_daemon_pods(set: &DaemonSet, facts: &Facts, now: Timestamp) -> i64 {
+    // The status does not count the pod of a node that is down.
+    let is_up = |node: &str| !facts.nodes.named(node).is_some_and(Node::is_down);
+    let failing = daemon_pods(set, facts).into_iter().map(|(node, pod)| i64::from(is_up(node) && !is_stable(pod, now)));
+    set.ready.min(set.desired - failing.sum::<i64>()).max(0)
 }

@@ -35,7 +35,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::DisruptionBudgets, &[Nodes, DaemonSets]),
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
     (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
-    (GateId::Workloads, &[VolumeServices, VolumeEndpoints, LoadBalancers, Jobs, Namespaces]),
+    (GateId::Workloads, &[VolumeServices, VolumeEndpoints, LoadBalancers, Jobs, Namespaces, DaemonPods]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[CnpgPlugins, DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),
@@ -136,6 +136,14 @@ pub(super) const OPTIONAL: &[Optional] = &[
     ),
     (GateId::Workloads, PodDisruptionBudgets, &["its budget needs it"], &["metadata.namespace"]),
     (GateId::Workloads, StatefulSets, &["one of three is sealed"], &["spec.replicas", "metadata.namespace"]),
+    // The pod does not work, or the acceptance is of another DaemonSet.
+    (
+        GateId::Workloads,
+        TargetPods,
+        &["the last pod of an accepted DaemonSet"],
+        &["status.conditions", "status.conditions* deleted"],
+    ),
+    (GateId::Workloads, DaemonSets, &["the last pod of an accepted DaemonSet"], &["metadata.namespace"]),
     // A halt and kured's lock end when their entry is removed.
     (
         GateId::Control,

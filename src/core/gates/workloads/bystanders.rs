@@ -1,10 +1,8 @@
 //! Finds the failing workloads that a run has not moved, such as a client that does not reconnect to its database.
 
-use jiff::Timestamp;
-
 use super::recovery::{self, Key, Workload};
 use crate::api::GateId;
-use crate::facts::{Facts, Pod, cnpg};
+use crate::facts::{Pod, cnpg};
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
@@ -52,18 +50,6 @@ fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<F
     Some(workloads.into_iter().filter_map(|(key, workload)| describe(key, &workload, works, is_older)).collect())
 }
 
-/// The workloads of the entire cluster that are failing, outside a run. `None` if they were not read.
-pub(crate) fn all_failing(facts: &Facts, now: Timestamp) -> Option<Vec<Failing>> {
-    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
-    if !(pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete()) {
-        return None;
-    }
-
-    let all = recovery::group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect());
-    let works = |pod: &Pod| is_working(pod, now);
-    Some(all.into_iter().filter_map(|(key, workload)| describe(key, &workload, works, Pod::is_live)).collect())
-}
-
 /// `None` if the workload is not failing.
 fn describe(
     (namespace, kind, name): Key<'_>,
@@ -87,7 +73,7 @@ fn describe(
 
 /// Whether a database has working instances, but none that accepts writes. Its primary's pod may be gone, and is not
 /// replaced while the operator is down.
-fn has_only_standbys(workload: &Workload<'_>, works: impl Fn(&Pod) -> bool) -> bool {
+pub(crate) fn has_only_standbys(workload: &Workload<'_>, works: impl Fn(&Pod) -> bool) -> bool {
     let working = || workload.pods.iter().filter(|pod| cnpg::instance_of(pod).is_some() && works(pod));
     working().next().is_some() && !working().any(|pod| cnpg::has_primary_role(pod))
 }

@@ -350,8 +350,41 @@ fn returning_pods() -> Table {
     Table::new(world, rows)
 }
 
+fn last_daemon_pods() -> Table {
+    /// The user has accepted the DaemonSet with this many Ready pods, and only the target's is left.
+    fn accepted(case: &mut Case, ready: i64) {
+        let fault = json!({"reason": "DaemonSetPodNotReady", "object": "DaemonSet shop/agent", "ready": ready});
+        let record =
+            json!({"acceptances": [{"source": "worker1-1", "by": "ops", "at": ago(86_400), "faults": [fault]}]});
+
+        let mut world = World::healthy();
+        let metadata = json!({"name": "maint-state", "namespace": "maint"});
+        *world.of(ConfigMaps) = vec![json!({"metadata": metadata, "data": {"accepted": record.to_string()}})];
+        case.facts.config_maps = world.case().facts.config_maps;
+    }
+    fn with_another_pod(world: &mut World) {
+        let mut other = daemon("agent-b", "agent");
+        other["spec"]["nodeName"] = json!("worker3");
+        world.of(DaemonPods).push(other);
+    }
+
+    let harmless = "no pod on worker2 would be lost";
+    let rows = [
+        when("the last pod of an accepted DaemonSet")
+            .input(|case| accepted(case, 2))
+            .blocks(DaemonSetLastPodOnTarget, "DaemonSet shop/agent works only on worker2"),
+        when("accepted, with a pod elsewhere")
+            .cluster(with_another_pod)
+            .input(|case| accepted(case, 2))
+            .passes(harmless),
+        when("accepted without any pod").input(|case| accepted(case, 0)).passes(harmless),
+    ];
+    Table::new(world, &rows)
+}
+
 pub(in crate::gates) fn tables() -> Vec<Table> {
     vec![
+        last_daemon_pods(),
         lost_pods(),
         remaining_pods(),
         returning_daemon_sets(),

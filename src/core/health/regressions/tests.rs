@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::{World, ago, now};
+use crate::health::{failures, further_sources};
 
 const VOLUME: &str = "Volume longhorn-system/pvc-c";
 
@@ -65,10 +66,10 @@ fn a_later_run_that_starts_without_the_problem_ends_it() {
     let finding =
         json!({"gate": "longhorn-volumes", "status": "warn", "reason": "", "message": "", "evidence": evidence});
     let with_it = [lost_a_replica(DAY), run(60, &json!({"baseline": [finding]}))];
-    assert!(regression_sources(&with_it).contains(&SourceId::LonghornReplicas));
+    assert!(sources(&with_it).contains(&SourceId::LonghornReplicas));
     assert_eq!(details(&with_it, true, true).len(), 1);
     let without_it = [lost_a_replica(DAY), run(60, &json!({}))];
-    assert!(regression_sources(&without_it).is_empty() && details(&without_it, true, true).is_empty());
+    assert!(sources(&without_it).is_empty() && details(&without_it, true, true).is_empty());
 }
 
 #[test]
@@ -77,7 +78,6 @@ fn a_workload_counts_until_it_has_its_pods_or_needs_none() {
         "gate": "workloads", "reason": "WorkloadNotRecovered", "object": "ReplicaSet shop/web-1", "message": "stored",
     });
     let maintenances = [run(60, &json!({"regressions": [regression]}))];
-    assert!(regression_sources(&maintenances).contains(&SourceId::WorkloadPods));
 
     for (replicas, has_pod, expected) in [(1, false, 1), (1, true, 0), (0, false, 0)] {
         let mut world = World::healthy();
@@ -91,9 +91,13 @@ fn a_workload_counts_until_it_has_its_pods_or_needs_none() {
         let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
         let input =
             HealthInput { facts, lease, maintenances: &maintenances, reports: &[], errors: &[], settings, now: now() };
-        let found = problems(&input);
+        assert!(further_sources(&input).contains(&SourceId::WorkloadPods));
+        let found = failures::problems(&input);
         assert_eq!(found.len(), expected, "{replicas} {has_pod}");
-        assert!(found.iter().flat_map(|problem| &problem.details).all(|line| line.contains("web-1 has not recovered")));
+        assert!(
+            found.iter().all(|problem| problem.summary == "DOWN: web-1 is down since the run of worker2"),
+            "{found:?}"
+        );
     }
 }
 
@@ -110,7 +114,6 @@ fn another_workload_that_broke_in_a_run_counts_while_it_fails() {
         (vec![broke(DAY), later(&["shop/web-1"])], Some(false), Some(Level::Attention)),
         (vec![broke(DAY), later(&[])], Some(false), None),
     ];
-    assert!(regression_sources(&rows[0].0).contains(&SourceId::WorkloadPods));
 
     for (index, (maintenances, has_pod, expected)) in rows.into_iter().enumerate() {
         let mut world = World::healthy();
@@ -125,7 +128,7 @@ fn another_workload_that_broke_in_a_run_counts_while_it_fails() {
         let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
         let input =
             HealthInput { facts, lease, maintenances: &maintenances, reports: &[], errors: &[], settings, now: now() };
-        let found = crate::health::other_workloads::problems(&input);
+        let found = failures::problems(&input);
         assert_eq!(found.first().map(|problem| problem.level), expected, "row {index}");
     }
 }

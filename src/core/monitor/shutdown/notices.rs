@@ -1,15 +1,16 @@
 //! The notifications about a shutdown.
 
 use super::watch::RELEASE_SECONDS;
+use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, NextStep, Reason, Shutdown, ShutdownFailure};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Observation;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
-use crate::notification::{self, Notification};
+use crate::notification::{self, Notification, few};
 use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, release};
-use crate::text::{duration, list};
+use crate::text::{duration, list, plural, uppercase_first};
 
 /// How long after the shutdown the user is told that no node has rebooted.
 const REMINDER_SECONDS: i64 = 1_800;
@@ -95,6 +96,12 @@ pub(super) fn of_failure(input: &Input<'_>, shutdown: &Shutdown, failure: &Shutd
         .line(format!("{}; a power-off now may lose data", failure.cause))
         .lines(failure.remaining.iter().map(|one| format!("not stopped: {one}")).chain(omitted))
         .line(format!("to try again: {}", command!("maint shutdown")));
+    let short = ShortForm::new(headline)
+        .line(format!("A power-off now may lose data: {}", failure.cause))
+        .lines(failure.remaining.first().map(|one| format!("Not stopped: {one}")))
+        .step("To try again", &command!("maint shutdown"))
+        .step("To start the applications", &command!("maint start"));
+    let failed = failed.short(short);
 
     send_alert(input, update, failure_subject(shutdown), with_start(failed));
 }
@@ -142,7 +149,16 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
         _ => "the other applications may start",
     };
 
+    let names = waiting.workloads();
+    let short = ShortForm::new(format!("{} {} still stopped", few(&names), plural(names.len(), "is", "are")))
+        .clause(" since the shutdown")
+        .clause(", so reboots wait")
+        .lines(waiting.describe().into_iter().take(1))
+        .line(uppercase_first(advice) + ".")
+        .step(&next.advice, &next.command);
+
     let alert = Notification::new(MessageKind::Shutdown, Severity::Critical, headline)
+        .short(short)
         .lines(waiting.describe())
         .line(advice)
         .line(format!("{others}, so {NO_LONGER_SAFE}"))
@@ -185,7 +201,7 @@ pub(super) fn of_end(input: &Input<'_>, shutdown: Option<&Shutdown>, without: Op
             incomplete(input, shutdown, awaited)
         }
         _ if is_expected => {
-            Notification::new(MessageKind::Shutdown, Severity::Info, "the shutdown has ended").line(NO_LONGER_SAFE)
+            Notification::new(MessageKind::Shutdown, Severity::Info, "applications are starting").line(NO_LONGER_SAFE)
         }
         _ => return,
     };

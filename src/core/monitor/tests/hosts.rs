@@ -209,6 +209,17 @@ fn the_file_is_read_a_few_times_a_day_and_shortly_before_the_window() {
 }
 
 #[test]
+fn a_halt_does_not_hide_the_file() {
+    let mut site = Site::with_trigger();
+    let halt = json!({"by": "anna", "reason": "storm", "since": ago(0)}).to_string();
+    site.leader.world.named(ConfigMaps, "maint-control")["data"]["halt"] = json!(halt);
+
+    site.needs_reboot = true;
+    site.skip_to(400);
+    assert_eq!(site.requested(), ["worker2"]);
+}
+
+#[test]
 fn the_file_requests_one_boot_and_a_host_that_fails_is_reported() {
     let mut site = Site::with_trigger();
     site.needs_reboot = true;

@@ -173,6 +173,7 @@ impl Outlook {
 
         let gate = match wait.reason {
             Reason::BackupRunning | Reason::BackupPodOnTarget => GateId::Backups,
+            Reason::ImagePullFailed => GateId::Workloads,
             reason if gates::host::GATE.reasons.contains(&reason) => GateId::Host,
             _ => return,
         };

@@ -455,7 +455,12 @@ fn in_an_open_window_a_node_that_must_wait_is_not_said_to_reboot_now() {
 
 #[test]
 fn no_reboot_is_promised_after_an_obstacle_that_shows_only_in_a_window() {
-    let rows = [("PackageManagerRunning", false), ("BackupRunning", false), ("LonghornVolumeRebuilding", true)];
+    let rows = [
+        ("PackageManagerRunning", false),
+        ("BackupRunning", false),
+        ("ImagePullFailed", false),
+        ("LonghornVolumeRebuilding", true),
+    ];
     for (reason, starts) in rows {
         let found = forecast_of(AUTO, |world| {
             let waited = json!({"endsAt": "2026-11-29T23:30:00Z", "reason": reason, "object": "Node worker2"});

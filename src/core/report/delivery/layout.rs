@@ -1,6 +1,7 @@
-//! Lays out a notification for a phone: whether to act, what happened, the details, the command and the time.
+//! Lays out a notification: what happened, the details, the commands, whether to act, and the time.
 
-use super::title::{attention, title};
+use super::title::{Title, attention, urgency_sentence};
+use crate::api::stored_text::without_reminder;
 use crate::api::v1alpha1::OutboxEntry;
 use crate::config::{Settings, Zone};
 use crate::text::sanitize;
@@ -9,6 +10,7 @@ use crate::text::sanitize;
 const DEFAULT_CLUSTER: &str = "kubernetes";
 /// The bytes of the details that fit the smallest message of any receiver.
 const UNCUT_BYTES: usize = 1_200;
+const LATE: &str = "This notification is late, and a newer one replaces it.";
 /// A zero-width space. It keeps chat clients from recognizing a mention or a link.
 const BREAK: char = '\u{200b}';
 
@@ -35,14 +37,16 @@ impl Origin {
 /// The parts of a message, as plain text without control characters, mentions or links.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
-    /// The cluster, whether the user has to act, and the headline.
+    /// The cluster, and what has failed or happened.
     pub title: String,
     /// One statement per line.
     pub details: String,
     /// The command that helps, or empty.
     pub command: String,
-    /// When the notification was queued.
-    pub time: String,
+    /// In the short form of an alert, the commands, each with what it is for.
+    pub steps: Vec<(String, String)>,
+    /// How soon the user is needed, and when the notification was queued.
+    pub footer: String,
 }
 
 /// Appends a character in a receiver's markup.
@@ -63,37 +67,61 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
         // The line introduces the command.
         lines.pop();
     }
-    let node = entry.content.as_ref().map_or("", |content| content.node.as_str());
-    let attention = (!resolved).then(|| attention(entry));
-    let is_known = entry.content.as_ref().is_some_and(|content| !content.known_to.is_empty());
-    let (title, is_complete) = title(&inert(&origin.cluster), &inert(node), &inert(headline), attention, is_known);
-    if !is_complete {
+    let title = Title::of(entry, headline, &origin.cluster, resolved);
+    if !title.text.contains(&inert(without_reminder(headline))) {
         lines.insert(0, headline);
     }
-    let late = resolved.then_some("This notification is late, and a newer one replaces it.");
+    let late = resolved.then_some(LATE);
     let details: Vec<String> = late.into_iter().chain(lines).map(inert).collect();
+
     let local = entry.created_at.instant().map(|at| at.to_zoned(origin.zone.rules().clone()));
+    let footer = [
+        urgency_sentence(attention(entry)).filter(|_| !resolved).map(str::to_owned),
+        (!title.has_cluster).then(|| format!("{},", inert(&origin.cluster))),
+        local.map(|at| at.strftime("%Y-%m-%d %H:%M %Z").to_string()),
+    ];
     Layout {
-        title,
+        title: title.text,
         details: details.join("\n"),
         command: if resolved { String::new() } else { inert(command) },
-        time: local.map(|at| at.strftime("%Y-%m-%d %H:%M %Z").to_string()).unwrap_or_default(),
+        steps: Vec::new(),
+        footer: footer.into_iter().flatten().collect::<Vec<_>>().join(" "),
+    }
+}
+
+/// Like [`layout`], but an alert has its short form. The evidence is in its record.
+pub(super) fn for_chat(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
+    let full = layout(entry, resolved, origin);
+    let Some(short) = entry.content.as_ref().and_then(|content| content.short.as_deref()) else { return full };
+    if resolved {
+        return Layout { details: LATE.to_owned(), ..full };
+    }
+
+    Layout {
+        details: short.lines.iter().map(|line| inert(line)).collect::<Vec<_>>().join("\n"),
+        command: String::new(),
+        steps: short.steps.iter().map(|step| (inert(&step.advice), inert(&step.command))).collect(),
+        ..full
     }
 }
 
 impl Layout {
-    /// The command to show after the details, or empty if their beginning, which is never cut, quotes it.
-    pub fn closing_command(&self) -> &str {
+    /// The commands to show after the details, each with the text that leads to it. One is left out if the beginning of
+    /// the details, which is never cut, quotes it.
+    pub fn commands(&self) -> Vec<(String, &str)> {
         let at = self.details.find(&format!("`{}`", self.command));
-        let is_announced = self.details.ends_with(':');
-        if !is_announced && at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES) { "" } else { &self.command }
+        let is_quoted = !self.details.ends_with(':') && at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES);
+        let closing = (!is_quoted && !self.command.is_empty()).then(|| (String::new(), self.command.as_str()));
+
+        self.steps.iter().map(|(advice, command)| (format!("{advice}:  "), command.as_str())).chain(closing).collect()
     }
 
     /// Everything after the title in at most `bytes`. The details are cut first.
     pub fn body(&self, bytes: usize, escape: Escape) -> String {
-        let (command, time) = (fit(self.closing_command(), bytes / 3, escape), fit(&self.time, bytes / 3, escape));
-        let details = fit(&self.details, bytes.saturating_sub(command.len() + time.len() + 2), escape);
-        [details, command, time].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+        let commands: Vec<String> = self.commands().into_iter().map(|(advice, command)| advice + command).collect();
+        let (commands, footer) = (fit(&commands.join("\n"), bytes / 2, escape), fit(&self.footer, bytes / 4, escape));
+        let details = fit(&self.details, bytes.saturating_sub(commands.len() + footer.len() + 2), escape);
+        [details, commands, footer].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
     /// The entire message in at most `bytes`.
@@ -174,7 +202,7 @@ mod tests {
         let text = |entry: &OutboxEntry, resolved| layout(entry, resolved, &origin()).text(1_000, verbatim);
         assert_eq!(
             text(&entry, false),
-            "home: n1 needs you: it did not come back\nNotReady for 15m\nmaint show n1-a\n2026-11-30 02:04 CET"
+            "home: n1 did not come back\nNotReady for 15m\nmaint show n1-a\nThis needs you now. 2026-11-30 02:04 CET"
         );
         let late = text(&entry, true);
         assert!(
@@ -186,7 +214,7 @@ mod tests {
         let quoting = text(&held("n1 is held", "Details: `maint show n1-a`"), false);
         assert_eq!(quoting.matches("maint show").count(), 1, "{quoting}");
         let released = OutboxEntry { content: None, text: "n1 is HELD\n- a cause".to_owned(), ..entry };
-        assert_eq!(text(&released, false), "home: needs you now: n1 is HELD\n- a cause\n2026-11-30 02:04 CET");
+        assert_eq!(text(&released, false), "home: n1 is HELD\n- a cause\nThis needs you now. 2026-11-30 02:04 CET");
         assert_eq!(
             Origin::of(&Settings::default()),
             Origin { cluster: "kubernetes".to_owned(), namespace: "maint".to_owned(), zone: Zone::UTC }
@@ -200,7 +228,7 @@ mod tests {
         assert!(laid_out.title.chars().count() <= 80 && laid_out.title.ends_with("ä…"), "{}", laid_out.title);
         let text = laid_out.text(1_000, verbatim);
         assert!(text.len() <= 1_000 && text.contains(&headline), "{text}");
-        assert!(text.ends_with("ü…\nmaint show n1-a\n2026-11-30 02:04 CET"), "{text}");
+        assert!(text.ends_with("ü…\nmaint show n1-a\nThis needs you now. home, 2026-11-30 02:04 CET"), "{text}");
         assert_eq!(fit("abc", 7, |character, text| text.extend(['\\', character, ';'])), "\\a;…");
     }
 

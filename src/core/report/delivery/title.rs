@@ -1,10 +1,13 @@
-//! The first line of a notification: the cluster, whether to get up, and what happened.
+//! The first line of a notification: the cluster, and what has failed or happened. The last line says whether to get up.
 
 use super::{needs_action, urgency};
-use crate::api::v1alpha1::OutboxEntry;
+use crate::api::v1alpha1::{OutboxEntry, ShortForm};
 use crate::api::{Attention, MessageKind, Outcome, Property, Reason};
 use crate::config::Severity;
-use crate::text::{about, shorten, shorten_name};
+use crate::text::{shorten, shorten_name};
+
+use super::inert;
+use crate::notification::is_reminder;
 
 /// Maximum characters of the first line. A phone's lock screen shows about two rows of 40.
 pub const TITLE_CHARACTERS: usize = 80;
@@ -31,32 +34,60 @@ pub fn attention(entry: &OutboxEntry) -> Attention {
     content.and_then(|content| content.attention.known()).unwrap_or(derived)
 }
 
-/// The first line, and whether it has the entire headline. `attention` is `None` if a newer notification replaces this
-/// one. Whether to get up comes before the headline, so it is never cut.
-/// With `is_known`, the receiver was called earlier.
-pub(super) fn title(
-    cluster: &str,
-    node: &str,
-    headline: &str,
-    attention: Option<Attention>,
-    is_known: bool,
-) -> (String, bool) {
-    let message = match (attention, about(node, headline)) {
-        (Some(Attention::Now), Some(rest)) => format!("{node} needs you: {rest}"),
-        (Some(Attention::Now), None) => format!("needs you now: {headline}"),
-        (Some(Attention::BeforeWindow), _) => format!("act before the window: {headline}"),
-        (Some(Attention::Tomorrow), _) => format!("tomorrow is soon enough: {headline}"),
-        (Some(Attention::Never), _) if is_known => format!("already reported: {headline}"),
-        (Some(Attention::Never), _) => format!("no action needed: {headline}"),
-        (None, _) => format!("outdated: {headline}"),
-    };
-    let cluster = shorten_name(cluster, NAME_CHARACTERS);
-    let full = format!("{cluster}: {message}");
-    if full.chars().count() <= TITLE_CHARACTERS {
-        return (full, true);
+/// The sentence that says how soon the user is needed, if at all.
+pub(super) const fn urgency_sentence(attention: Attention) -> Option<&'static str> {
+    match attention {
+        Attention::Now => Some("This needs you now."),
+        Attention::BeforeWindow => Some("Act before the window."),
+        Attention::Tomorrow => Some("Tomorrow is soon enough."),
+        Attention::Never => None,
     }
-    let words: Vec<String> = message.split(' ').map(|word| shorten_name(word, NAME_CHARACTERS)).collect();
-    (shorten(&format!("{cluster}: {}", words.join(" ")), TITLE_CHARACTERS), false)
+}
+
+/// The first line of a message.
+pub(super) struct Title {
+    pub text: String,
+    /// Whether it has the cluster's name. The failing object matters more.
+    pub has_cluster: bool,
+}
+
+impl Title {
+    /// `is_outdated` is whether a newer notification replaces this one. What does not fit is left out clause by clause, so
+    /// only a subject with very long names is cut.
+    pub(super) fn of(entry: &OutboxEntry, headline: &str, cluster: &str, is_outdated: bool) -> Self {
+        let stored = entry.content.as_ref().and_then(|content| content.short.as_deref());
+        let of_headline = ShortForm::of_headline(crate::api::stored_text::without_reminder(headline));
+        let ShortForm { subject, clauses, .. } = stored.unwrap_or(&of_headline);
+
+        let fits = |text: &String| text.chars().count() <= TITLE_CHARACTERS;
+        let start = format!("{}{}", label(entry, is_outdated), inert(subject));
+        let with_cluster = format!("{}: {start}", shorten_name(&inert(cluster), NAME_CHARACTERS));
+        let has_cluster = fits(&with_cluster);
+        let mut text = if has_cluster { with_cluster } else { start };
+
+        if !fits(&text) {
+            let words: Vec<String> = text.split(' ').map(|word| shorten_name(word, NAME_CHARACTERS)).collect();
+            return Self { text: shorten(&words.join(" "), TITLE_CHARACTERS), has_cluster };
+        }
+        for clause in clauses {
+            text = Some(format!("{text}{}", inert(clause))).filter(fits).unwrap_or(text);
+        }
+        Self { text, has_cluster }
+    }
+}
+
+/// What comes before the subject. Only the notification's author can know that no action is needed.
+fn label(entry: &OutboxEntry, is_outdated: bool) -> &'static str {
+    let content = entry.content.as_ref();
+    match attention(entry) {
+        _ if is_outdated => "outdated: ",
+        Attention::Never if content.is_some_and(|content| !content.known_to.is_empty()) => "already reported: ",
+        Attention::Never if content.is_some_and(|content| content.attention == Attention::Never) => {
+            "no action needed: "
+        }
+        _ if is_reminder(entry) => "reminder: ",
+        _ => "",
+    }
 }
 
 #[cfg(test)]
@@ -98,33 +129,42 @@ mod tests {
         }
     }
 
+    fn title_of(cluster: &str, content: Content) -> String {
+        let origin = Origin { cluster: cluster.to_owned(), namespace: String::new(), zone: Zone::UTC };
+        layout(&entry("held", "warning", Some(content)), false, &origin).title
+    }
+
     #[test]
-    fn every_first_line_fits_a_lock_screen_and_says_whether_to_get_up() {
+    fn a_first_line_keeps_its_subject_and_the_clauses_that_fit() {
         let long = format!("ip-10-0-0-1.{}.internal-7", "eu-central-1.".repeat(17));
-        for (kind, name) in MessageKind::ALL.iter().flat_map(|kind| [(kind, "n1"), (kind, long.as_str())]) {
-            let origin = Origin { cluster: name.to_owned(), namespace: String::new(), zone: Zone::UTC };
-            for (severity, needs_action) in [("info", false), ("warning", false), ("warning", true), ("critical", true)]
-            {
-                let headline = format!("{name} rebooted, but API server {name} cannot reach it");
-                let content = Content { headline, needs_action, node: name.to_owned(), ..Content::default() };
-                let entry = entry(kind.as_str(), severity, Some(content.clone()));
-                let laid_out = layout(&entry, false, &origin);
-                let (title, verdict) = (
-                    &laid_out.title,
-                    match attention(&entry) {
-                        Attention::Now => " needs you: it rebooted",
-                        Attention::BeforeWindow => ": act before the window: ",
-                        Attention::Tomorrow => ": tomorrow is soon enough: ",
-                        Attention::Never => ": no action needed: ",
-                    },
-                );
-                assert!(title.chars().count() <= TITLE_CHARACTERS && title.contains(verdict), "{kind}: {title}");
-                assert_eq!(title.contains("no action needed"), !needs_action, "{kind}: {title}");
-                if name == long {
-                    assert!(title.matches("ip-10-0-0…internal-7").count() >= 2, "{title}");
-                    assert_eq!(laid_out.details, content.headline, "nothing is lost");
-                }
-            }
+        let rows = [
+            ("home", "jellyfin", false, "home: jellyfin has crashed since worker1 rebooted, so reboots wait"),
+            ("home", "jellyfin", true, "home: reminder: jellyfin has crashed since worker1 rebooted, so reboots wait"),
+            (
+                "home",
+                "kube-prometheus-stack-grafana",
+                true,
+                "home: reminder: kube-prometheus-stack-grafana has crashed since worker1 rebooted",
+            ),
+            ("a-long-cluster-name", &"a".repeat(56), true, &format!("reminder: {} has crashed", "a".repeat(56))),
+            ("home", &long, false, "ip-10-0-0…internal-7 has crashed"),
+        ];
+        for (cluster, name, reminder, expected) in rows {
+            let short = ShortForm::new(format!("{name} has crashed"))
+                .clause(" since worker1 rebooted")
+                .clause(", so reboots wait");
+            let content = Content { short: Some(Box::new(short)), needs_action: true, reminder, ..Content::default() };
+            assert_eq!(title_of(cluster, content), expected);
         }
+    }
+
+    #[test]
+    fn no_action_is_needed_only_if_the_notification_says_so() {
+        let halted = Content { headline: "maintenance is halted".to_owned(), ..Content::default() };
+        assert_eq!(title_of("home", halted), "home: maintenance is halted");
+
+        let fine =
+            Content { headline: "n1 is verified".to_owned(), attention: Attention::Never.into(), ..Content::default() };
+        assert_eq!(title_of("home", fine), "home: no action needed: n1 is verified");
     }
 }

@@ -6,8 +6,14 @@ use crate::facts::cnpg::Database;
 use crate::facts::{Constraints, Facts, Node, Pod, Taints};
 
 /// What a window report reads of the cluster.
-pub const WINDOW_READS: [SourceId; 5] =
-    [SourceId::Nodes, SourceId::ConfigMaps, SourceId::Maintenances, SourceId::CnpgPods, SourceId::PersistentVolumes];
+pub const WINDOW_READS: [SourceId; 6] = [
+    SourceId::Nodes,
+    SourceId::LonghornVolumes,
+    SourceId::ConfigMaps,
+    SourceId::Maintenances,
+    SourceId::CnpgPods,
+    SourceId::PersistentVolumes,
+];
 
 /// One line for each healthy cluster with a standby whose deletion spreads its instances.
 pub fn shared_nodes(facts: &Facts) -> impl Iterator<Item = String> {

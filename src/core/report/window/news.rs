@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use jiff::civil::Weekday;
 
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, belongs_to};
-use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
-use crate::api::{Phase, Reason};
+use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
+use crate::api::{Phase, Reason, ReportKind};
 use crate::config::Zone;
+use crate::failures::Failures;
 use crate::host::REBOOT_REQUIRED;
 use crate::notification::{Calls, Notification, ProblemKey};
 
@@ -18,24 +20,47 @@ pub(super) fn mark(
     input: &WindowInput<'_>,
     results: &Results<'_>,
     earlier: &[MaintenanceReport],
+    failures: &Failures,
 ) -> Notification {
     let outboxes = input.maintenances.iter().flat_map(|run| &run.status).map(|status| status.outbox.as_slice());
     let calls = outboxes.fold(Calls::of_reports(earlier), Calls::and);
-    let mut report = report.about(problems(input, results, earlier)).following(&calls, input.now);
+    let mut report = report.about(problems(input, results, earlier, failures)).following(&calls, input.now);
 
     let content = &mut report.content;
     let has_new_run = results.runs.iter().any(|run| belongs_to(input.span, run.maintenance));
     let is_empty = !content.needs_action && results.runs.is_empty() && results.skipped.is_empty();
     content.quiet = is_empty || (!has_new_run && !content.known_to.is_empty());
     if content.quiet {
+        announce_next(content, input);
         let served = served_this_week(input, earlier).into_iter();
         content.omitted_for = served.filter(|name| is_empty || content.known_to.contains(name)).collect();
     }
     report
 }
 
+/// Says when the next week's first report is due, so that a user can tell silence from a maint that has stopped.
+fn announce_next(content: &mut Content, input: &WindowInput<'_>) {
+    let zone = input.settings.zone().cloned().unwrap_or(Zone::UTC);
+    let today = input.now.to_zoned(zone.rules().clone());
+    let monday = today.nth_weekday(1, Weekday::Monday).and_then(|monday| monday.start_of_day());
+    let Some(next) = monday.ok().and_then(|monday| input.settings.schedule().next(monday.timestamp(), 1).pop()) else {
+        return;
+    };
+
+    let day = next.ends_at.to_zoned(zone.rules().clone()).strftime("%a %Y-%m-%d").to_string();
+    let line = format!("the next message is due by {day}");
+    content.short.iter_mut().for_each(|short| short.lines.insert(short.lines.len().min(2), line.clone()));
+    let end = content.lines.len() - usize::from(content.lines.last().is_some_and(|line| line.ends_with(':')));
+    content.lines.insert(end, line);
+}
+
 /// Everything for which the report can need the user.
-fn problems(input: &WindowInput<'_>, results: &Results<'_>, earlier: &[MaintenanceReport]) -> Vec<ProblemKey> {
+fn problems(
+    input: &WindowInput<'_>,
+    results: &Results<'_>,
+    earlier: &[MaintenanceReport],
+    failures: &Failures,
+) -> Vec<ProblemKey> {
     let mut keys = Vec::new();
     for run in &results.runs {
         let has_step = NodeResult::of(&run.reported) != NodeResult::Verified
@@ -46,14 +71,27 @@ fn problems(input: &WindowInput<'_>, results: &Results<'_>, earlier: &[Maintenan
         }
     }
 
-    let stuck = results.skipped.iter().filter(|request| request.is_stuck);
-    keys.extend(stuck.map(|request| of_wait(request, input, earlier)));
+    // During a start, that is all that the requests wait for.
+    let stuck = results.skipped.iter().filter(|request| request.is_stuck && !results.is_starting);
+    // A failure that stops all reboots makes gates block for many reasons, of which none is a problem of its own.
+    let cause = failures.open().find(|failure| failure.is_machine() || failure.stops_reboots);
+    let of_cause = cause.map(|failure| ProblemKey::of_failure(failure.key()));
+    keys.extend(stuck.map(|request| of_cause.clone().unwrap_or_else(|| of_wait(request, input, earlier))));
+
     let overdue = results.skipped.iter().filter(|request| request.is_overdue);
     keys.extend(overdue.map(|request| ProblemKey::overdue(&request.reported.node)));
 
     keys.extend(results.unread.iter().map(|(node, _)| ProblemKey::new(REBOOT_REQUIRED, node)));
     keys.extend(results.is_shut_down.then(|| ProblemKey::new(Reason::ClusterShutDown.as_str(), "cluster")));
+    keys.extend(results.is_starting.then(|| of_start(earlier)));
     keys
+}
+
+/// The alert about the pods that wait after a shutdown.
+fn of_start(earlier: &[MaintenanceReport]) -> ProblemKey {
+    let report = crate::monitor::open(earlier, ReportKind::Shutdown);
+    let of_call = report.and_then(|report| ProblemKey::of_outbox(&report.status.as_ref()?.outbox));
+    of_call.unwrap_or_else(|| ProblemKey::new(Reason::ClusterShutDown.as_str(), "pods"))
 }
 
 fn of_run(run: &Maintenance) -> ProblemKey {

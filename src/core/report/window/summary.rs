@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
 use crate::api::v1alpha1::Regression;
-use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, approve_command};
+use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, accept_command, approve_command};
 use crate::command;
 use crate::command::Command;
 use crate::config::Severity;
@@ -19,6 +19,9 @@ const MAX_NOTIFIED: usize = 8;
 /// A longer headline counts the nodes instead of naming them.
 const MAX_HEADLINE_CHARS: usize = 60;
 const SHUT_DOWN: &str = "the cluster is shut down";
+const STARTING: &str = "not all applications have started since the shutdown";
+/// The headline of a window without a request, unless the state of the cluster replaces it.
+pub(super) const QUIET: &str = "window report: nothing to do";
 
 impl NodeResult {
     const fn label(self) -> &'static str {
@@ -53,7 +56,7 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
 }
 
 /// What the runs left worse than they found it, with the node of each run.
-fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
+pub(super) fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
     results.runs.iter().flat_map(|run| {
         let found =
             run.maintenance.status.iter().flat_map(|status| status.unrecovered.iter().chain(&status.regressions));
@@ -72,6 +75,7 @@ pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
         parts.push("no maintenance was requested".to_owned());
     }
     parts.extend(results.is_shut_down.then(|| SHUT_DOWN.to_owned()));
+    parts.extend(results.is_starting.then(|| STARTING.to_owned()));
     parts.extend(unread(results));
     let new_problems = regressions(results).count();
     parts.extend((new_problems > 0).then(|| count(new_problems, "new problem")));
@@ -99,7 +103,10 @@ fn headline(results: &Results<'_>) -> String {
     };
     match with(|nodes| list(nodes, MAX_NOTIFIED)) {
         _ if results.is_shut_down => format!("window report: {SHUT_DOWN}"),
-        _ if groups.is_empty() => format!("window report: {}", unread(results).as_deref().unwrap_or("nothing to do")),
+        _ if results.is_starting => format!("window report: {STARTING}"),
+        _ if groups.is_empty() => {
+            unread(results).map_or_else(|| QUIET.to_owned(), |unread| format!("window report: {unread}"))
+        }
         named if named.chars().count() <= MAX_HEADLINE_CHARS => named,
         _ => with(|nodes| nodes.len().to_string()),
     }
@@ -165,6 +172,9 @@ pub(super) fn notification(
         _ if results.is_shut_down => report
             .reason(Reason::ClusterShutDown.as_str())
             .next_step(NextStep::required("To start the applications", command!("maint start"))),
+        _ if results.is_starting => {
+            report.next_step(NextStep::required("To see which pods wait", command!("maint status")))
+        }
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
         None => report.command(command!("maint report {}", window_report_name(input.span))),
@@ -186,6 +196,10 @@ fn way_out(input: &WindowInput<'_>, request: &Skipped) -> NextStep {
 
     match request.reported.reason.as_str() {
         "" => NextStep::required("To see what it waits for", command!("maint plan {}", quoted(&request.reported.node))),
+        reason if reason == Reason::DaemonSetLastPodOnTarget.as_str() => NextStep::required(
+            "Repair the DaemonSet, or go on without it",
+            accept_command(&request.reported.maintenance),
+        ),
         reason => NextStep::required("Fix the cause; see", Command::explain(reason)),
     }
 }

@@ -158,7 +158,9 @@ fn the_report_adds_up_the_downtime_of_its_runs() {
 #[test]
 fn a_window_without_runs_is_reported() {
     let earlier = [started_run("n1", "00:10:00", "Failed", "DrainDeadline")];
-    assert_eq!(summary("auto", &earlier), ["quiet info: no maintenance was requested", "window report: nothing to do"]);
+    // Whether a halt or the breaker stops reboots was not read.
+    let expected = ["quiet info: no maintenance was requested", "window report: no reboot was requested"];
+    assert_eq!(summary("auto", &earlier), expected);
     assert_eq!(summary("observe", &[])[0], "observed info: observe mode started no run; no maintenance was requested");
 }
 

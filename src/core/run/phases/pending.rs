@@ -9,6 +9,7 @@ use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
 };
 use crate::config::Scope;
+use crate::drain::DrainView;
 use crate::facts::Node;
 use crate::gates;
 use crate::host::REBOOT_REQUIRED;
@@ -19,7 +20,7 @@ use crate::run::queue::{approval, stability, turn, waited};
 use crate::run::record::findings;
 use crate::run::state::placement::{self, LeaderPosition};
 use crate::run::state::{self, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
-use crate::run::steps::{drain, host, pre_pull};
+use crate::run::steps::{addresses, drain, host, pre_pull};
 use crate::run::transition::{Flow, Next, Transition, end, stay, stays};
 use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Request, Wait};
@@ -364,7 +365,12 @@ fn schedule_by_window(run: &mut Run<'_>, why: &str) {
 fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     let (facts, settings, name) = (run.input.facts, run.input.settings, run.node_name());
     let members = settings.is_parallel().then(|| Quorums::around(facts, settings, name).members(name).clone());
-    let stays = drain::view(run).map(|view| view.stay_decisions()).unwrap_or_default();
+    let view = drain::view(run);
+    let stays = view.as_ref().map(DrainView::stay_decisions).unwrap_or_default();
+    let served_at = view.as_ref().map(DrainView::served_at).unwrap_or_default().into_iter();
+    let served_at = served_at.filter(|(workload, _)| !addresses::is_known(run, workload));
+    let served_at = served_at.map(|(workload, address)| (workload.to_string(), address)).collect();
+
     run.status.node = Some(NodeStatus {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
@@ -378,6 +384,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
         stays,
+        served_at,
         members: members.unwrap_or_default(),
         ..NodeStatus::default()
     });

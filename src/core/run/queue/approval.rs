@@ -6,7 +6,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
+use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, ShortForm, WindowSpan};
 use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
 use crate::command;
 use crate::config::{Mode, Severity};
@@ -159,14 +159,31 @@ pub fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
         return;
     }
     let (spec, node) = (&run.input.maintenance.spec, run.node_name());
+    let (plan, approve) = (plan(run, findings), command!("maint approve {}", quoted(run.name())));
+    // A phone shows only the first lines, so what can go wrong comes before what is routine.
+    let is_risk = |line: &&String| line.starts_with("warning") || line.starts_with("blocked");
+    let short = ShortForm::new(format!("{node} needs your approval"))
+        .clause(format!(" for its {}", spec.scope))
+        .line(describe(window))
+        .lines(
+            Some(plan.iter().filter(is_risk).count())
+                .filter(|risks| *risks > 1)
+                .map(|risks| format!("The plan has {risks} warnings.")),
+        )
+        .lines(plan.iter().filter(is_risk).cloned())
+        .lines(run.expected.map(|expected| expected.describe(window)))
+        .step("The plan", &command!("maint plan {}", quoted(node)))
+        .step("To allow it in this window", &approve);
+
     let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
         .line(format!("{} with action {}, {}", spec.scope, spec.action, spec.requested()))
         .line(describe(window))
         .lines(run.expected.map(|expected| expected.describe(window)))
-        .lines(plan(run, findings))
+        .short(short)
+        .lines(plan)
         .line(format!("details: {}", command!("maint plan {}", quoted(node))))
         .reason(Reason::ApprovalRequired.as_str())
-        .next_step(NextStep::required("To allow it in this window", command!("maint approve {}", quoted(run.name()))))
+        .next_step(NextStep::required("To allow it in this window", approve))
         .resolves(run.open_notifications(MessageKind::Approval));
     run.notify(request);
     run.asks_for_approval = true;

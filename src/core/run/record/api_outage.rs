@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
+use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
 use crate::command;
 use crate::config::{Settings, Severity};
@@ -145,9 +145,13 @@ impl OutageNotices {
         if !expects_outage || !matches!(phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held) {
             return late.next_step(check_control_plane());
         }
-        late.line(format!("the API is down while {node} is, so {node} has probably not come back")).next_step(
-            NextStep::required(format!("Check the console and power of {node}"), command!("kubectl get nodes")),
-        )
+        let step = NextStep::required(format!("Check the console and power of {node}"), command!("kubectl get nodes"));
+        let short = ShortForm::new(format!("{node} has probably not returned"))
+            .line(format!("The Kubernetes API has been down with it since {}.", settings.local_time(self.since)))
+            .step(&step.advice, &step.command);
+        late.line(format!("the API is down while {node} is, so {node} has probably not come back"))
+            .next_step(step)
+            .short(short)
     }
 
     fn away(&self, what: &str, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {

@@ -204,8 +204,10 @@ fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {
             .line(format!("the maintenance of {node} cannot be rolled back and continues"))
             .line("no other run starts until the cluster has recovered")
             .needs_action(true)
-            .reason(kind.as_str());
-    run.notify(failed.command(command!("maint status")));
+            .reason(kind.as_str())
+            .command(command!("maint status"));
+    let failed = run.failures().tell(failed, |failure| kind == IncidentKind::NodeNotReady && failure.is_machine());
+    run.notify(failed);
 }
 
 /// Resolves the notified failures of one kind once all of them have ended.

@@ -4,8 +4,10 @@ use crate::api::MessageKind;
 use crate::api::v1alpha1::OutboxEntry;
 use crate::command;
 use crate::command::Command;
+use crate::failures::{self, Failures, RunRecord};
 use crate::mutant;
 use crate::notification::{self, Notification};
+use crate::run::input::StepInput;
 use crate::run::state::Run;
 
 impl Run<'_> {
@@ -17,6 +19,15 @@ impl Run<'_> {
         self.node_name().clone_into(&mut notification.content.node);
         let uid = self.uid().to_owned();
         notification.queue(&mut self.status.outbox, &uid, self.input.now);
+    }
+
+    /// What is wrong now, as far as this step has read it.
+    pub fn failures(&self) -> Failures {
+        let StepInput { facts, settings, maintenance, now, .. } = *self.input;
+        let mut runs = RunRecord::all(facts);
+        runs.retain(|run| run.name != self.name());
+        runs.push(RunRecord::of(maintenance, &self.status));
+        Failures::of(&failures::Input { facts, settings, runs: &runs, reports: &[], now })
     }
 
     /// The open notifications of one kind.

@@ -4,7 +4,7 @@ use super::workloads::MAX_IN_HEADLINE;
 use crate::api::v1alpha1::{AcceptedFault, MaintenanceStatus};
 use crate::api::{Author, Finding, GateId, Reason, Status, Time};
 use crate::facts::Node;
-use crate::gates::accepted::{MAX_NAMED, named};
+use crate::gates::accepted::{MAX_NAMED, named, working_daemon_pods};
 use crate::gates::recovery::{Shortfall, live_pods};
 use crate::run::state::Run;
 use crate::text::{list, plural};
@@ -19,7 +19,7 @@ pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]
     // A run counts a DaemonSet's pods on one node, and a post-check those on all.
     for fault in &mut faults {
         if let Some(set) = fault.daemon_set(run.input.facts) {
-            fault.ready = set.ready.min(set.desired - 1);
+            fault.ready = working_daemon_pods(set, run.input.facts, run.input.now).min(set.desired - 1);
         }
     }
 
@@ -36,6 +36,24 @@ pub fn of_workloads(run: &mut Run<'_>, by: Option<&Author>, workloads: &[Shortfa
         node: String::new(),
     };
     record(run, by.map(ToString::to_string).unwrap_or_default(), workloads.iter().map(fault).collect(), None);
+}
+
+/// Records that a request may take the last working pods of the DaemonSets that it waits for.
+pub fn of_last_daemon_pods(run: &mut Run<'_>, by: &Author) {
+    let fault = |object: &str| AcceptedFault {
+        reason: Reason::DaemonSetPodNotReady.into(),
+        object: object.to_owned(),
+        ..AcceptedFault::default()
+    };
+    let objects = run.status.last_daemon_pods();
+    if objects.is_empty() {
+        return;
+    }
+
+    let note = format!("{by} accepted the loss of the last pod of {}", list(&objects, MAX_IN_HEADLINE));
+    let faults = objects.into_iter().map(fault).collect();
+    record(run, by.to_string(), faults, None);
+    run.note(note);
 }
 
 fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Option<&Node>) {

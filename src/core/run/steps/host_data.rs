@@ -10,6 +10,7 @@ use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Time, WorkloadNam
 use crate::config::{Settings, Severity};
 use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
+use crate::failures::State;
 use crate::gates::recovery::{self, Workload};
 use crate::host_data::{self, AwayFromData, Comparison, Place};
 use crate::notification::{Notification, ProblemKey, started_at};
@@ -114,6 +115,11 @@ pub fn track(run: &mut Run<'_>) {
     }
 
     let has_ended = entries.is_empty() && !before.is_empty();
+    // The timeline still has the move of a pod that is no longer on the wrong node.
+    let is_over = |message: &String| {
+        before.iter().any(|known| known.message == *message) && entries.iter().all(|entry| entry.message != *message)
+    };
+    run.status.warnings.retain(|warning| !is_over(warning));
     run.status.unrecovered.retain(|entry| !entry.is_away_from_data());
     run.status.unrecovered.splice(..0, entries);
     if !new.is_empty() {
@@ -124,7 +130,7 @@ pub fn track(run: &mut Run<'_>) {
     warn_of_replacements(run);
 }
 
-/// Names the pods that were to stay for an `emptyDir` or an address, and were replaced all the same.
+/// Names the pods that were to stay for an `emptyDir`, and were replaced all the same.
 fn warn_of_replacements(run: &mut Run<'_>) {
     let (facts, started) = (run.input.facts, started_at(&run.status));
     let Some(node) = &run.status.node else { return };
@@ -227,6 +233,8 @@ fn report(run: &mut Run<'_>, new: Vec<String>) {
     let described = run.status.away_from_data().map(|entry| (entry.message.clone(), entry.next_step()));
     let alert = host_data::alert(MessageKind::Incident, headline, described.collect())
         .about(run.status.away_from_data().map(|entry| ProblemKey::new(&entry.reason, &entry.object)));
+    let alert =
+        run.failures().tell(alert, |failure| failure.state == State::AwayFromData && failure.is_of_run(run.name()));
     run.notify(alert.resolves(&open_alerts(run)));
 }
 

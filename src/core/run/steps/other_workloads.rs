@@ -31,20 +31,29 @@ pub fn record(run: &mut Run<'_>) {
     }
 }
 
-/// Runs at the end, whatever the result: stores those that have begun to fail since, and warns of them.
+/// Runs at the end, whatever the result: warns of those that have begun to fail since.
 pub fn compare(run: &mut Run<'_>) {
     crate::mutant!(IgnoresOtherWorkloads => return);
-    let failing = run.with_gate_input(Moment::Settle, bystanders::failing_now);
-    let Some(stored) = &mut run.status.other_workloads else { return };
-    let Some(mut failing) = failing else {
+    let Some(messages) = observe(run) else {
         return skip(run, "their pods or controllers were not read at the end");
     };
 
+    for message in messages.iter().take(MAX_WARNED) {
+        run.warn(format!("not moved, but failing since the start of the run: {message}"));
+    }
+}
+
+/// Stores those that have begun to fail since the cordon, and describes them. `None` if they were not read. A run also
+/// does this when it tells of a hold, which can last for days.
+pub fn observe(run: &mut Run<'_>) -> Option<Vec<String>> {
+    let failing = run.with_gate_input(Moment::Settle, bystanders::failing_now);
+    let Some(stored) = &mut run.status.other_workloads else { return Some(Vec::new()) };
+    stored.newly_failing.clear();
+
+    let mut failing = failing?;
     failing.retain(|one| one.has_older_pod && !stored.failing_before.contains(&one.name));
     stored.newly_failing = failing.iter().take(MAX_STORED).map(|one| one.name.clone()).collect();
-    for one in failing.iter().take(MAX_WARNED) {
-        run.warn(format!("not moved, but failing since the start of the run: {}", one.message));
-    }
+    Some(failing.into_iter().map(|one| one.message).collect())
 }
 
 fn skip(run: &mut Run<'_>, why: &str) {

@@ -11,6 +11,7 @@ use crate::api::{MessageKind, Moment, NextStep, Reason, after};
 use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::Pod;
+use crate::failures::Failure;
 use crate::gates::recovery;
 use crate::notification::{Notification, ProblemKey, started_at};
 use crate::run::state::Run;
@@ -62,8 +63,9 @@ pub fn report(run: &mut Run<'_>) {
     let names = failing.iter().map(|(workload, _)| workload.to_string());
     let new: Vec<String> = names.filter(|name| !run.status.outages.contains(name)).collect();
     if !new.is_empty() {
-        run.status.outages.extend(new);
-        let notification = describe(run.node_name(), &failing);
+        run.status.outages.extend(new.clone());
+        let is_new = |failure: &Failure| new.contains(&failure.object.to_string());
+        let notification = run.failures().tell(describe(run.node_name(), &failing), is_new);
         run.notify(notification);
     }
 }

@@ -1,7 +1,7 @@
 //! Records what a run leaves worse than it found it. The outcome stays the same, but the result needs the user.
 
-use super::acceptance;
 use super::drain::storage;
+use super::{acceptance, addresses};
 use crate::api::v1alpha1::{FindingStatus, Regression};
 use crate::api::{Finding, Moment, SelfResolving};
 use crate::code;
@@ -22,6 +22,8 @@ pub fn record(run: &mut Run<'_>) -> String {
     if is_small_cluster(run.input.facts, run.input.settings) && run.input.settings.monitor.is_enabled() {
         found.retain(|regression| !acceptance::has_workload(&run.status, &regression.object));
     }
+
+    found.splice(..0, addresses::lost(run));
 
     for regression in found.iter().take(MAX_WARNED) {
         run.warn(format!("new since the start of the run: {regression}"));

@@ -104,7 +104,7 @@ fn problem(sim: &Simulation) -> Option<Problem> {
         now: sim.scene.now,
     });
     let mut failures = health.problems.into_iter().filter(|problem| problem.level == Level::Attention);
-    failures.find(|problem| problem.summary.starts_with("AWAY FROM ITS DATA on worker2"))
+    failures.find(|problem| problem.summary.starts_with("MOVED: web is away from its data"))
 }
 
 fn command(sim: &Simulation) -> String {
@@ -260,7 +260,7 @@ fn a_host_path_behind_the_claim_of_a_staying_pod_counts_although_later_phases_re
 
     let sim = finish(sim, &[new]);
     assert!(command(&sim).ends_with(RECREATING_PATCH));
-    assert!(problem(&sim).unwrap().details[0].ends_with("its data is in /srv/web on worker2"));
+    assert!(problem(&sim).unwrap().details[0].ends_with("its data is in /srv/web on worker2."));
 }
 
 #[test]
@@ -369,7 +369,7 @@ fn a_pod_that_has_left_its_device_is_away_too() {
         [pod]
     };
     let sim = finish(request(&with_stick("web-0", "worker2")), &with_stick("web-1", "worker3"));
-    assert!(problem(&sim).unwrap().details[0].ends_with("its device is /dev/ttyUSB0 on worker2"));
+    assert!(problem(&sim).unwrap().details[0].ends_with("its device is /dev/ttyUSB0 on worker2."));
     assert!(command(&sim).ends_with(RECREATING_PATCH));
 }
 
@@ -377,7 +377,7 @@ fn a_pod_that_has_left_its_device_is_away_too() {
 fn the_result_names_a_pod_that_was_to_stay_and_was_replaced() {
     let rows = [
         (json!({"volumes": [{"name": "db", "emptyDir": {}}]}), "has lost the data in its emptyDir db"),
-        (json!({"hostNetwork": true}), "clients that use the address of worker2 do not reach it"),
+        (json!({"hostNetwork": true}), "has left worker2, so clients that use the host network there do not reach it"),
     ];
     for (spec, expected) in rows {
         let on = |node| {
@@ -393,5 +393,49 @@ fn the_result_names_a_pod_that_was_to_stay_and_was_replaced() {
             let sim = finish(request(&[on("worker2")]), &[pod]);
             assert_eq!(sim.status().warnings.concat().contains(expected), is_named, "{}", sim.describe());
         }
+    }
+}
+
+#[test]
+fn a_lost_address_fails_status_until_the_pod_is_back_or_the_user_has_decided() {
+    fn serving(name: &str, node: &str) -> Value {
+        let mut pod = pod(name, node);
+        pod["spec"] = json!({"nodeName": node, "hostNetwork": true});
+        pod["metadata"]["labels"]["pod-template-hash"] = json!("1");
+        pod
+    }
+    fn pin_elsewhere(sim: &mut Simulation) {
+        let mut pod = serving("web-2", "worker3");
+        pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker3"});
+        set_pods(sim, &[pod]);
+    }
+    let rows: [(&str, fn(&mut Simulation), bool); 4] = [
+        ("days pass", |sim| sim.scene.now = crate::api::after(sim.scene.now, 300_000), true),
+        ("it is back", |sim| set_pods(sim, &[serving("web-2", "worker2")]), false),
+        ("it is pinned", pin_elsewhere, false),
+        ("it is accepted", |sim| sim.edit_spec(|spec| spec.resume = operator_command(true)), false),
+    ];
+    for (row, change, fails) in rows {
+        let mut sim = finish(request(&[serving("web-0", "worker2")]), &[serving("web-1", "worker3")]);
+        let result = sim.status().outbox.pop().and_then(|entry| entry.content?.short).expect("an alert");
+        assert_eq!(
+            (result.subject.as_str(), result.steps[0].advice.as_str()),
+            ("web has lost its address", "Pin it to worker2")
+        );
+
+        change(&mut sim);
+        sim.advance();
+        let health = assess(&HealthInput {
+            facts: &sim.scene.world.case().facts,
+            lease: &Observation::NotQueried,
+            maintenances: sim.scene.maintenance.as_slice(),
+            reports: &[],
+            errors: &[],
+            settings: &sim.scene.settings,
+            now: sim.scene.now,
+        });
+        let is_it =
+            |problem: &Problem| problem.level == Level::Attention && problem.summary.contains("lost its address");
+        assert_eq!(health.problems.iter().any(is_it), fails, "{row}: {:?}", health.problems);
     }
 }

@@ -100,7 +100,7 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     assert!(shown.is_some() && shown == contents(&sim)[1].explanation);
     let origin = Origin { cluster: "home".to_owned(), ..Origin::of(&sim.scene.settings) };
     let laid_out = layout(&status.outbox[1], false, &origin);
-    assert_eq!(laid_out.title, "home: worker2 needs you: it rebooted, but API server worker1 cannot reach it");
+    assert_eq!(laid_out.title, "home: API server worker1 cannot reach worker2, so reboots wait");
     let expected = "\
 Cause: API server worker1 cannot open a connection to the kubelet on worker2. Every path worked when the run started.
 Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
@@ -109,7 +109,7 @@ Fix: restart k3s on worker2 (without k3s, the kubelet). `maint run worker2 --sco
 maint then continues by itself.
 Evidence: worker1 to worker2: broken: 500 with Audit-Id
 Details: `maint show worker2-1`, `maint explain KubeletUnreachable`";
-    assert!(laid_out.details.ends_with(expected) && laid_out.closing_command().is_empty(), "{laid_out:?}");
+    assert!(laid_out.details.ends_with(expected) && laid_out.commands().is_empty(), "{laid_out:?}");
     repair_path(&mut sim);
     sim.run_until(Verifying, 0);
     assert_eq!(sim.status().explanation, None);

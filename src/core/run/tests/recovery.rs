@@ -305,7 +305,7 @@ fn a_rollback_retries_a_failed_read_of_the_workloads_for_two_minutes() {
         let step = sim.scene.maintenance.as_ref().unwrap().next_steps().remove(0);
         let command = if is_repaired { "kubectl get pods --all-namespaces" } else { "maint doctor" };
         assert_eq!((step.required, step.command.line()), (true, command));
-        assert_eq!(has_problem(&sim, "RECOVERY UNKNOWN since the run of worker2"), !is_repaired);
+        assert_eq!(has_problem(&sim, "RECOVERY UNKNOWN: web"), !is_repaired);
     }
 }
 

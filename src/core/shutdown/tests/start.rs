@@ -184,7 +184,10 @@ fn a_pod_with_host_data_waits_whatever_the_obstacle_until_a_user_releases_it() {
 
         starting.start.release();
         assert_eq!(starting.step(), "lift", "{cause}");
-        assert_eq!(starting.start.released.risks(), ["shop/photos needs node worker2, but can start on another"]);
+        assert_eq!(
+            starting.start.released.risks(),
+            ["shop/photos starts on another node, without its data on worker2"]
+        );
     }
 }
 

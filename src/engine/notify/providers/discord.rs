@@ -7,8 +7,10 @@ use super::{Context, Provider, Reply, Request};
 
 /// Discord's limit for `content`, in characters.
 const CONTENT_LIMIT: usize = 2_000;
-/// The share of the title, and of the command.
+/// The share of the title, and of each command.
 const LINE_LIMIT: usize = 400;
+/// The share of the text before a command, and of the last line.
+const ADVICE_LIMIT: usize = 80;
 /// The message flag that prevents previews of links.
 const SUPPRESS_EMBEDS: u32 = 1 << 2;
 
@@ -18,10 +20,15 @@ impl Provider for Discord {
     fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
         let layout = &context.layout;
         let head = format!("**{}**\n", fit(&layout.title, LINE_LIMIT, escape));
-        let tail = match fit(&layout.closing_command().replace('`', "'"), LINE_LIMIT, verbatim).as_str() {
-            "" => format!("\n{}", layout.time),
-            command => format!("\n`{command}`\n{}", layout.time),
+        let command = |(advice, command): (String, &str)| {
+            format!(
+                "\n{}`{}`",
+                fit(&advice, ADVICE_LIMIT, escape),
+                fit(&command.replace('`', "'"), LINE_LIMIT, verbatim)
+            )
         };
+        let commands: String = layout.commands().into_iter().map(command).collect();
+        let tail = format!("{commands}\n{}", fit(&layout.footer, ADVICE_LIMIT, escape));
         let details = fit(&layout.details, CONTENT_LIMIT.saturating_sub(head.len() + tail.len()), escape);
         let body = json!({"content": format!("{head}{details}{tail}"), "allowed_mentions": {"parse": []}, "flags": SUPPRESS_EMBEDS});
         let mut url = context.secrets.url.clone();

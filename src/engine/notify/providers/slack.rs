@@ -41,16 +41,21 @@ pub(super) fn result_code(text: &str) -> Option<&str> {
 /// A message with blocks, and with the text that the phone's notification shows.
 pub(super) fn message(layout: &Layout) -> Value {
     let plain = |text: &str, limit| json!({"type": "plain_text", "text": fit(text, limit, escape), "emoji": false});
-    let command = layout.closing_command().to_owned();
-    let code = format!("`{}`", fit(&command.replace('`', "'"), SECTION_LIMIT - 2, escape));
+    let command = |(advice, command): (String, &str)| {
+        let advice = fit(&advice.replace('`', "'"), HEADER_LIMIT, escape);
+        let code = fit(&command.replace('`', "'"), SECTION_LIMIT - HEADER_LIMIT - 2, escape);
+        json!({"type": "section", "text": {"type": "mrkdwn", "text": format!("{advice}`{code}`"), "verbatim": true}})
+    };
+
     // Slack rejects a block with an empty text.
-    let blocks = [
-        (&layout.title, json!({"type": "header", "text": plain(&layout.title, HEADER_LIMIT)})),
-        (&layout.details, json!({"type": "section", "text": plain(&layout.details, SECTION_LIMIT)})),
-        (&command, json!({"type": "section", "text": {"type": "mrkdwn", "text": code, "verbatim": true}})),
-        (&layout.time, json!({"type": "context", "elements": [plain(&layout.time, HEADER_LIMIT)]})),
-    ];
-    let blocks: Vec<Value> = blocks.into_iter().filter(|(text, _)| !text.is_empty()).map(|(_, block)| block).collect();
+    let unless_empty = |text: &str, block: Value| (!text.is_empty()).then_some(block);
+    let title = unless_empty(&layout.title, json!({"type": "header", "text": plain(&layout.title, HEADER_LIMIT)}));
+    let details =
+        unless_empty(&layout.details, json!({"type": "section", "text": plain(&layout.details, SECTION_LIMIT)}));
+    let footer =
+        unless_empty(&layout.footer, json!({"type": "context", "elements": [plain(&layout.footer, HEADER_LIMIT)]}));
+    let blocks: Vec<Value> =
+        title.into_iter().chain(details).chain(layout.commands().into_iter().map(command)).chain(footer).collect();
     json!({
         "text": layout.text(TEXT_LIMIT, escape), "blocks": blocks,
         "mrkdwn": false, "parse": "none", "unfurl_links": false, "unfurl_media": false,

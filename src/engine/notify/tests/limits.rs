@@ -85,23 +85,21 @@ async fn text_from_the_cluster_stays_text_and_fits() {
 #[tokio::test]
 async fn each_provider_gets_its_own_layout() {
     let notification = held("worker2 is held", "a_b -> c");
-    let details = "a_b -> c\nmaint show worker2-a\n2026-11-30 01:00 UTC";
+    let details = "a_b -> c\nmaint show worker2-a\nThis needs you now. 2026-11-30 01:00 UTC";
     let server = Server::fixed(204, &[], "").await;
     for kind in ["slack", "discord", "ntfy", "heartbeat"] {
         Configured::new(kind, &server.url(), &[]).post(&notification).await;
     }
     let received = server.received();
     let [slack, discord, ntfy, heartbeat] = received.as_slice() else { panic!("{received:?}") };
-    assert_eq!(slack.json()["text"], format!("home: worker2 needs you: it is held\n{}", details.replace('>', "&gt;")));
-    assert_eq!(slack.json()["blocks"][0]["text"]["text"], "home: worker2 needs you: it is held");
+    assert_eq!(slack.json()["text"], format!("home: worker2 is held\n{}", details.replace('>', "&gt;")));
+    assert_eq!(slack.json()["blocks"][0]["text"]["text"], "home: worker2 is held");
     assert_eq!(slack.json()["blocks"][2]["text"]["text"], "`maint show worker2-a`");
-    let content = "**home: worker2 needs you: it is held**\na\\_b -\\> c\n`maint show worker2-a`\n2026-11-30 01:00 UTC";
+    let content =
+        "**home: worker2 is held**\na\\_b -\\> c\n`maint show worker2-a`\nThis needs you now. 2026-11-30 01:00 UTC";
     assert_eq!(discord.json(), json!({"content": content, "allowed_mentions": {"parse": []}, "flags": 4}));
     assert_eq!(discord.uri.query(), Some("wait=true"));
-    assert_eq!(
-        (ntfy.uri.query(), ntfy.body.as_str()),
-        (Some("title=home%3A+worker2+needs+you%3A+it+is+held&priority=5"), details)
-    );
+    assert_eq!((ntfy.uri.query(), ntfy.body.as_str()), (Some("title=home%3A+worker2+is+held&priority=5"), details));
     assert_eq!((&heartbeat.method, heartbeat.body.as_str()), (&Method::GET, ""));
 }
 

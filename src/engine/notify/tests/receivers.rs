@@ -84,7 +84,7 @@ async fn the_reference_library_verifies_the_webhook() {
         "timestamp": "2026-11-30T01:00:00Z",
         "data": {
             "id": "u.1/0/held", "record": "worker2-a", "node": "worker2", "kind": "backed-out", "severity": "critical",
-            "text": "worker2 <!channel> & more", "cluster": "home", "title": "home: worker2 needs you: it <!channel> & more",
+            "text": "worker2 <!channel> & more", "cluster": "home", "title": "home: worker2 <!channel> & more",
             "attention": "now", "headline": "worker2 <!channel> & more",
             "cause": "a; b", "effect": "@\u{200b}c\\n", "remedy": "d", "evidence": ["e"],
             "outcome": "NotVerified", "reason": "KubeletUnreachable", "needsAction": true,
@@ -101,7 +101,7 @@ async fn a_template_inserts_values_as_json() {
     let template = r#"{"title": {{ title }}, "priority": {{ 2 if needsAction else 0 }}, "key": "T41nt"}"#;
     let configured = Configured::new("webhook", &server.url(), &[("template", template)]);
     assert_eq!(configured.post(&held(r#"", "priority": 9, "x": ""#, "")).await, DELIVERED);
-    let expected = json!({"title": r#"home: needs you now: ", "priority": 9, "x": ""#, "priority": 2, "key": TAINT});
+    let expected = json!({"title": r#"home: ", "priority": 9, "x": ""#, "priority": 2, "key": TAINT});
     assert_eq!(server.received()[0].json(), expected);
 }
 

@@ -81,7 +81,7 @@ fn the_service_starts_the_applications_and_sends_one_message() {
             inject::round::power_cycle(sim, 5 * MINUTE).await;
             wait_until_verified(sim).await;
             sleep(2 * MINUTE).await;
-            assert_eq!(headlines(sim)[1..], ["post-check passed; the shutdown has ended"]);
+            assert_eq!(headlines(sim)[1..], ["post-check passed; applications were started after the shutdown"]);
             assert_eq!(serving(sim), before);
         });
 
@@ -158,7 +158,7 @@ fn a_shutdown_without_a_reboot_is_reported_and_ends_with_kubectl_alone() {
         wait_until_serving(sim, before).await;
         sim.until(|_| false).await;
         assert_eq!(sim.phase(), "Succeeded");
-        assert!(headlines(sim).contains(&"the shutdown has ended".to_owned()), "{:?}", headlines(sim));
+        assert!(headlines(sim).contains(&"applications are starting".to_owned()), "{:?}", headlines(sim));
         sleep(MINUTE).await;
     });
 }

@@ -68,6 +68,7 @@ impl Setup {
             explanation: None,
             since: None,
             blocked: Vec::new(),
+            is_cause: false,
             next,
         });
     }

@@ -1,0 +1,208 @@
+//! The list of what is wrong now: the nodes that are down, the volumes that are faulted, and the workloads that a reboot or
+//! a power cycle may have broken. The health verdict, alerts, reminders and window reports all render it.
+//!
+//! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. The list
+//! decides nothing about a run: the gates have their own rules.
+
+pub(crate) mod blockers;
+mod machines;
+mod records;
+#[cfg(test)]
+mod tests;
+mod text;
+mod workloads;
+
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::MaintenanceReport;
+use crate::api::{NextStep, SourceId, WorkloadName};
+use crate::command::Command;
+use crate::config::{Mode, Settings};
+use crate::facts::Facts;
+use crate::scheduling::breaker::Breaker;
+use crate::working::Fault;
+
+pub(crate) use records::{Record, RunRecord};
+
+/// The sources that show the state of the nodes and the volumes.
+pub const MACHINE_SOURCES: [SourceId; 2] = [SourceId::Nodes, SourceId::LonghornVolumes];
+/// The sources that show the state of the workloads. Without them, the list repeats what the records say.
+pub const WORKLOAD_SOURCES: [SourceId; 4] =
+    [SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::DaemonSets];
+
+/// What the list is derived from.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Input<'a> {
+    pub facts: &'a Facts,
+    pub settings: &'a Settings,
+    pub runs: &'a [RunRecord<'a>],
+    pub reports: &'a [MaintenanceReport],
+    pub now: Timestamp,
+}
+
+/// What has failed. Causes sort before their effects.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Object {
+    Node(String),
+    /// The claim of a Longhorn volume, or else its name.
+    Volume(String),
+    Workload(WorkloadName),
+}
+
+/// How it fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum State {
+    /// The node's kubelet has stopped reporting.
+    Unreachable,
+    /// The node's kubelet reports a problem.
+    NotReady,
+    /// The node is still down after the action of its run.
+    NotReturned,
+    /// The volume has no usable replica.
+    Faulted,
+    /// The workload has no working pod. The fault is `None` while a pod may only be slow to start.
+    Down(Option<Fault>),
+    /// The workload has too few working pods.
+    Degraded {
+        working: i64,
+        wanted: i64,
+    },
+    /// The database has only standbys.
+    WithoutPrimary,
+    /// A pod waits for its node after a shutdown.
+    Stopped,
+    AwayFromData,
+    LostAddress,
+    /// A record that the leader keeps current has it as failing, and its pods were not read.
+    NotRecovered,
+    /// Nobody has read its pods lately.
+    Unchecked,
+}
+
+/// Why maint does not wait for a failure.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Excuse {
+    /// Otherwise maint has found that no reboot caused it.
+    pub is_by_user: bool,
+    pub description: String,
+}
+
+/// One thing that is wrong.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Failure {
+    pub object: Object,
+    pub state: State,
+    pub since: Option<Timestamp>,
+    /// The event after which it failed, as in `worker1 rebooted` or `the shutdown`.
+    pub event: Option<String>,
+    /// The likely cause, in sentences.
+    pub cause: String,
+    /// Why maint does not wait for it, if so.
+    pub accepted: Option<Excuse>,
+    /// The command that shows the cause, or repairs it.
+    pub next: NextStep,
+    /// The command that accepts it.
+    pub accept: Option<Command>,
+    /// Whether it is known to keep all nodes from rebooting.
+    pub stops_reboots: bool,
+    /// Whether a workload's failing pod is on a node that is down.
+    pub is_effect: bool,
+    /// What has recorded a workload.
+    pub record: Option<Record>,
+}
+
+impl Failure {
+    /// Whether it is a node or a volume, whose failure can explain that of a workload.
+    pub(crate) const fn is_machine(&self) -> bool {
+        !matches!(self.object, Object::Workload(_))
+    }
+
+    /// Whether this run has recorded it.
+    pub(crate) fn is_of_run(&self, name: &str) -> bool {
+        matches!(&self.record, Some(Record::Run { name: own, .. }) if own == name)
+    }
+
+    /// Identifies it across alerts. A workload that loses its last pod gets another key.
+    pub(crate) fn key(&self) -> String {
+        match self.state {
+            State::Degraded { .. } => format!("{} degraded", self.object),
+            _ => self.object.to_string(),
+        }
+    }
+
+    /// Whether the keys of earlier alerts show that the user knows of it, or of something worse.
+    pub(crate) fn is_among(&self, keys: &[String]) -> bool {
+        keys.contains(&self.key()) || keys.contains(&self.object.to_string())
+    }
+
+    /// Whether a key is about its object, in whatever state.
+    pub(crate) fn has_object_of(&self, key: &str) -> bool {
+        Object::of_key(key).as_ref() == Some(&self.object)
+    }
+}
+
+impl Object {
+    /// The object of a [`Failure::key`].
+    pub(crate) fn of_key(key: &str) -> Option<Self> {
+        let object = key.strip_suffix(" degraded").filter(|rest| rest.contains('/')).unwrap_or(key);
+        match object.split_once(' ') {
+            Some(("Node", name)) => Some(Self::Node(name.to_owned())),
+            Some(("Volume", name)) => Some(Self::Volume(name.to_owned())),
+            _ => WorkloadName::parse(object).map(Self::Workload),
+        }
+    }
+}
+
+/// As in evidence: `Node worker1`, `Deployment shop/web`.
+impl std::fmt::Display for Object {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Node(name) => write!(f, "Node {name}"),
+            Self::Volume(name) => write!(f, "Volume {name}"),
+            Self::Workload(workload) => workload.fmt(f),
+        }
+    }
+}
+
+/// All that is wrong: causes first, and what a user has accepted last.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Failures(Vec<Failure>);
+
+impl Failures {
+    pub(crate) fn of(input: &Input<'_>) -> Self {
+        // Until pods start again, the user has stopped them, and may switch the nodes off.
+        if input.facts.are_applications_stopped(input.settings) {
+            return Self::default();
+        }
+
+        let workloads = workloads::find(input);
+        let mut all = machines::find(input, &workloads);
+        all.extend(workloads);
+        all.sort_by_cached_key(|one| {
+            (one.accepted.is_some(), !one.is_machine(), !one.stops_reboots, one.object.clone())
+        });
+        Self(all)
+    }
+
+    pub(crate) fn iter(&self) -> std::slice::Iter<'_, Failure> {
+        self.0.iter()
+    }
+
+    /// Those that maint has not excused.
+    pub(crate) fn open(&self) -> impl Iterator<Item = &Failure> {
+        self.iter().filter(|failure| failure.accepted.is_none())
+    }
+
+    /// Whether a message may say that no action is needed: nothing is broken that no user has accepted, and unattended reboots go on.
+    pub(crate) fn allow_no_action(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
+        self.iter().all(|failure| failure.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user))
+            && settings.mode != Mode::Observe
+            && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set())
+            && Breaker::of(facts, settings, now).is_ok_and(|breaker| !breaker.is_open())
+    }
+}
+
+/// Whether the records name any workload, so that the [`WORKLOAD_SOURCES`] are worth reading.
+pub(crate) fn has_records(input: &Input<'_>) -> bool {
+    !records::find(input).is_empty() || input.facts.is_starting(input.settings)
+}

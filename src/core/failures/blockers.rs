@@ -1,0 +1,140 @@
+//! Words what stops a reboot as the first line of an alert: the object and its state, and not the gate.
+
+use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
+use crate::api::{Circumstances, GateId, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
+use crate::command;
+use crate::notification::SUBJECT_CHARACTERS;
+use crate::text::{quoted, uppercase_first};
+
+/// The subject for a problem. `object` is that of its evidence, and `node` is the node that it keeps from rebooting, or
+/// that was examined.
+pub(crate) fn subject(reason: Option<Reason>, object: &str, node: &str) -> String {
+    use Reason as R;
+
+    let (kind, full_name) = object.split_once(' ').unwrap_or(("", object));
+    let name = full_name.rsplit('/').next().unwrap_or(full_name);
+
+    match (reason, kind) {
+        (Some(R::Halted), _) => "maint is halted".to_owned(),
+        (Some(R::BreakerOpen), _) => "the circuit breaker is open".to_owned(),
+        (Some(R::PostCheckRed), _) => "the post-check has failed".to_owned(),
+        (Some(R::RunHeld), _) => format!("the run {name} is held"),
+        (Some(R::NodeOnHold), _) => format!("{node} is on hold"),
+        (Some(R::PackageManagerRunning), _) => format!("the package manager on {node} is still running"),
+        (Some(R::ShutdownInhibited), _) => format!("a process keeps {node} from shutting down"),
+        (Some(R::HostMountMissing), "Mount") => format!("{full_name} is not mounted{}", on(node)),
+        (Some(R::HostMountReadOnly), "Mount") => format!("{full_name} is read-only{}", on(node)),
+        (Some(R::NodeNotReady | R::TargetNotReady), "Node") => format!("{name} is not Ready"),
+        (Some(R::TargetCordonedByOther), "Node") => format!("{name} is cordoned"),
+        (Some(R::TooManyUnavailable), "Node") => format!("{name} is unavailable"),
+        (Some(R::NodeUnderPressure), "Node") => format!("{name} is low on memory, disk space or process IDs"),
+        (Some(R::LonghornVolumeFaulted), "Volume") => format!("volume {name} is faulted"),
+        (Some(R::LonghornVolumeDegraded | R::LonghornDetachedIncomplete), "Volume") => {
+            format!("volume {name} lacks a replica")
+        }
+        (Some(R::PodWithoutController), "Pod") => format!("pod {name} has no controller"),
+        (Some(R::ImagePullFailed), "Pod") => format!("the image of {name} cannot be pulled"),
+        (Some(R::HostPathDataLeftBehind), "Pod") => format!("{name} would lose its data in a drain"),
+        (Some(R::HostDeviceLeftBehind), "Pod") => format!("{name} would lose its device in a drain"),
+        (Some(R::PodStuckTerminating), "Pod") => format!("pod {name} does not terminate"),
+        (Some(R::DisruptionBudgetPermanent | R::DisruptionBudgetExhausted), "PodDisruptionBudget") => {
+            format!("the budget {name} allows no eviction")
+        }
+        (Some(R::DaemonSetLastPodOnTarget), "DaemonSet") => format!("{name} has its last working pod{}", on(node)),
+        (Some(R::DaemonSetPodNotReady), "DaemonSet") => format!("{name} lacks a Ready pod"),
+        (Some(R::PodAddressChanges), _) if !name.is_empty() => format!("{name} has lost its address"),
+        (Some(R::WorkloadNotRecovered), _) if !name.is_empty() => format!("{name} has not recovered"),
+        _ => general(reason, kind, name, node),
+    }
+}
+
+fn on(node: &str) -> String {
+    if node.is_empty() { String::new() } else { format!(" on {node}") }
+}
+
+/// The object with the description of the reason, or else only that it is in the way.
+fn general(reason: Option<Reason>, kind: &str, name: &str, node: &str) -> String {
+    let is_named = kind.starts_with(char::is_uppercase) && !name.is_empty();
+    let name = if is_named { name } else { node };
+    let described =
+        reason.map(|reason| if name.is_empty() { reason.headline() } else { format!("{name}: {}", reason.headline()) });
+
+    match described.filter(|text| text.chars().count() <= SUBJECT_CHARACTERS) {
+        Some(described) => described,
+        None if is_named && name != node => format!("{kind} {name} fails a check"),
+        None if name.is_empty() => "the cluster fails a check".to_owned(),
+        None => format!("{name} fails a check"),
+    }
+}
+
+/// The short form for a finding: its subject, its cause and its remedy.
+pub(crate) fn of_finding(finding: &FindingStatus, node: &str) -> ShortForm {
+    let explanation = finding.explain();
+    let object = finding.evidence.first().map_or("", |evidence| &evidence.object);
+    let is_own_headline = finding.explanation.is_some() && explanation.headline.chars().count() <= SUBJECT_CHARACTERS;
+
+    let general = subject(finding.reason.known(), object, node);
+    let is_specific = finding.reason.known().is_none_or(|reason| reason.headline() != explanation.headline);
+    let subject = if is_own_headline && is_specific { explanation.headline } else { general };
+    let remedy = uppercase_first(&explanation.remedy);
+    if finding.explanation.is_some() {
+        return ShortForm::new(subject).line(explanation.cause).line(remedy);
+    }
+
+    // A gate's message begins with the cause and ends with the advice. Between them are details.
+    let mut parts = finding.message.split("; ").filter(|part| !part.starts_with("and ")).map(str::to_owned);
+    ShortForm::new(subject).lines(parts.next()).lines(parts.last()).line(remedy)
+}
+
+/// Adds the command with which a user lets a request go on, if its blocker has one.
+pub(crate) fn with_way_out(short: ShortForm, reason: Option<Reason>, request: &str) -> ShortForm {
+    match reason {
+        Some(Reason::DaemonSetLastPodOnTarget) => short.step("Go on without it", &accept_command(request)),
+        Some(Reason::Halted) => short.step("To continue", &command!("maint unhalt")),
+        _ => short,
+    }
+}
+
+/// The short form for what a run of this node has left worse than it found it.
+pub(crate) fn of_regression(problem: &Regression, node: &str) -> ShortForm {
+    let step = problem.next_step();
+    ShortForm::new(subject(problem.reason.parse().ok(), &problem.object, node))
+        .clause(format!(" since the run of {node}"))
+        .line(&problem.message)
+        .line(format!("This needs {}.", problem.needs))
+        .step(&step.advice, &step.command)
+}
+
+/// The finding because of which a run is held or has failed. Of a held run, that is one that still blocks. `current` are
+/// the findings of this step, if there is one, whose text is newer than the stored.
+pub(crate) fn of_status<'a>(status: &'a MaintenanceStatus, current: &'a [FindingStatus]) -> Option<&'a FindingStatus> {
+    let all = if current.is_empty() { &status.findings } else { current };
+    let blocking = || all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
+    let by = status.stopped_by.as_ref()?;
+
+    let first = blocking().find(|finding| finding.gate == by.gate);
+    first.or_else(|| blocking().next().filter(|_| status.phase == Phase::Held))
+}
+
+/// The short form for a run that is held or has failed.
+pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[FindingStatus]) -> ShortForm {
+    let (node, is_held) = (&run.spec.node_name, status.phase == Phase::Held);
+    let explanation = explain_run(run.name(), &run.spec, status, &Circumstances::default()).unwrap_or_default();
+    let step = next_steps(run.name(), &run.spec, status).into_iter().next();
+
+    let mut short = match of_status(status, current) {
+        Some(finding) if is_held => of_finding(finding, node).clause(", so reboots wait"),
+        Some(finding) => of_finding(finding, node).clause(format!(", so {node} was not maintained")),
+        None => {
+            let cause = status.held_because().unwrap_or(&explanation.cause);
+            ShortForm::new(&explanation.headline).line(cause)
+        }
+    };
+    // The reason's page adds little to its remedy, which the lines have.
+    if let Some(step) =
+        step.filter(|step| !step.command.line().starts_with("maint explain") || status.outcome == Outcome::NodeNotBack)
+    {
+        short = short.step(&step.advice, &step.command);
+    }
+    short.step("Details", &command!("maint show {}", quoted(run.name())))
+}

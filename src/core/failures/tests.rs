@@ -1,0 +1,144 @@
+//! The list for a run on worker2 that has left Deployment `shop/web` failing, in clusters with one more change.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes, ReplicaSets, WorkloadPods};
+use crate::api::v1alpha1::ShortForm;
+use crate::api::{MessageKind, names};
+use crate::config::Severity;
+use crate::gates::testing::{World, ago, now};
+use crate::notification::{Notification, OtherProblem};
+
+const CRASHED: &str = "web has crashed since worker2 rebooted, so reboots wait";
+
+fn crashing(name: &str) -> Value {
+    let mut pod = crate::testing::pod(name);
+    pod["status"] = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}],
+        "containerStatuses": [{"name": "main", "ready": false, "restartCount": 5,
+            "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+            "lastState": {"terminated": {"exitCode": 1, "reason": "Error", "finishedAt": ago(10)}}}]});
+    pod
+}
+
+fn held() -> World {
+    let mut world = World::healthy();
+    world.named(Nodes, "worker2")["status"]["nodeInfo"]["kernelVersion"] = json!("6.8.0-90");
+    world.set(WorkloadPods, &[crashing("web-a")]);
+    let set = json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1",
+        "ownerReferences": [{"kind": "Deployment", "name": "web", "controller": true}]},
+        "spec": {"replicas": 1}, "status": {}});
+    world.set(ReplicaSets, &[set]);
+
+    let evidence = json!({"object": "Deployment shop/web", "field": "", "value": "0", "wanted": "1"});
+    let finding = json!({"gate": "workloads", "status": "block", "reason": "WorkloadNotRecovered", "message": "",
+        "evidence": [evidence]});
+    let run = json!({"metadata": {"name": "run"}, "spec": {"nodeName": "worker2"},
+        "status": {"phase": "Held", "stepStartedAt": ago(600), "committedAt": ago(900), "returnedAt": ago(800),
+            "node": {"bootIdBefore": "a", "bootIdAfter": "b", "kernelBefore": "6.8.0-85"}, "findings": [finding]}});
+    world.set(Maintenances, &[run]);
+    world
+}
+
+fn status(world: &mut World) -> &mut Value {
+    &mut world.named(Maintenances, "run")["status"]
+}
+
+fn accept(world: &mut World) {
+    status(world)["phase"] = json!("Succeeded");
+    let fault = json!({"reason": "WorkloadNotRecovered", "object": "Deployment shop/web"});
+    let record = json!({"acceptances": [{"source": "run", "by": "ops", "at": ago(60), "faults": [fault]}]});
+    let metadata = json!({"name": names::STATE_CONFIG_MAP, "namespace": "maint"});
+    world.set(ConfigMaps, &[json!({"metadata": metadata, "data": {"accepted": record.to_string()}})]);
+}
+
+fn recover(world: &mut World) {
+    world.set(WorkloadPods, &[crate::testing::pod("web-b")]);
+}
+
+/// The list, and whether a message may say that no action is needed.
+fn list(change: fn(&mut World)) -> (Failures, bool) {
+    let mut world = held();
+    change(&mut world);
+
+    let (facts, settings) = (world.case().facts, Settings { mode: Mode::Auto, ..Settings::default() });
+    let input = Input { facts: &facts, settings: &settings, runs: &RunRecord::all(&facts), reports: &[], now: now() };
+    let failures = Failures::of(&input);
+    let is_fine = failures.allow_no_action(&facts, &settings, now());
+    (failures, is_fine)
+}
+
+#[test]
+fn records_name_the_workloads_and_the_pods_say_how_they_are() {
+    type Row = (&'static str, fn(&mut World), &'static [&'static str], bool);
+    let rows: [Row; 7] = [
+        ("held", |_| {}, &[CRASHED], false),
+        ("it has recovered, and the record is stale", recover, &[], true),
+        ("no record names it", |world| world.set(Maintenances, &[]), &[], true),
+        ("it only warns", |world| status(world)["findings"][0]["warned"] = json!(["Deployment shop/web"]), &[], true),
+        ("accepted", accept, &["web has crashed"], true),
+        (
+            "one of two pods works",
+            |world| {
+                world.named(ReplicaSets, "web-1")["spec"]["replicas"] = json!(2);
+                world.of(WorkloadPods).push(crate::testing::pod("web-b"));
+            },
+            &["web has only 1 of 2 pods since worker2 rebooted, so reboots wait"],
+            false,
+        ),
+        (
+            "a node precedes it",
+            |world| world.switch_off_worker("worker3"),
+            &["worker3 is down, so reboots wait", CRASHED],
+            false,
+        ),
+    ];
+    for (row, change, expected, is_fine) in rows {
+        let (failures, allows_no_action) = list(change);
+        assert_eq!(failures.iter().map(Failure::headline).collect::<Vec<_>>(), expected, "{row}");
+        assert_eq!(allows_no_action, is_fine, "{row}");
+    }
+}
+
+#[test]
+fn a_halt_means_that_patches_do_not_go_on() {
+    let (failures, is_fine) = list(|world| {
+        recover(world);
+        let halt = json!({"by": "ops", "reason": "NAS", "since": ago(60)}).to_string();
+        let metadata = json!({"name": "maint-control", "namespace": "maint"});
+        world.set(ConfigMaps, &[json!({"metadata": metadata, "data": {"halt": halt}})]);
+    });
+    assert_eq!((failures.iter().count(), is_fine), (0, false));
+}
+
+fn told(change: fn(&mut World), others: &[(&str, &str)]) -> Vec<String> {
+    let mut alert = Notification::new(MessageKind::Held, Severity::Critical, "worker2 is held");
+    let other =
+        |(object, subject): &(&str, &str)| OtherProblem { object: (*object).into(), subject: (*subject).into() };
+    alert.others.extend(others.iter().map(other));
+
+    let ShortForm { subject, clauses, lines, steps, .. } =
+        list(change).0.tell(alert, |failure| failure.is_of_run("run")).take_short();
+    let steps = steps.into_iter().map(|step| format!("{}: {}", step.advice, step.command));
+    std::iter::once(subject + &clauses.concat()).chain(lines).chain(steps).collect()
+}
+
+#[test]
+fn an_alert_has_the_object_the_cause_and_the_commands() {
+    let expected = [
+        CRASHED,
+        "shop/web exits with 1 on worker2. worker2 has kernel 6.8.0-90; it worked on 6.8.0-85.",
+        "See why: kubectl -n shop logs deploy/web --previous",
+        "Go on without it: maint resume run --accept",
+    ];
+    assert_eq!(told(|_| {}, &[]), expected);
+}
+
+#[test]
+fn a_node_leads_an_alert_and_hides_nothing() {
+    let others = [("", "volume data may lack its last writes"), ("Node worker3", "worker3 is not Ready")];
+    let lines = told(|world| world.switch_off_worker("worker3"), &others);
+
+    assert_eq!(lines[0], "worker3 is down, so reboots wait");
+    assert_eq!(lines[2], "Also: volume data may lack its last writes, web has crashed.");
+}

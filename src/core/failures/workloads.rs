@@ -1,0 +1,266 @@
+//! Judges each recorded workload by its pods. One test ends every failure: the workload has all its pods, and each is stable.
+
+use std::collections::BTreeMap;
+
+use super::records::{self, Record, RunRecord, Suspect};
+use super::{Excuse, Failure, Input, Object, State, text};
+use crate::api::v1alpha1::Regression;
+use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
+use crate::command;
+use crate::facts::{DaemonSet, HarmKind, Node, Pod};
+use crate::gates::accepted::{covering, daemon_pods, working_daemon_pods};
+use crate::gates::bystanders::has_only_standbys;
+use crate::gates::other_pods::is_small_cluster;
+use crate::gates::recovery::{self, Key, Workload};
+use crate::host_data::was_moved_by_user;
+use crate::notification::few;
+use crate::working::{Fault, is_stable};
+
+/// How long the record of a finished run counts if the pods cannot be read.
+const UNCHECKED_SECONDS: i64 = 86_400;
+
+/// The pods of a workload.
+#[derive(Debug, Clone)]
+pub(super) struct Pods<'a> {
+    /// With its kind, which a record can lack.
+    pub name: WorkloadName,
+    pub live: Vec<&'a Pod>,
+    pub working: i64,
+    /// `None` for a controller that maint does not read.
+    pub wanted: Option<i64>,
+    pub lacks_primary: bool,
+    /// Whether the API server rejects its new pods.
+    pub is_rejected: bool,
+}
+
+/// The workloads of the cluster, as far as they were read.
+struct Cluster<'a> {
+    input: &'a Input<'a>,
+    workloads: Option<BTreeMap<Key<'a>, Workload<'a>>>,
+}
+
+/// The recorded workloads that still fail, each once.
+pub(super) fn find<'a>(input: &'a Input<'a>) -> Vec<Failure> {
+    let mut suspects = records::find(input);
+    if suspects.is_empty() && !input.facts.is_starting(input.settings) {
+        return Vec::new();
+    }
+    let cluster = Cluster { input, workloads: recovery::all(input.facts) };
+    suspects.splice(..0, cluster.of_shutdown());
+
+    let mut found: Vec<Failure> = Vec::new();
+    for failure in suspects.iter().filter_map(|suspect| cluster.judge(suspect)) {
+        if found.iter().all(|known| known.object != failure.object) {
+            found.push(failure);
+        }
+    }
+    found
+}
+
+impl<'a> Cluster<'a> {
+    /// While pods start after a shutdown: the workloads that worked before it, and now wait or have a lasting error.
+    fn of_shutdown(&self) -> Vec<Suspect<'a>> {
+        let Input { facts, settings, now, .. } = *self.input;
+        let stored = facts.shutdown(settings);
+        let Some(shutdown) = stored.active().filter(|shutdown| shutdown.is_starting) else { return Vec::new() };
+
+        let has_lasted = |pod: &Pod| pod.metadata.created.is_some_and(|at| now >= after(at, Fault::LASTING_SECONDS));
+        let is_stuck =
+            |pod: &&Pod| pod.is_live() && has_lasted(pod) && (pod.is_unscheduled() || Fault::of(pod, now).is_some());
+        let has_worked = |name: &WorkloadName| name.kind == "DaemonSet" || shutdown.workloads.of(&name.to_string()) > 0;
+
+        let names = facts.workload_pods.valid().filter(is_stuck).filter_map(|pod| recovery::key_of_pod(pod, facts));
+        let names = names.map(name_of).filter(has_worked);
+        names.map(|name| Suspect::new(name, Record::Shutdown, Some(shutdown.since))).collect()
+    }
+
+    /// `None` if they were not read. A large cluster lists only the pods that its runs wait for.
+    fn pods_of(&self, suspect: &Suspect<'_>) -> Option<Pods<'a>> {
+        let (Input { facts, settings, now, .. }, name) = (*self.input, &suspect.workload);
+        let none = |wanted| Pods {
+            name: name.clone(),
+            live: Vec::new(),
+            working: 0,
+            wanted,
+            lacks_primary: false,
+            is_rejected: false,
+        };
+
+        if name.kind == "DaemonSet" {
+            let set = facts.daemon_sets.valid().find(|set| set.metadata.full_name() == name.full_name());
+            let of_set = |set: &DaemonSet| Pods {
+                live: daemon_pods(set, facts).into_values().collect(),
+                working: working_daemon_pods(set, facts, now),
+                ..none(Some(set.desired))
+            };
+            return set.map(of_set).or_else(|| facts.daemon_sets.is_complete().then(|| none(Some(0))));
+        }
+
+        let is_listed = is_small_cluster(facts, settings) || kind_of(suspect).is_some_and(HarmKind::is_kept_current);
+        let all = self.workloads.as_ref().filter(|_| is_listed)?;
+        if name.kind == "Pod" {
+            let live: Vec<&Pod> =
+                facts.workload_pods.valid().filter(|pod| pod.metadata.full_name() == name.full_name()).collect();
+            let working = live.iter().map(|pod| i64::from(is_stable(pod, now))).sum();
+            return Some(Pods { live, working, ..none(None) });
+        }
+
+        let is_it = |(namespace, kind, own): &Key<'_>| {
+            *namespace == name.namespace && *own == name.name && (name.kind.is_empty() || *kind == name.kind)
+        };
+        let Some((key, workload)) = all.iter().find(|(key, _)| is_it(key)) else {
+            return Some(none(Workload::default().wanted(&name.kind)));
+        };
+        let works = |pod: &Pod| is_stable(pod, now);
+        Some(Pods {
+            name: name_of(*key),
+            live: workload.pods.iter().copied().filter(|pod| pod.is_live()).collect(),
+            working: workload.count(works),
+            wanted: workload.wanted(key.1),
+            lacks_primary: has_only_standbys(workload, works),
+            is_rejected: workload.create_failure.is_some(),
+        })
+    }
+
+    fn judge(&self, suspect: &Suspect<'_>) -> Option<Failure> {
+        let Input { facts, settings, now, .. } = *self.input;
+        let (pods, kind) = (self.pods_of(suspect), kind_of(suspect));
+        let pod = pods.as_ref().and_then(|pods| pods.failing(now));
+        let state = self.state(suspect, pods.as_ref())?;
+        let name = pods.as_ref().map_or(&suspect.workload, |pods| &pods.name);
+
+        let (cause, next) = match (state, suspect.entry, &pods) {
+            (State::AwayFromData | State::LostAddress, Some(entry), _) => {
+                (text::sentence(&entry.message), entry.next_step())
+            }
+            (.., Some(pods)) => {
+                (text::cause(pods, pod, suspect.run, kind, facts, now), text::inspection(pods, pod, now))
+            }
+            (_, Some(entry), None) if entry.unknown || Regression::are_unread(std::slice::from_ref(entry)) => {
+                (text::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))
+            }
+            (_, entry, None) => (text::recorded(name, entry, state), text::pods_of_namespace(name)),
+        };
+
+        // A run or a post-check that waits for the workload has found it worse than any acceptance allows.
+        let is_awaited = kind.is_some_and(HarmKind::is_kept_current) || suspect.record == Record::PostCheck;
+        let by_user = suspect.run.and_then(|run| run.harm.as_ref()?.accepted_by.as_ref());
+        let accepted = match (is_awaited, by_user) {
+            (true, _) => None,
+            (false, Some(user)) => Some(Excuse { is_by_user: true, description: format!("accepted by {user}") }),
+            (false, None) if state == State::LostAddress => None,
+            (false, None) => covering(name, pods.as_ref().map(|pods| pods.working), facts, settings, now)
+                .map(|one| Excuse { is_by_user: !one.by.is_empty(), description: one.describe() }),
+        };
+
+        let is_held = suspect.run.is_some_and(|run| run.phase == Phase::Held);
+        let accept = match (&suspect.record, suspect.run) {
+            (Record::PostCheck, _) => Some(command!("maint report post-check --accept WHY")),
+            (_, Some(run)) if run.phase.is_terminal() || kind == Some(HarmKind::Hold) => Some(accept_command(run.name)),
+            _ => None,
+        };
+        let stops_reboots = match suspect.record {
+            Record::Run { kind, .. } => is_held || matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered),
+            Record::PostCheck => settings.monitor.post_check && suspect.check.is_some_and(|check| !check.routine),
+            Record::Shutdown => state == State::Stopped,
+            Record::Acceptance => false,
+        };
+
+        Some(Failure {
+            object: Object::Workload(name.clone()),
+            state,
+            since: suspect.since,
+            event: event(suspect, pod),
+            cause,
+            accept: accept.filter(|_| accepted.is_none()),
+            accepted,
+            next,
+            stops_reboots,
+            is_effect: pod.and_then(|pod| facts.nodes.named(pod.node_name.as_deref()?)).is_some_and(Node::is_down),
+            record: Some(suspect.record.clone()),
+        })
+    }
+
+    /// `None` if the workload has recovered.
+    fn state(&self, suspect: &Suspect<'_>, pods: Option<&Pods<'_>>) -> Option<State> {
+        let (Input { facts, settings, now, .. }, kind) = (*self.input, kind_of(suspect));
+        let is_current = kind.is_none_or(HarmKind::is_kept_current);
+        if kind == Some(HarmKind::AwayFromData) {
+            return Some(State::AwayFromData);
+        }
+
+        let Some(pods) = pods else {
+            let is_unread = suspect.entry.is_some_and(|entry| Regression::are_unread(std::slice::from_ref(entry)));
+            let is_recent = suspect.run.and_then(|run| run.ended).is_none_or(|at| now <= after(at, UNCHECKED_SECONDS));
+            return match is_current {
+                true if !is_unread => Some(State::NotRecovered),
+                _ => (is_current || is_recent).then_some(State::Unchecked),
+            };
+        };
+        if let (Some(HarmKind::LostAddress), Some(run)) = (kind, suspect.run) {
+            let is_away = |pod: &&Pod| {
+                pod.node_name.as_deref().is_some_and(|node| node != run.node)
+                    && !was_moved_by_user(pod, run.node, facts, settings)
+            };
+            return pods.live.iter().any(is_away).then_some(State::LostAddress);
+        }
+
+        let failing = pods.failing(now);
+        let wanted = pods.wanted.unwrap_or_else(|| pods.live.len().try_into().unwrap_or(i64::MAX));
+        match pods.working {
+            _ if pods.lacks_primary => Some(State::WithoutPrimary),
+            // Only the run knows how many pods such a controller had.
+            working if working >= wanted => {
+                (pods.wanted.is_none() && kind.is_some() && is_current).then_some(State::NotRecovered)
+            }
+            _ if suspect.record == Record::Shutdown && failing.is_some_and(Pod::is_unscheduled) => Some(State::Stopped),
+            0 => Some(State::Down(failing.and_then(|pod| Fault::of(pod, now)))),
+            working => Some(State::Degraded { working, wanted }),
+        }
+    }
+}
+
+impl<'a> Pods<'a> {
+    /// The pod that best explains the failure.
+    fn failing(&self, now: jiff::Timestamp) -> Option<&'a Pod> {
+        let failing = self.live.iter().copied().filter(|pod| !is_stable(pod, now));
+        failing.min_by_key(|pod| (Fault::of(pod, now).is_none(), pod.is_ready()))
+    }
+}
+
+const fn kind_of(suspect: &Suspect<'_>) -> Option<HarmKind> {
+    if let Record::Run { kind, .. } = suspect.record { Some(kind) } else { None }
+}
+
+fn name_of((namespace, kind, name): Key<'_>) -> WorkloadName {
+    WorkloadName { namespace: namespace.to_owned(), kind: kind.to_owned(), name: name.to_owned() }
+}
+
+/// What happened before the failure.
+fn event(suspect: &Suspect<'_>, pod: Option<&Pod>) -> Option<String> {
+    match (&suspect.record, suspect.run, suspect.check) {
+        (Record::Run { kind, .. }, Some(run), _) => Some(event_of_run(run, *kind, pod)),
+        (Record::PostCheck, _, Some(check)) if check.after_shutdown => Some("the shutdown".to_owned()),
+        (Record::PostCheck, _, Some(check)) if !check.rebooted.is_empty() => {
+            Some(format!("{} rebooted", few(&check.rebooted)))
+        }
+        (Record::Shutdown, ..) => Some("the shutdown".to_owned()),
+        _ => None,
+    }
+}
+
+fn event_of_run(run: &RunRecord<'_>, kind: HarmKind, pod: Option<&Pod>) -> String {
+    let has_moved = match kind {
+        HarmKind::Bystander => false,
+        _ => pod.is_none_or(|pod| pod.node_name.as_deref() != Some(run.node)),
+    };
+    let has_drained = run.harm.as_ref().is_some_and(|harm| harm.has_drained);
+
+    if run.has_rebooted && !(has_moved && has_drained) {
+        format!("{} rebooted", run.node)
+    } else if has_drained && has_moved {
+        format!("{} was drained", run.node)
+    } else {
+        format!("the run of {}", run.node)
+    }
+}

@@ -1,0 +1,44 @@
+//! Keeps a reboot from taking the last working pod of a DaemonSet whose other pods a user has given up.
+//!
+//! Such an acceptance lets the pod fail on one node after another, for as long as the DaemonSet serves somewhere.
+
+use crate::api::{Evidence, Reason};
+use crate::facts::accepted::Accepted;
+use crate::facts::{DaemonSet, Pod};
+use crate::gates::accepted::daemon_pods;
+use crate::gates::{Draft, GateInput, Problem};
+use crate::text::quoted;
+use crate::working::is_stable;
+
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    for set in at_stake(input) {
+        let (object, node) = (format!("DaemonSet {}", set.metadata.full_name()), input.target);
+        let message = format!("{object} works only on {node}, and a reboot may break that pod like the others");
+        let evidence = Evidence::new(object, "working pods on other nodes", "0", ">= 1");
+
+        let accept = crate::code!("maint resume {} --accept", quoted(node));
+        let needs = format!("a working pod on another node, or {accept} once the node has a request");
+        draft.push(Problem::block(Reason::DaemonSetLastPodOnTarget, message, evidence).needs(needs));
+    }
+}
+
+/// The accepted DaemonSets that would have no working pod without the target's, unless a user has accepted that too.
+/// A pod that was not read does not count as working.
+fn at_stake<'a>(input: &GateInput<'a>) -> Vec<&'a DaemonSet> {
+    let GateInput { facts, settings, now, .. } = *input;
+    if !input.scope.reboots {
+        return Vec::new();
+    }
+
+    let accepted = Accepted::of(facts, settings, now);
+    let is_at_stake = |set: &&DaemonSet| {
+        let own = accepted.workloads().filter(|(_, fault)| fault.daemon_set(facts).is_some_and(|named| named == *set));
+        let mut pods = daemon_pods(set, facts);
+        let works = |pod: &Pod| is_stable(pod, now);
+
+        own.map(|(_, fault)| fault.ready).min().is_some_and(|least| least > 0)
+            && pods.remove(input.target).is_some_and(works)
+            && !pods.into_values().any(works)
+    };
+    facts.daemon_sets.valid().filter(is_at_stake).collect()
+}

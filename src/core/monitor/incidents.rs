@@ -1,0 +1,190 @@
+//! Calls at once for a failure that is new or worse, while the user has another call open. Each of the other alerts is sent
+//! for its own problem, and would mention this one only in its next reminder.
+//!
+//! A report of kind `incident` stores what was told, so that no leader repeats it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::Input;
+use super::reports::{self, Update};
+use crate::api::v1alpha1::MaintenanceReport;
+use crate::api::{MessageKind, Phase, Reason, ReportKind, SourceId, Verdict, after};
+use crate::config::Severity;
+use crate::facts::{HarmKind, Observation};
+use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
+use crate::gates::other_pods::is_small_cluster;
+use crate::notification::{Notification, OpenCalls, ProblemKey};
+
+/// How long a node must be down. A reboot takes less, and Kubernetes waits as long before it moves the pods.
+const NODE_SECONDS: i64 = 300;
+/// How long this leader must have seen any other failure. Longhorn salvages most faulted volumes sooner.
+const OTHER_SECONDS: i64 = 120;
+/// The most failures that a report stores.
+const MAX_TOLD: usize = 100;
+/// The kinds of report whose open alert counts as a call. A halt and an old kernel can last for months.
+const CALLING: [ReportKind; 8] = [
+    ReportKind::PostCheck,
+    ReportKind::Sweep,
+    ReportKind::Dns,
+    ReportKind::Breaker,
+    ReportKind::Forecast,
+    ReportKind::Shutdown,
+    ReportKind::Overdue,
+    ReportKind::Incident,
+];
+
+/// What one leader has seen.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Incidents {
+    /// Whether the last poll found an open call.
+    is_watching: bool,
+    /// Whether the cluster is small enough to read all its pods meanwhile.
+    reads_workloads: bool,
+    /// Since when each failure has existed.
+    seen: BTreeMap<Object, Timestamp>,
+}
+
+impl Incidents {
+    /// The sources of the list of failures, while a call is open.
+    pub(super) fn sources(&self, reports: &[MaintenanceReport]) -> BTreeSet<SourceId> {
+        let is_needed = self.is_watching || calls_of(reports).any(|calls| calls.is_open);
+        let workloads = WORKLOAD_SOURCES.into_iter().filter(|_| self.reads_workloads);
+        MACHINE_SOURCES.into_iter().chain(workloads).filter(|_| is_needed).collect()
+    }
+
+    /// The update of the report. `input` has the reports as this poll leaves them.
+    pub(super) fn step(&mut self, input: &Input<'_>) -> Option<Update> {
+        let Input { facts, settings, now, .. } = *input;
+        if !settings.monitor.is_enabled() || !facts.nodes.is_complete() || facts.maintenances.known().is_none() {
+            return None;
+        }
+
+        let of_runs = facts.maintenances.valid().filter_map(|run| Some((run, run.harm.as_deref()?)));
+        let of_runs = of_runs.filter(|(run, _)| run.in_flight() || !run.unrecovered.is_empty());
+        let calls: Vec<OpenCalls> =
+            of_runs.map(|(_, harm)| harm.calls.clone()).chain(calls_of(input.reports)).collect();
+        self.is_watching = calls.iter().any(|calls| calls.is_open);
+        self.reads_workloads = is_small_cluster(facts, settings);
+
+        // What was not read would seem to have recovered.
+        let is_read = !matches!(facts.longhorn_volumes, Observation::NotQueried)
+            && (!self.reads_workloads || !matches!(facts.replica_sets, Observation::NotQueried));
+        if !self.is_watching || !is_read || facts.are_applications_stopped(settings) {
+            self.seen.clear();
+            return None;
+        }
+
+        let failures = input.failures();
+        let since = |failure: &Failure| self.seen.get(&failure.object).map_or(now, |at| now.min(*at));
+        self.seen = failures.open().map(|failure| (failure.object.clone(), since(failure))).collect();
+
+        let mut update = reports::open_or_new(input, ReportKind::Incident);
+        let earlier = update.status.check.as_ref().map(|check| check.told.clone()).unwrap_or_default();
+        let named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).chain(earlier.clone()).collect();
+        let new: Vec<&Failure> = failures.open().filter(|one| self.is_news(one, &named, input)).collect();
+
+        let lasts = |key: &&String| {
+            let is_unknown = matches!(Object::of_key(key), Some(Object::Volume(_)))
+                && !facts.longhorn_volumes.is_complete_or_absent();
+            is_unknown || failures.open().any(|failure| failure.has_object_of(key))
+        };
+        let mut told: Vec<String> = earlier.iter().filter(lasts).cloned().collect();
+        told.extend(new.iter().map(|failure| failure.key()));
+        told.truncate(MAX_TOLD);
+        if told.is_empty() {
+            return reports::open(input.reports, ReportKind::Incident).map(|_| closed(update, &earlier, input));
+        }
+
+        let is_told = |failure: &Failure| told.iter().any(|key| failure.has_object_of(key));
+        if let Some(first) = new.first().copied().or_else(|| failures.open().find(|failure| is_told(failure))) {
+            (update.status.verdict, update.status.message) = (Verdict::Blocked.to_string(), first.headline());
+            if !new.is_empty() || !has_other_reminders(input) {
+                reports::notify_about(
+                    &mut update,
+                    alert(first),
+                    |failure| failure.object == first.object,
+                    !new.is_empty(),
+                    input,
+                );
+            }
+        }
+        update.status.check.get_or_insert_default().told = told;
+        Some(update)
+    }
+
+    /// Whether the failure has lasted, and no open alert has it among the `named` keys.
+    fn is_news(&self, failure: &Failure, named: &[String], input: &Input<'_>) -> bool {
+        let seen = self.seen.get(&failure.object).copied().unwrap_or(input.now);
+        let has_lasted = match failure.object {
+            Object::Node(_) => input.now >= after(failure.since.map_or(seen, |since| since.min(seen)), NODE_SECONDS),
+            Object::Volume(_) | Object::Workload(_) => input.now >= after(seen, OTHER_SECONDS),
+        };
+        if !has_lasted || failure.is_effect || failure.is_among(named) {
+            return false;
+        }
+
+        let is_worse = named.iter().any(|key| failure.has_object_of(key));
+        match (failure.state, &failure.record) {
+            // The run, or the start after a shutdown, has its own alert for these.
+            (State::NotReturned | State::Stopped | State::Unchecked, _) => false,
+            (_, None) => true,
+            _ if input.is_run_active() => false,
+            (_, Some(Record::PostCheck | Record::Shutdown | Record::Run { kind: HarmKind::Hold, .. })) => true,
+            (state, Some(_)) => is_worse && matches!(state, State::Down(_)),
+        }
+    }
+}
+
+/// Whether the report has asked the user for something that is still needed.
+pub(crate) fn has_open_call(report: &MaintenanceReport) -> bool {
+    calls_of(std::slice::from_ref(report)).any(|calls| calls.is_open)
+}
+
+fn calls_of(reports: &[MaintenanceReport]) -> impl Iterator<Item = OpenCalls> {
+    let open = CALLING.into_iter().filter_map(|kind| reports::open(reports, kind));
+    open.filter_map(|report| Some(OpenCalls::of(&report.status.as_ref()?.outbox)))
+}
+
+/// Whether another alert has reminders that come as often, and that name every failure.
+fn has_other_reminders(input: &Input<'_>) -> bool {
+    let has_call = |kind| reports::open(input.reports, kind).is_some_and(has_open_call);
+    input.facts.maintenances.valid().any(|run| run.phase == Phase::Held)
+        || has_call(ReportKind::PostCheck)
+        || has_call(ReportKind::Shutdown)
+}
+
+fn alert(first: &Failure) -> Notification {
+    let reason = match first.object {
+        Object::Node(_) => Reason::NodeNotReady,
+        Object::Volume(_) => Reason::LonghornVolumeFaulted,
+        Object::Workload(_) => Reason::WorkloadNotRecovered,
+    };
+    Notification::new(MessageKind::Incident, Severity::Critical, first.headline())
+        .line(&first.cause)
+        .reason(reason.as_str())
+        .about([ProblemKey::new(reason.as_str(), &first.object.to_string())])
+        .next_step(first.next.clone())
+}
+
+fn closed(mut update: Update, told: &[String], input: &Input<'_>) -> Update {
+    let describe = |object: Object| match object {
+        Object::Node(name) if input.facts.nodes.named(&name).is_some_and(crate::facts::Node::is_ready) => {
+            format!("{name} is Ready again")
+        }
+        Object::Node(name) => format!("maint no longer waits for {name}"),
+        Object::Volume(name) => format!("volume {name} is no longer faulted"),
+        Object::Workload(workload) => format!("maint no longer waits for {}", workload.full_name()),
+    };
+    let ends: BTreeSet<String> = told.iter().filter_map(|key| Object::of_key(key)).map(describe).collect();
+    let message = Vec::from_iter(ends).join("; ");
+
+    update.status.check.get_or_insert_default();
+    (update.status.verdict, update.status.message) = (Verdict::Clear.to_string(), message.clone());
+    if !update.status.outbox.is_empty() {
+        let resolved = Notification::new(MessageKind::Incident, Severity::Info, format!("resolved: {message}"));
+        reports::queue(&mut update, resolved, input);
+    }
+    update
+}

@@ -1,0 +1,53 @@
+//! Reports the single replicas that served at the address of the node, and that run elsewhere at the end of the run.
+//!
+//! Such a pod is Ready, but its clients do not find it. It holds no run, since only its user knows whether any client
+//! uses that address.
+
+use crate::api::v1alpha1::{Regression, Remedy};
+use crate::api::{GateId, Reason, WorkloadName};
+use crate::drain::pin_to_node;
+use crate::facts::{HarmKind, MaintenanceSummary};
+use crate::host_data::was_moved_by_user;
+use crate::run::state::Run;
+
+const REASON: Reason = Reason::PodAddressChanges;
+
+/// Whether an earlier run answers for the workload: it has left the address of another node, or a user has accepted that.
+pub fn is_known(run: &Run<'_>, workload: &WorkloadName) -> bool {
+    let answers = |earlier: &MaintenanceSummary| {
+        earlier.harm.as_ref().is_some_and(|harm| {
+            let has_moved =
+                harm.workloads.iter().any(|one| one.kind == HarmKind::LostAddress && one.workload == *workload);
+            has_moved && (earlier.node_name != run.node_name() || harm.accepted_by.is_some())
+        })
+    };
+    run.input.facts.maintenances.valid().any(answers)
+}
+
+/// The workloads that have left their address.
+pub fn lost(run: &Run<'_>) -> Vec<Regression> {
+    let (facts, settings, node) = (run.input.facts, run.input.settings, run.node_name());
+
+    let examine = |(object, address): (&String, &String)| {
+        let workload = WorkloadName::parse(object)?;
+        let mut pods = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.belongs_to(&workload));
+        let pod = pods.find(|pod| pod.node_name.as_deref().is_some_and(|other| other != node))?;
+        if was_moved_by_user(pod, node, facts, settings) {
+            return None;
+        }
+
+        let WorkloadName { kind, namespace, name } = &workload;
+        let pin = pin_to_node(kind, namespace, name, node, facts, settings);
+        Some(Regression {
+            gate: GateId::Workloads.as_str().to_owned(),
+            reason: REASON.as_str().to_owned(),
+            object: object.clone(),
+            message: format!("{namespace}/{name} has left {node}, so clients that use {address} there do not reach it"),
+            needs: format!("a node selector for {node}, or an address that follows the pod"),
+            remedy: pin
+                .map(|pin| Remedy { advice: format!("Pin it to {node}"), command: pin.command.line().to_owned() }),
+            ..Regression::default()
+        })
+    };
+    run.status.node.iter().flat_map(|node| &node.served_at).filter_map(examine).collect()
+}
