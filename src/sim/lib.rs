@@ -13,6 +13,7 @@ pub mod demo;
 pub mod fakes;
 pub mod faults;
 pub mod invariants;
+mod message;
 #[cfg(test)]
 #[cfg(feature = "planted")]
 mod mutants;

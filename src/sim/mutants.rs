@@ -165,7 +165,7 @@ impl Source {
                 crate::sample::block_on(scenarios::round::simulate(Transport::Typed, &shape, &plan)).violations
             }
             Self::Home(problem) => {
-                let episode = Episode { problem, days: 5, is_away: false };
+                let episode = Episode::new(problem, 5);
                 crate::sample::block_on(year::simulate_episode(episode, &plain)).violations
             }
             Self::Sweep(family) => {

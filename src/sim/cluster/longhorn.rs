@@ -113,6 +113,8 @@ pub struct Longhorn {
     pub volumes: BTreeMap<String, Volume>,
     /// Nodes on which no engine can start. A volume that is requested there attaches and detaches in a loop.
     pub without_iscsi: BTreeSet<String>,
+    /// Whether a volume whose replicas have all failed gets one back. Otherwise it stays faulted.
+    pub salvages: bool,
     members: Members,
 }
 
@@ -121,6 +123,7 @@ pub struct Longhorn {
 struct Input<'a> {
     members: &'a Members,
     without_iscsi: &'a BTreeSet<String>,
+    salvages: bool,
     settings: Settings,
     now: Timestamp,
 }
@@ -134,7 +137,7 @@ impl Input<'_> {
 impl Longhorn {
     /// An installation that has not seen a node yet.
     pub const fn new(settings: Settings, volumes: BTreeMap<String, Volume>) -> Self {
-        Self { settings, volumes, without_iscsi: BTreeSet::new(), members: Members::new() }
+        Self { settings, volumes, without_iscsi: BTreeSet::new(), salvages: true, members: Members::new() }
     }
 
     /// Advances the model by one step, given the nodes and the node of each volume's pod.
@@ -143,7 +146,8 @@ impl Longhorn {
             ((*name).to_owned(), Member::next(self.members.get(*name).copied(), *observed, self.settings.delays, now))
         };
         self.members = nodes.iter().map(next).collect();
-        let input = Input { members: &self.members, without_iscsi: &self.without_iscsi, settings: self.settings, now };
+        let Self { members, without_iscsi, salvages, settings, .. } = self;
+        let input = Input { members, without_iscsi, salvages: *salvages, settings: *settings, now };
         for (name, volume) in &mut self.volumes {
             volume.advance(claims.get(name.as_str()).copied(), input);
         }

@@ -24,7 +24,7 @@ use maint_core::config::Mode;
 use serde_json::Value;
 
 pub use calendar::YEAR;
-pub use home::{Episode, Problem};
+pub use home::{Episode, Problem, State};
 pub use result::YearResult;
 pub use site::Site;
 
@@ -88,10 +88,17 @@ pub async fn simulate_episode(episode: Episode, plan: &Plan) -> YearResult {
 /// Only the home cluster has the `episodes`.
 async fn run(transport: Transport, site: Site, period: &Period, plan: &Plan, episodes: &[Episode]) -> YearResult {
     let is_home = site == Site::Home;
-    let settings = match site.settings() {
+    let mut settings = match site.settings() {
         Ok(settings) => settings,
         Err(error) => return YearResult { problems: vec![error], ..YearResult::default() },
     };
+    for state in episodes.iter().filter_map(|episode| episode.state) {
+        settings.requests.reboot_required |= state == State::Halted;
+        if state == State::OpenBreaker {
+            settings.breaker.max_failed_runs = 1;
+        }
+    }
+
     let begin = calendar::local(*period.days.start(), 12, 0);
     let sim = Simulation::new(transport, site.setup(plan, settings, begin), plan);
     let occurrences = period.each_day().flat_map(|day| site.windows().iter().map(move |window| window.occurrence(day)));
@@ -126,7 +133,7 @@ async fn run(transport: Transport, site: Site, period: &Period, plan: &Plan, epi
     }
 
     if is_home && year.result.has_passed() {
-        year.check_targets();
+        year.check_targets(episodes.iter().any(|episode| episode.state.is_some()));
     }
     year.result.seconds = year.now().duration_since(begin).as_secs();
     year.result

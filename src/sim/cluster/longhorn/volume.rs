@@ -178,7 +178,9 @@ impl Volume {
     /// A detached volume notices the loss of a replica only here.
     fn attach(&mut self, input: Input<'_>) -> Attachment {
         if self.replicas.have_all_failed() {
-            self.replicas.salvage(input);
+            if input.salvages {
+                self.replicas.salvage(input);
+            }
             return Attachment::Detached;
         }
         let served = self.replicas.healthy().any(|node| input.is(node, Member::responds));

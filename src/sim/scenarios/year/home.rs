@@ -1,14 +1,18 @@
 //! The year of a home cluster: a window every night, an update every ten days, and one problem after another.
 //!
 //! It measures what maint costs its user. The figures come from the receivers and the cluster, and not from any status.
-//! Only one problem exists at a time, so every alert and command belongs to a known one.
+//! In a year, one problem exists at a time, so every alert and command belongs to a known one. A *pair* is a short episode
+//! whose problem finds the cluster in a [`State`] of trouble already.
 
+mod chat;
 mod figures;
 mod inbox;
 mod problems;
 mod script;
+mod states;
 #[cfg(test)]
 mod tests;
+mod truth;
 mod user;
 
 use std::collections::VecDeque;
@@ -21,9 +25,11 @@ use serde_json::Value;
 
 pub use problems::Problem;
 pub use script::Episode;
+pub use states::State;
 
 use self::inbox::Inbox;
 use self::script::Cue;
+use self::truth::Truth;
 use super::calendar::{NIGHTLY, local};
 use super::{Period, Year};
 use crate::apiserver::object;
@@ -54,14 +60,16 @@ pub(super) struct Home {
     ended: Option<Timestamp>,
     /// The node that got the update last, and those that get it one by one, each when the one before has started.
     updating: VecDeque<&'static str>,
-    /// Whether a message that the user has not read asks for action.
-    is_called: bool,
     /// When the user last read the messages.
     read_at: Option<Timestamp>,
+    /// The alerts since then.
+    unread: Vec<crate::message::Message>,
+    truth: Truth,
 }
 
 /// An episode in progress.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "independent events")]
 struct Case {
     episode: Episode,
     /// The node that has the problem or meets it first, and then the others.
@@ -71,7 +79,12 @@ struct Case {
     /// Whether the part of the problem has happened that waits for a run.
     has_met_run: bool,
     first_alert: Option<Timestamp>,
-    is_accepted: bool,
+    /// How often the user has accepted it.
+    acceptances: usize,
+    /// Whether an alert has said that a reboot would take the last pod of an accepted DaemonSet.
+    is_told_of_last_pod: bool,
+    /// Whether the cluster has reached the state of the episode.
+    is_in_state: bool,
     /// The boots while the problem existed.
     boots: usize,
 }
@@ -79,7 +92,11 @@ struct Case {
 impl Home {
     /// Plans the period, and adds the receivers to the service.
     pub(super) fn new(sim: &Simulation, period: &Period, episodes: &[Episode]) -> Self {
-        let home = Self { script: script::of(period, episodes), chat: Arc::new(Inbox::chat()), ..Self::default() };
+        let home = Self {
+            script: script::of(period, episodes),
+            chat: Arc::new(Inbox::chat(&sim.settings)),
+            ..Self::default()
+        };
         sim.other_receivers.get_or_init(|| [&home.chat, &home.webhook].map(|inbox| Arc::clone(inbox) as _).into());
         home
     }
@@ -99,7 +116,9 @@ impl Home {
 
     /// Whether a lasting problem explains why a pod is not Ready.
     pub(super) fn explains(&self, pod: &Value) -> bool {
-        let is_affected = |case: Case| label(pod, "app") == Some(case.episode.problem.application());
+        // A pair can keep any pod from its node or its volume.
+        let is_affected =
+            |case: Case| case.episode.state.is_some() || label(pod, "app") == Some(case.episode.problem.application());
         // A run that is held or waits keeps its pods. The monitor soon deletes those that have examined a host.
         let is_of_run = match object::namespace(pod) {
             ACTION_NAMESPACE => has_ended(pod) && !object::name(pod).starts_with("maint-host-"),
@@ -118,7 +137,7 @@ impl Year {
             if self.has_requests() {
                 times.extend(NIGHTLY.candidate(day).map(|span| span.start));
             }
-            if self.has_requests() || self.home.is_called {
+            if self.has_requests() || !self.home.unread.is_empty() {
                 times.push(local(day, MORNING, 0));
             }
         }
@@ -144,7 +163,9 @@ impl Year {
                     self.request(next);
                 }
             }
-            if let Some(case) = self.home.case.as_mut().filter(|case| !case.has_met_run && !case.is_repaired) {
+            // The problem of a pair comes later than the run that leads to its state.
+            let awaits_run = |case: &&mut Case| !case.has_met_run && !case.is_repaired && case.episode.state.is_none();
+            if let Some(case) = self.home.case.as_mut().filter(awaits_run) {
                 case.has_met_run = case.meet_run(&self.sim, run);
             }
         }
@@ -152,14 +173,25 @@ impl Year {
             self.agenda.stay_until(self.last_run + REACTION);
         }
 
+        self.home.truth.observe(&self.sim, self.home.case.as_ref(), self.now());
         self.count_messages();
+        self.await_alerts();
         Box::pin(self.read_messages()).await;
     }
 
     async fn follow(&mut self, cue: Cue) {
         match cue {
             Cue::Begin(episode) => self.begin(episode),
+            Cue::Enter(state) => {
+                let Some(case) = self.home.case else { return };
+                self.enter(case, state).await;
+            }
+            Cue::Settle(state) => {
+                self.settle_in(state).await;
+                self.home.case.iter_mut().for_each(|case| case.is_in_state = true);
+            }
             Cue::Update => self.update(),
+            Cue::Strike => self.strike().await,
             Cue::Forecast if self.has_requests() && self.home.has_lasting_problem() => {
                 self.agenda.stay_until(self.now() + FORECASTS);
             }
@@ -167,6 +199,7 @@ impl Year {
             Cue::Restart => {
                 let Some(case) = self.home.unrepaired() else { return };
                 for node in case.restart(&self.sim).await {
+                    self.home.truth.was_off(node, self.now());
                     self.expect_boot(node);
                 }
                 self.agenda.stay_until(self.now() + REACTION);
@@ -175,7 +208,14 @@ impl Year {
                 let Some(case) = self.home.case.take() else { return };
                 self.home.ended = Some(self.now());
                 self.judge(&case);
+                self.home.truth.forget_acceptances();
+                if case.episode.problem == Problem::DeadNode {
+                    self.expect_boot(case.nodes[0]);
+                }
                 case.remove(&self.sim);
+                if let Some(state) = case.episode.state {
+                    self.leave(case, state).await;
+                }
                 self.agenda.stay_until(self.now() + REACTION);
             }
         }
@@ -191,15 +231,41 @@ impl Year {
             is_repaired: false,
             has_met_run: false,
             first_alert: None,
-            is_accepted: false,
+            acceptances: 0,
+            is_told_of_last_pod: false,
+            is_in_state: false,
             boots: 0,
         };
 
         let absence = if episode.is_away { ", and the user leaves for a fortnight" } else { "" };
         self.note(&format!("problem: {:?} on {}{absence}", episode.problem, nodes[0]));
         case.install(&self.sim);
+        episode.state.into_iter().for_each(|state| case.prepare(state, &self.sim));
         self.agenda.stay_until(self.now() + REACTION);
         self.home.case = Some(case);
+    }
+
+    /// Brings the problem of a pair, and a new kernel for all nodes. In most states, no run starts. An application therefore
+    /// meets its fault when the user reboots its node.
+    async fn strike(&mut self) {
+        let Some(case) = self.home.case else { return };
+        self.sim.with(|world, _, _| *world.settings().installed_kernel.get_or_insert(0) += 1);
+        case.cause(&self.sim);
+
+        if case.episode.problem.begins_with_restart() {
+            self.reboot_outside_maint(case.nodes[0]).await;
+            case.while_down(&self.sim);
+
+            crate::clock::sleep(problems::OFF).await;
+            self.home.truth.was_off(case.nodes[0], self.now());
+            crate::clock::sleep(START_UP).await;
+            self.follow_boots();
+        }
+        for node in case.nodes {
+            if case.episode.state == Some(State::Halted) { self.write_reboot_file(node) } else { self.request(node) }
+        }
+        self.home.case = Some(Case { has_met_run: true, ..case });
+        self.agenda.stay_until(self.now() + REACTION);
     }
 
     /// Installs a kernel. The first one of an episode comes with its problem.

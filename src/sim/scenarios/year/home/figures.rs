@@ -1,10 +1,9 @@
 //! Counts the messages, the silence and the harm, and compares them with their targets.
 
 use jiff::SignedDuration;
-use maint_core::api::v1alpha1::OutboxEntry;
-use maint_core::report::delivery::rings;
 
 use super::{Case, Problem};
+use crate::message::Message;
 use crate::scenarios::year::Year;
 
 /// Whole days on which a node was overdue, and no alert had said so.
@@ -31,7 +30,26 @@ pub(super) const COMMANDS: &str = "commands";
 const ALERTS: &str = "alerts";
 const REMINDERS: &str = "reminders";
 
-/// Each figure, with the most that a year may have.
+/// Alerts and reminders.
+pub(super) const CALLS: &str = "calls";
+/// Failures that no alert has named in time, days of a stall after its limit, and reports that omit a failure or a halt.
+pub(super) const UNTOLD: &str = "untold";
+/// Messages that call something fine, down or shut down when it is not.
+pub(super) const UNTRUE: &str = "untrue";
+/// First lines of alerts that are truncated, or lack the failing object.
+pub(super) const VAGUE_HEADLINES: &str = "vague_headlines";
+/// The length of the longest alert, without its commands.
+pub(super) const ALERT_CHARACTERS: &str = "alert_characters";
+
+/// The figures of the chat's text, with the most that a year or a pair may have.
+pub(super) const CHAT_FIGURES: [(&str, Option<u64>); 4] = [
+    (UNTOLD, Some(0)),
+    (UNTRUE, Some(0)),
+    (VAGUE_HEADLINES, Some(0)),
+    (ALERT_CHARACTERS, Some(Message::ALERT_CHARACTERS as u64)),
+];
+
+/// Each other figure, with the most that a year may have.
 pub(super) const FIGURES: [(&str, Option<u64>); 12] = [
     (SILENT_DAYS, Some(0)),
     (NEEDLESS_COMMANDS, Some(0)),
@@ -59,45 +77,50 @@ impl Year {
             while boot.silent_days < waited.as_hours() / 24 - OVERDUE_DAYS {
                 boot.silent_days += 1;
                 self.result.count(SILENT_DAYS);
+                self.result.count(UNTOLD);
             }
         }
 
-        for entry in self.home.chat.take() {
-            if rings(&entry) {
-                self.count_alert(&entry);
-            } else if entry.kind == "report" && headline(&entry).contains("nothing to do") {
+        for message in self.home.chat.read() {
+            self.judge_message(&message);
+            if message.is_alert() {
+                self.count_alert(message);
+            } else if message.first_line().contains("nothing to do") {
                 self.result.count(QUIET_MESSAGES);
-            } else if entry.kind != "started" && self.home.unrepaired().is_some() {
-                self.note(&format!("message: {}", summary(&entry)));
+            } else if !message.first_line().contains("is being maintained") && self.home.unrepaired().is_some() {
+                self.note(&format!("message: {}", message.summary()));
             }
         }
     }
 
-    fn count_alert(&mut self, entry: &OutboxEntry) {
+    fn count_alert(&mut self, alert: Message) {
         let now = self.now();
-        self.home.is_called = true;
         for (node, boot) in &mut self.boots {
-            boot.is_called_overdue |= entry.text.lines().any(|line| line.contains("overdue") && line.contains(node));
+            let has_no_request = self.home.case.is_some_and(|case| case.keeps_from_requesting(node));
+            let is_about_it = |line: &str| line.contains("overdue") && (line.contains(node) || has_no_request);
+            boot.is_called_overdue |= alert.text.lines().any(is_about_it);
         }
 
-        let is_reminder = entry.content.as_ref().is_some_and(|content| content.reminder);
-        // After a repair, the node is still overdue until its next window.
-        let is_still_overdue = is_reminder && entry.kind == "overdue" && self.has_requests();
         let (label, figures): (_, &[_]) = match self.home.case.as_mut().filter(|case| !case.is_repaired) {
-            None if is_still_overdue => ("reminder", &[REMINDERS]),
             None => ("false alert", &[ALERTS, FALSE_ALERTS]),
             Some(case) if case.first_alert.is_none() => {
                 case.first_alert = Some(now);
                 ("alert", &[ALERTS])
             }
-            Some(case) if is_reminder && !case.is_accepted => ("reminder", &[REMINDERS]),
+            // Something worse is no repetition.
+            Some(case) if case.is_about_to_lose_last_pod() && !case.is_told_of_last_pod => {
+                case.is_told_of_last_pod = true;
+                ("alert", &[ALERTS])
+            }
+            Some(case) if alert.is_reminder() && case.acceptances == 0 => ("reminder", &[REMINDERS]),
             Some(_) => ("repeated alert", &[ALERTS, REPEATED_ALERTS]),
         };
 
-        for figure in figures {
+        for figure in figures.iter().chain(&[CALLS]) {
             self.result.count(figure);
         }
-        self.note(&format!("{label}: {}", summary(entry)));
+        self.note(&format!("{label}: {}", alert.summary()));
+        self.home.unread.push(alert);
     }
 
     /// Judges a boot by the problem that exists.
@@ -107,7 +130,7 @@ impl Year {
 
         let is_into_fault = match case.episode.problem {
             Problem::DeletedTag | Problem::HungApt | Problem::BarePod => node == case.nodes[0],
-            Problem::BrokenDaemonSet => case.boots > 1 && !case.is_accepted,
+            Problem::BrokenDaemonSet => case.acceptances < 2 && case.boots > case.acceptances + 1,
             Problem::BadKernel => case.boots > 1,
             // Nothing has crashed when the second run starts.
             Problem::BadKernelAfterMove => case.boots > 2,
@@ -132,11 +155,12 @@ impl Year {
         }
     }
 
-    /// Checks the figures, and that the webhook has got everything.
-    pub(in crate::scenarios::year) fn check_targets(&mut self) {
+    /// Checks the figures, and that the webhook has got everything. The user of a pair reads nothing, so only the text of
+    /// the chat has targets there.
+    pub(in crate::scenarios::year) fn check_targets(&mut self, is_pair: bool) {
         let futile = self.result.ends.iter().filter(|end| end.ends_with("DrainDeadline")).count();
         self.result.peak(FUTILE_DRAINS, futile as u64);
-        for (name, target) in FIGURES {
+        for (name, target) in FIGURES.into_iter().filter(|_| !is_pair).chain(CHAT_FIGURES) {
             let value = *self.result.figures.entry(name).or_default();
             if let Some(most) = target.filter(|most| value > *most) {
                 self.result.problems.push(format!("{name} is {value}, and its target is at most {most}"));
@@ -154,11 +178,9 @@ impl Year {
     }
 }
 
-fn headline(entry: &OutboxEntry) -> &str {
-    entry.content.as_ref().map_or("", |content| &content.headline)
-}
-
-fn summary(entry: &OutboxEntry) -> String {
-    let problems = entry.content.as_ref().map(|content| content.problems.as_slice()).unwrap_or_default();
-    format!("({}) {problems:?} {}", entry.kind, entry.text.replace('\n', " | "))
+impl Case {
+    /// Whether the user has accepted a DaemonSet that now works only on the node that has not rebooted.
+    const fn is_about_to_lose_last_pod(&self) -> bool {
+        matches!(self.episode.problem, Problem::BrokenDaemonSet) && self.acceptances == 1 && self.boots == 2
+    }
 }

@@ -6,14 +6,17 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::OutboxEntry;
-use maint_core::config::{ReceiverKind, Severity};
-use maint_core::report::delivery::{Attempt, Subscription};
+use maint_core::config::{ReceiverKind, Settings, Severity};
+use maint_core::report::delivery::{Attempt, Origin, Subscription, is_resolved};
 use maint_engine::notify::{Notification, NotificationSender};
+
+use crate::message::Message;
 
 /// A receiver that keeps each message as it was sent to it. The default is the webhook.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
-    is_chat: bool,
+    /// What a chat needs to lay out its messages.
+    origin: Option<Origin>,
     messages: Mutex<Messages>,
 }
 
@@ -22,14 +25,20 @@ struct Messages {
     /// A leader that is killed repeats a delivery. `notifications-delivered` limits that.
     ids: BTreeSet<String>,
     new: Vec<OutboxEntry>,
+    texts: Vec<Message>,
 }
 
 impl Inbox {
-    pub(super) fn chat() -> Self {
-        Self { is_chat: true, ..Self::default() }
+    pub(super) fn chat(settings: &Settings) -> Self {
+        Self { origin: Some(Origin::of(settings)), ..Self::default() }
     }
 
-    /// The messages since the last call.
+    /// What the chat has shown since the last call.
+    pub(super) fn read(&self) -> Vec<Message> {
+        std::mem::take(&mut self.lock().texts)
+    }
+
+    /// The events that the webhook has got since the last call.
     pub(super) fn take(&self) -> Vec<OutboxEntry> {
         std::mem::take(&mut self.lock().new)
     }
@@ -46,22 +55,26 @@ impl Inbox {
 
 impl NotificationSender for Inbox {
     fn name(&self) -> &'static str {
-        if self.is_chat { "chat" } else { "webhook" }
+        if self.origin.is_some() { "chat" } else { "webhook" }
     }
 
     fn kind(&self) -> ReceiverKind {
-        if self.is_chat { ReceiverKind::Slack } else { ReceiverKind::Webhook }
+        if self.origin.is_some() { ReceiverKind::Slack } else { ReceiverKind::Webhook }
     }
 
     fn subscription(&self) -> Subscription {
-        if self.is_chat { Subscription::Chat(Severity::Info) } else { Subscription::Messages(Severity::Info) }
+        if self.origin.is_some() { Subscription::Chat(Severity::Info) } else { Subscription::Messages(Severity::Info) }
     }
 
     fn post<'a>(&'a self, notification: &'a Notification, _: Timestamp) -> BoxFuture<'a, Attempt> {
         Box::pin(async move {
             let mut messages = self.lock();
-            if messages.ids.insert(notification.entry.id.clone()) {
-                messages.new.push(notification.entry.clone());
+            let Notification { entry, outbox, .. } = notification;
+            if messages.ids.insert(entry.id.clone()) {
+                match &self.origin {
+                    Some(origin) => messages.texts.push(Message::of(entry, is_resolved(outbox, entry), origin)),
+                    None => messages.new.push(entry.clone()),
+                }
             }
             Attempt::Delivered(None)
         })

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_core::api::names::ANNOTATION_REBOOT_REQUESTED;
 use serde_json::{Value, json};
 
 use super::Case;
@@ -18,7 +19,7 @@ const HOBBY: &str = "hobby";
 /// How long each start of a crashing container lasts.
 const LIFETIME: Duration = Duration::from_secs(2);
 /// How long a node is off when someone or something cuts its power.
-const OFF: Duration = Duration::from_secs(120);
+pub(super) const OFF: Duration = Duration::from_secs(120);
 /// Longer than the deadlines of a boot and of a post-check.
 const LATE: Duration = Duration::from_secs(600);
 
@@ -55,6 +56,10 @@ pub enum Problem {
     BadKernel,
     /// It meets that kernel only when the drain of the second node moves it to the first.
     BadKernelAfterMove,
+    /// A node goes off, and stays off. It occurs only in pairs.
+    DeadNode,
+    /// All replicas of the volume fail, and none can be salvaged. It occurs only in pairs.
+    FaultedVolume,
 }
 
 impl Problem {
@@ -78,6 +83,25 @@ impl Problem {
 
     pub(super) const fn is_lasting(self) -> bool {
         !matches!(self, Self::PowerCut | Self::LateBoot)
+    }
+
+    /// The second problems of the pairs.
+    #[cfg(test)]
+    pub(super) fn of_pairs() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().filter(|problem| problem.is_lasting()).chain([Self::DeadNode, Self::FaultedVolume])
+    }
+
+    /// Whether it shows only when the first node restarts.
+    pub(super) const fn begins_with_restart(self) -> bool {
+        matches!(
+            self,
+            Self::RepairedApp
+                | Self::AbandonedApp
+                | Self::AcceptedApp
+                | Self::BadRollout
+                | Self::BrokenDaemonSet
+                | Self::BadKernel
+        )
     }
 
     const fn is_of_kernel(self) -> bool {
@@ -119,7 +143,11 @@ impl Case {
             | Problem::AcceptedApp
             | Problem::BadRollout
             | Problem::PowerCut => vec![deployment],
-            Problem::HungApt | Problem::RemovedDisk | Problem::LateBoot => Vec::new(),
+            Problem::HungApt
+            | Problem::RemovedDisk
+            | Problem::LateBoot
+            | Problem::DeadNode
+            | Problem::FaultedVolume => Vec::new(),
             Problem::BrokenDaemonSet => {
                 let mut set = fixture::daemon_set(HOBBY);
                 set["metadata"]["namespace"] = json!("default");
@@ -160,16 +188,28 @@ impl Case {
             }
             Problem::LateBoot => sim.with(|world, _, _| world.settings().reboot = LATE),
             Problem::BadKernel | Problem::BadKernelAfterMove => kernels::set_installed(sim, true),
+            Problem::DeadNode => sim.with(|world, inner, now| world.power_off(inner, self.nodes[0], now)),
+            Problem::FaultedVolume => sim.with(|world, _, now| {
+                let Some(longhorn) = world.longhorn() else { return };
+                longhorn.salvages = false;
+                for volume in longhorn.volumes.values_mut() {
+                    volume.fail(|_| true, now);
+                }
+            }),
             _ => {}
         }
     }
 
     /// Does what happens while the first node is down. Returns whether the node of this run is.
     pub(super) fn meet_run(&self, sim: &Simulation, run: &Value) -> bool {
-        if !sim.with(|world, _, _| world.is_down(node_of(run))) {
-            return false;
+        let is_down = sim.with(|world, _, _| world.is_down(node_of(run)));
+        if is_down {
+            self.while_down(sim);
         }
+        is_down
+    }
 
+    pub(super) fn while_down(&self, sim: &Simulation) {
         match self.episode.problem {
             Problem::LateBoot => sim.with(|world, _, _| world.settings().reboot = defaults::timing().reboot),
             Problem::BadRollout => {
@@ -183,7 +223,6 @@ impl Case {
             }
             _ => {}
         }
-        true
     }
 
     /// Restarts what the problem restarts without maint. Returns the nodes that boot.
@@ -202,6 +241,7 @@ impl Case {
                     sim.object(&ObjectKey::pod("default", "data0-0")).is_some_and(|pod| node_of(&pod) == first);
                 let node = if has_volume { second } else { first };
                 sim.with(|_, inner, _| inner.store.remove(&HostFault::SpareDisk.key(node)));
+                sim.with(|_, inner, _| inner.store.edit(&ObjectKey::node(node), withdraw_request));
                 sim.with(|world, inner, now| world.reboot(inner, node, OFF, now));
                 sleep(OFF).await;
                 vec![node]
@@ -223,31 +263,42 @@ impl Case {
     pub(super) fn repair(&self, sim: &Simulation) {
         set_crashing(sim, false);
         kernels::set_installed(sim, false);
-        sim.with(|world, inner, _| {
+        sim.with(|world, inner, now| {
             world.settings().pull = defaults::timing().pull;
+            world.longhorn().into_iter().for_each(|longhorn| longhorn.salvages = true);
+            if self.episode.problem == Problem::DeadNode {
+                inner.store.edit(&ObjectKey::node(self.nodes[0]), withdraw_request);
+                world.power_on(self.nodes[0], now);
+            }
             inner.store.remove(&HostFault::PackageLock.key(self.nodes[0]));
         });
 
         if matches!(self.episode.problem, Problem::BarePod | Problem::RetryingChart) {
-            self.uninstall(sim);
+            uninstall(sim, self.episode.problem.application());
         }
     }
 
     /// Ends the cause, and deletes the objects.
     pub(super) fn remove(&self, sim: &Simulation) {
         self.repair(sim);
-        self.uninstall(sim);
+        uninstall(sim, self.episode.problem.application());
     }
+}
 
-    fn uninstall(&self, sim: &Simulation) {
-        sim.with(|_, inner, _| {
-            for (key, object) in inner.store.snapshot() {
-                if label(&object, "app") == Some(self.episode.problem.application()) {
-                    inner.store.remove(&key);
-                }
+/// Deletes the objects with this label `app`.
+pub(super) fn uninstall(sim: &Simulation, application: &str) {
+    sim.with(|_, inner, _| {
+        for (key, object) in inner.store.snapshot() {
+            if label(&object, "app") == Some(application) {
+                inner.store.remove(&key);
             }
-        });
-    }
+        }
+    });
+}
+
+/// A boot outside maint applies the update too.
+fn withdraw_request(node: &mut Value) {
+    object::map(&mut node["metadata"], "annotations").remove(ANNOTATION_REBOOT_REQUESTED);
 }
 
 fn set_crashing(sim: &Simulation, crashes: bool) {

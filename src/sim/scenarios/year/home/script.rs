@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use jiff::Timestamp;
 
-use super::Problem;
+use super::{Problem, State};
 use crate::random::Random;
 use crate::scenarios::year::Period;
 use crate::scenarios::year::calendar::local;
@@ -23,12 +23,24 @@ pub struct Episode {
     pub days: usize,
     /// Whether the user reads nothing in its first fortnight.
     pub is_away: bool,
+    /// In a pair, the state in which the problem finds the cluster.
+    pub state: Option<State>,
 }
 
 impl Episode {
+    /// A problem alone, while the user is at home.
+    pub const fn new(problem: Problem, days: usize) -> Self {
+        Self { problem, days, is_away: false, state: None }
+    }
+
+    /// A problem that comes on the second day of a state. The user reads nothing until the nodes are overdue.
+    pub const fn pair(state: State, problem: Problem) -> Self {
+        Self { problem, days: 10, is_away: true, state: Some(state) }
+    }
+
     /// Every problem in a random order, and one more during the holiday.
     pub(in crate::scenarios::year) fn of_year(seed: u64) -> Vec<Self> {
-        let episode = |problem, is_away| Self { problem, days: EPISODE_DAYS - 2, is_away };
+        let episode = |problem, is_away| Self { is_away, ..Self::new(problem, EPISODE_DAYS - 2) };
         // Every third seed is of this cluster, and three of those in a row have all holidays.
         let in_holiday = match seed / 3 % 3 {
             0 => Problem::BadKernel,
@@ -49,6 +61,12 @@ impl Episode {
 pub(super) enum Cue {
     /// The user installs the application that the problem will affect.
     Begin(Episode),
+    /// Something leads to the state of a pair.
+    Enter(State),
+    /// The user responds to that.
+    Settle(State),
+    /// The problem of a pair comes, with a new kernel.
+    Strike,
     /// The nodes get a new kernel.
     Update,
     /// maint gets the time to warn of the next window.
@@ -63,7 +81,8 @@ pub(super) enum Cue {
 pub(super) fn of(period: &Period, episodes: &[Episode]) -> VecDeque<(Timestamp, Cue)> {
     let days: Vec<_> = period.each_day().skip(1).collect();
     let updates = (0..days.len().saturating_sub(4).max(1)).step_by(UPDATE_DAYS);
-    let mut cues: Vec<(usize, i8, Cue)> = updates.map(|day| (day, 12, Cue::Update)).collect();
+    let is_pair = episodes.iter().any(|episode| episode.state.is_some());
+    let mut cues: Vec<(usize, i8, Cue)> = updates.filter(|_| !is_pair).map(|day| (day, 12, Cue::Update)).collect();
 
     for (episode, first) in episodes.iter().zip((0..).step_by(EPISODE_DAYS)) {
         cues.extend([
@@ -73,6 +92,13 @@ pub(super) fn of(period: &Period, episodes: &[Episode]) -> VecDeque<(Timestamp, 
             (first + 2, 14, Cue::Restart),
             (first + episode.days, 16, Cue::End),
         ]);
+        if let Some(state) = episode.state {
+            cues.extend([
+                (first, 12, Cue::Enter(state)),
+                (first + 1, 9, Cue::Settle(state)),
+                (first + 1, 12, Cue::Strike),
+            ]);
+        }
     }
 
     cues.sort_by_key(|(day, hour, _)| (*day, *hour));

@@ -1,7 +1,7 @@
-//! Each problem alone for a few days, and three whole years. `--nocapture` shows the messages and commands.
+//! Each problem alone for a few days, the pairs, and three whole years. `--nocapture` shows the messages and commands.
 
-use super::figures::FIGURES;
-use super::{Episode, Problem};
+use super::figures::{ALERT_CHARACTERS, CALLS, CHAT_FIGURES, FIGURES};
+use super::{Episode, Problem, State};
 use crate::batch::SimulationCase;
 use crate::faults::Family;
 use crate::sample;
@@ -29,7 +29,7 @@ macro_rules! episodes {
         #[test]
         #[ignore = "long"]
         fn $name() {
-            check(Episode { problem: Problem::$problem, days: $days, is_away: false });
+            check(Episode::new(Problem::$problem, $days));
         }
     )*};
 }
@@ -39,7 +39,7 @@ episodes! {
     abandoned_app_stops_reboots_for_a_day: AbandonedApp, 4;
     broken_app_is_accepted_once: AcceptedApp, 3;
     bad_rollout_stops_reboots_for_a_day: BadRollout, 3;
-    broken_daemon_set_is_accepted_once: BrokenDaemonSet, 3;
+    broken_daemon_set_is_accepted_again_for_its_last_pod: BrokenDaemonSet, 4;
     deleted_tag_is_alerted: DeletedTag, 9;
     hung_apt_is_alerted: HungApt, 9;
     crash_loop_with_budget_starts_no_drain: CrashLoopWithBudget, 3;
@@ -52,25 +52,56 @@ episodes! {
     bad_kernel_after_a_move_holds_until_its_repair: BadKernelAfterMove, 5;
 }
 
+/// The alerts and reminders that a seed's year may have, which are those of release 0.6.0.
+const MOST_CALLS: [(u64, u64); 3] = [(3, 34), (6, 38), (9, 54)];
+
+fn run_year(seed: u64) -> YearResult {
+    assert_eq!(Site::of(seed), Site::Home, "{seed} is not a multiple of 3");
+    let plan = SimulationCase::within(Some(Family::Year), seed).year();
+    let mut result = sample::block_on(simulate(Transport::Typed, Site::Home, &Period::ALL, &plan));
+
+    let calls = result.figures.get(CALLS).copied().unwrap_or_default();
+    if let Some((_, most)) = MOST_CALLS.into_iter().find(|(known, most)| *known == seed && calls > *most) {
+        result.problems.push(format!("{CALLS} is {calls}, and its target is at most {most}"));
+    }
+    println!("seed {seed}\n{}\n{:?}\n{:?}", result.details(), result.violations, result.problems);
+    println!("figure chat.{CALLS}.seed{seed} {calls} count");
+    result
+}
+
+/// Each problem in each state. `MAINT_SIM_PAIRS` keeps those whose name contains one of its words.
+fn run_pairs() -> Vec<YearResult> {
+    let filter = std::env::var("MAINT_SIM_PAIRS").unwrap_or_default();
+    let all = State::ALL.into_iter().flat_map(|state| Problem::of_pairs().map(move |problem| (state, problem)));
+    let named = (1..).zip(all).map(|(seed, (state, problem))| (seed, format!("{state:?}+{problem:?}"), state, problem));
+    let selected = named.filter(|(_, name, ..)| filter.split(' ').any(|word| name.contains(word)));
+
+    sample::map_in_parallel(selected, |(seed, name, state, problem)| {
+        let plan = Plan { seed, ..Plan::default() };
+        let result = sample::block_on(simulate_episode(Episode::pair(state, problem), &plan));
+        println!("pair {name}\n{}\n{:?}\n{:?}", result.details(), result.violations, result.problems);
+        result
+    })
+}
+
 /// Runs only with `MAINT_SIM_HOME_SEEDS`, which `.ci/run year` sets.
 #[test]
 #[ignore = "long"]
-fn whole_years_meet_the_targets() {
+fn whole_years_and_pairs_meet_the_targets() {
     let Ok(seeds) = std::env::var("MAINT_SIM_HOME_SEEDS") else { return };
-    let results = sample::map_in_parallel(seeds.split(' '), |seed| {
-        let seed = seed.parse().expect("a seed");
-        assert_eq!(Site::of(seed), Site::Home, "{seed} is not a multiple of 3");
-        let plan = SimulationCase::within(Some(Family::Year), seed).year();
-        let result = sample::block_on(simulate(Transport::Typed, Site::Home, &Period::ALL, &plan));
-        println!("seed {seed}\n{}\n{:?}\n{:?}", result.details(), result.violations, result.problems);
-        result
-    });
+    let years = sample::map_in_parallel(seeds.split_whitespace(), |seed| run_year(seed.parse().expect("a seed")));
+    let pairs = run_pairs();
 
     for (name, _) in FIGURES {
         // A year that a failed check has ended early may lack a figure.
-        if let Some(worst) = results.iter().filter_map(|result| result.figures.get(name)).max() {
+        if let Some(worst) = years.iter().filter_map(|result| result.figures.get(name)).max() {
             println!("figure year.{name} {worst} count");
         }
     }
-    results.iter().for_each(assert_passed);
+    for (name, _) in CHAT_FIGURES {
+        let values = years.iter().chain(&pairs).filter_map(|result| result.figures.get(name).copied());
+        let value: u64 = if name == ALERT_CHARACTERS { values.max().unwrap_or(0) } else { values.sum() };
+        println!("figure chat.{name} {value} count");
+    }
+    years.iter().chain(&pairs).for_each(assert_passed);
 }

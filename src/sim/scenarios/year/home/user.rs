@@ -12,6 +12,7 @@ use super::figures::{COMMANDS, NEEDLESS_COMMANDS};
 use super::{Case, DAY, MORNING, Problem, REACTION};
 use crate::apiserver::object;
 use crate::invariants::views::{is_accepted, phase};
+use crate::message::Message;
 use crate::scenarios::year::Year;
 use crate::scenarios::year::calendar::local;
 use crate::scenarios::{Person, round};
@@ -40,7 +41,9 @@ impl Problem {
             | Self::HungApt
             | Self::CrashLoopWithBudget
             | Self::BarePod
-            | Self::RetryingChart => (Response::Repair, 0),
+            | Self::RetryingChart
+            | Self::DeadNode
+            | Self::FaultedVolume => (Response::Repair, 0),
         }
     }
 }
@@ -56,10 +59,10 @@ impl Year {
         }
         self.home.read_at = Some(now);
 
-        let is_called = std::mem::take(&mut self.home.is_called);
+        let alerts = std::mem::take(&mut self.home.unread);
         let Some(mut case) = self.home.unrepaired() else { return };
         let (response, days) = case.episode.problem.response();
-        if !is_called || case.first_alert.is_none_or(|first| now < first + days * DAY) {
+        if alerts.is_empty() || case.first_alert.is_none_or(|first| now < first + days * DAY) {
             return;
         }
 
@@ -69,19 +72,24 @@ impl Year {
                 case.repair(&self.sim);
                 case.is_repaired = true;
             }
-            Response::Accept => self.accept(&mut case).await,
+            Response::Accept => self.accept(&mut case, &alerts).await,
         }
         self.home.case = Some(case);
     }
 
     /// Accepts every run and post-check that still waits for the user.
-    async fn accept(&mut self, case: &mut Case) {
+    async fn accept(&mut self, case: &mut Case, alerts: &[Message]) {
         let sim = Arc::clone(&self.sim);
         let person = Person::new(&sim, "person");
         let mut commands = Vec::new();
 
         let has_left_workload = |run: &Value| !run["status"]["unrecovered"][0].is_null() && !is_accepted(run);
-        for run in round::maintenances(&sim).iter().filter(|run| phase(run) == "Held" || has_left_workload(run)) {
+        let is_offered = |run: &Value| {
+            let command = format!("maint resume {} --accept", object::name(run));
+            phase(run) == "Pending" && alerts.iter().any(|alert| alert.text.contains(&command))
+        };
+        let waits = |run: &Value| phase(run) == "Held" || has_left_workload(run) || is_offered(run);
+        for run in round::maintenances(&sim).iter().filter(|run| waits(run)) {
             person.send_to(object::name(run), Field::Resume, true).await;
             commands.push(format!("maint resume {} --accept", object::name(run)));
         }
@@ -95,11 +103,16 @@ impl Year {
             commands.push("maint report post-check --accept".to_owned());
         }
 
-        // Only a user can know that a DaemonSet is optional, or end a hold on its first day. Once is enough.
-        let needs_user = matches!(case.episode.problem, Problem::BrokenDaemonSet | Problem::AcceptedApp);
+        // Only a user can know that a DaemonSet is optional and may lose its last pod, or end a hold on its first day.
+        let needed = match case.episode.problem {
+            Problem::BrokenDaemonSet => 2,
+            Problem::AcceptedApp => 1,
+            _ => 0,
+        };
         for command in commands {
-            self.count_command(&command, needs_user && !case.is_accepted);
-            case.is_accepted = true;
+            self.count_command(&command, case.acceptances < needed);
+            self.home.truth.accept(case.episode.problem.application());
+            case.acceptances += 1;
         }
     }
 
