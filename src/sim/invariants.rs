@@ -6,6 +6,7 @@
 mod acceptances;
 mod actions;
 mod canary;
+mod chat;
 mod commands;
 mod databases;
 mod fleet;
@@ -427,6 +428,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "after a kernel has crashed an application in a run, no unattended run starts that would boot it", kernels::bad_kernel_stops),
     always("S58", "acceptance-is-narrow",
         "a boot in which a DaemonSet crashes is verified only if a user has accepted that DaemonSet", acceptances::acceptance_is_narrow),
+    always("S59", "chat-is-true",
+        "an alert fits a phone, calls no working node down, and no message says that all is well during a halt or beside a dead node", chat::chat_is_true),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -535,6 +538,7 @@ mod tests {
         ("staying-within-budget", staying::tests::STAYING_WITHIN_BUDGET),
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
+        ("chat-is-true", chat::tests::CHAT_IS_TRUE),
         ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
