@@ -2,6 +2,7 @@
 
 mod advice;
 mod authors;
+mod chat;
 pub mod check;
 mod conformance;
 mod demo;
@@ -118,6 +119,7 @@ pub fn all() -> Vec<Case> {
         shutdown::cases(),
         retention::cases(),
         overdue::cases(),
+        chat::cases(),
         pod_log::cases(),
         kured_night::cases(),
         kured_faults::cases(),

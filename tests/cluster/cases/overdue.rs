@@ -35,7 +35,7 @@ fn settings() -> Result<(String, Timestamp)> {
 }
 
 /// Makes a request eight days old. The API server does not let a client change `creationTimestamp`.
-async fn date_back(maint: &Maint, name: &str) -> Result<()> {
+pub async fn date_back(maint: &Maint, name: &str) -> Result<()> {
     let mut run = maint.get_run(name).await?;
     let created = Timestamp::now() - SignedDuration::from_hours(8 * 24);
     run["metadata"]["creationTimestamp"] = json!(created.strftime("%FT%TZ").to_string());
@@ -58,7 +58,8 @@ async fn events(maint: &Maint, kind: &str, count: usize) -> Result<Vec<Value>> {
     .await
 }
 
-async fn start(maint: &mut Maint) -> Result<()> {
+/// Starts the first replica, and waits until it leads.
+pub async fn start(maint: &mut Maint) -> Result<()> {
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await.map(drop)
 }

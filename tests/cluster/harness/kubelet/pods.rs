@@ -8,7 +8,8 @@
 //! - `test/ready: "false"`: the pod stays unready.
 //! - `test/reboot-seconds`: how long a reboot pod keeps its node down (default 8).
 //!
-//! The examination of a host finds no systemd. With the image `test/package-lock`, it finds a busy package manager.
+//! The examination of a host finds no systemd. With the image `test/package-lock`, it finds a busy package manager, and
+//! with `test/reboot-required` the file `/var/run/reboot-required`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use http::Method;
-use maint_core::api::v1alpha1::HostReport;
+use maint_core::api::v1alpha1::{HostFile, HostReport};
 use maint_core::facts::Pod;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -171,11 +172,12 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
 async fn succeed(shared: &Shared, pod: &Value) {
     let mut status = finished(pod, Some("Succeeded"), "PodCompleted");
     if pod["spec"]["containers"][0]["args"][1] == "examine-host" {
-        let report = if pod["spec"]["containers"][0]["image"] == "test/package-lock" {
-            let (boot_id, package_locks) = (shared.power.borrow().boot_id.clone(), vec!["apt-get (PID 7)".to_owned()]);
-            json!(HostReport { boot_id, package_locks, ..HostReport::default() })
-        } else {
-            json!({"unsupported": "it has no systemd"})
+        let healthy = HostReport { boot_id: shared.power.borrow().boot_id.clone(), ..HostReport::default() };
+        let written_at = Some(jiff::Timestamp::now().as_second());
+        let report = match text(&pod["spec"]["containers"][0]["image"]) {
+            "test/package-lock" => json!(HostReport { package_locks: vec!["apt-get (PID 7)".to_owned()], ..healthy }),
+            "test/reboot-required" => json!(HostReport { reboot_required: Some(HostFile { written_at }), ..healthy }),
+            _ => json!({"unsupported": "it has no systemd"}),
         };
         status["status"]["containerStatuses"][0]["state"]["terminated"]["message"] = report.to_string().into();
     }
