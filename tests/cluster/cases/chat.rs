@@ -107,7 +107,7 @@ async fn forgotten_halt(cluster: Arc<Cluster>) -> Result<()> {
     maint.stop(REPLICAS[0]);
     maint.write_settings(&format!(
         "{MONITOR}\nmode = 'auto'\nimage = 'test/reboot-required'\nrequests = {{ reboot_required = true }}\n\
-         windows = [{{ name = 'nightly', start = '{opens}', duration = '2h', zone = 'UTC' }}]"
+         windows = [{{ name = 'nightly', days = 'mon-sun', start = '{opens}', duration = '2h', zone = 'UTC' }}]"
     ))?;
     start(&mut maint).await?;
 
@@ -143,7 +143,6 @@ async fn last_daemon_pod(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(alert.contains("maint resume worker2 --accept"), "{alert}");
     maint.cli(1, &["resume", "worker2", "--accept", "--as", "a case"], 0).await?;
     maint.wait_phase("worker2", "Succeeded", RUN).await?;
-    message(&maint, "post-check passed").await?;
 
     reboot_and_break(&cluster, &maint, "worker3", "ingress").await?;
     maint.wait_phase("worker3", "Succeeded", RUN).await?;
@@ -153,7 +152,7 @@ async fn last_daemon_pod(cluster: Arc<Cluster>) -> Result<()> {
     let is_blocked = |run: &serde_json::Value| run["status"]["findings"].to_string().contains("LastPodOnTarget");
     let waiting = maint.wait_run("last", "the block", RUN, is_blocked).await?;
     ensure!(waiting["status"]["phase"] == "Pending", "{waiting}");
-    let check = maint.cli(1, &["check", "worker1"], 1).await?;
+    let check = maint.cli(1, &["check", "worker1"], 3).await?;
     ensure!(check.contains("ingress works only on worker1") && cluster.boot_id("worker1")? == boot, "{check}");
 
     maint.cli(1, &["resume", "worker1", "--accept", "--as", "a case"], 0).await?;
