@@ -1,6 +1,6 @@
 //! The invariant that a chat's messages are true and fit a phone. It judges their text, and none of their fields.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::v1alpha1::OutboxEntry;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::views::{self, changes};
 use super::{History, Rules, Violation};
-use crate::apiserver::object;
+use crate::apiserver::{Change, object};
 use crate::message::Message;
 
 /// The longest time from a read to the arrival of the write that it leads to, with a frozen process.
@@ -71,7 +71,7 @@ impl Truth {
 
 /// `chat-is-true`: see the table of invariants.
 pub fn chat_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
-    let (mut truth, mut judged, mut found) = (Truth::default(), BTreeSet::new(), Vec::new());
+    let (mut truth, mut found) = (Truth::default(), Vec::new());
     let origin = Origin::of(&Settings::default());
     let Some(first) = history.steps.first() else { return found };
     views::all(&history.initial, "", "nodes").for_each(|(_, node)| truth.observe_node(node, first.at));
@@ -86,10 +86,7 @@ pub fn chat_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
                 observe(truth.halted, views::halts(step) || views::halt(objects, step.at).is_some(), step.at);
         }
 
-        for entry in records.filter_map(|change| change.after.as_deref()).flat_map(views::outbox) {
-            if !rules.is_by_maint(step) || !judged.insert(object::text(entry, "/id").to_owned()) {
-                continue;
-            }
+        for entry in records.filter(|_| rules.is_by_maint(step)).flat_map(|change| new_entries(change)) {
             let Ok(entry) = serde_json::from_value::<OutboxEntry>(entry.clone()) else { continue };
 
             let message = Message::of(&entry, false, &origin);
@@ -101,6 +98,13 @@ pub fn chat_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
         }
     });
     found
+}
+
+/// The notifications that a write has queued.
+fn new_entries(change: &Change) -> impl Iterator<Item = &Value> {
+    let [before, after] =
+        [&change.before, &change.after].map(|record| record.as_deref().map_or(&[][..], views::outbox));
+    after.iter().filter(move |entry| before.iter().all(|earlier| earlier["id"] != entry["id"]))
 }
 
 #[cfg(test)]
