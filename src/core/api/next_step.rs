@@ -157,6 +157,19 @@ pub fn accept_command(name: &str) -> Command {
     command!("maint resume {} --accept", quoted(name))
 }
 
+impl MaintenanceStatus {
+    /// The finding because of which a run is held or has failed. Of a held run, that is one that still blocks. `current`
+    /// are the findings of this step, if there is one, whose text is newer than the stored.
+    pub(crate) fn stopping_finding<'a>(&'a self, current: &'a [FindingStatus]) -> Option<&'a FindingStatus> {
+        let all = if current.is_empty() { &self.findings } else { current };
+        let blocking = || all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
+        let by = self.stopped_by.as_ref()?;
+
+        let first = blocking().find(|finding| finding.gate == by.gate);
+        first.or_else(|| blocking().next().filter(|_| self.phase == Phase::Held))
+    }
+}
+
 /// A run, with its name and its node's name as shell words.
 struct Subject<'a> {
     name: String,
@@ -166,9 +179,10 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// The gate reason that is the outcome, or else that of the first blocking finding.
+    /// The gate reason that is the outcome, or else that of the finding that has stopped the run or blocks first.
     fn cause(&self) -> Option<Reason> {
-        let blocking = || self.status.findings.iter().find(|finding| finding.blocks())?.reason.known();
+        let first = || self.status.findings.iter().find(|finding| finding.blocks());
+        let blocking = || self.status.stopping_finding(&[]).or_else(first)?.reason.known();
         self.status.outcome.reason().or_else(blocking)
     }
 

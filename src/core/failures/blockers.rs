@@ -1,7 +1,7 @@
 //! Words what stops a reboot as the first line of an alert: the object and its state, and not the gate.
 
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
-use crate::api::{Circumstances, GateId, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
+use crate::api::{Circumstances, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
 use crate::command;
 use crate::notification::SUBJECT_CHARACTERS;
 use crate::text::{quoted, uppercase_first};
@@ -105,24 +105,13 @@ pub(crate) fn of_regression(problem: &Regression, node: &str) -> ShortForm {
         .step(&step.advice, &step.command)
 }
 
-/// The finding because of which a run is held or has failed. Of a held run, that is one that still blocks. `current` are
-/// the findings of this step, if there is one, whose text is newer than the stored.
-pub(crate) fn of_status<'a>(status: &'a MaintenanceStatus, current: &'a [FindingStatus]) -> Option<&'a FindingStatus> {
-    let all = if current.is_empty() { &status.findings } else { current };
-    let blocking = || all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
-    let by = status.stopped_by.as_ref()?;
-
-    let first = blocking().find(|finding| finding.gate == by.gate);
-    first.or_else(|| blocking().next().filter(|_| status.phase == Phase::Held))
-}
-
 /// The short form for a run that is held or has failed.
 pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[FindingStatus]) -> ShortForm {
     let (node, is_held) = (&run.spec.node_name, status.phase == Phase::Held);
     let explanation = explain_run(run.name(), &run.spec, status, &Circumstances::default()).unwrap_or_default();
     let step = next_steps(run.name(), &run.spec, status).into_iter().next();
 
-    let mut short = match of_status(status, current) {
+    let mut short = match status.stopping_finding(current) {
         Some(finding) if is_held => of_finding(finding, node).clause(", so reboots wait"),
         Some(finding) => of_finding(finding, node).clause(format!(", so {node} was not maintained")),
         None => {

@@ -37,14 +37,17 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
         TriState::False => format!("Its kubelet has reported a problem{since}."),
         _ => format!("It has been silent{since}. Check its power and network."),
     };
-    let next = NextStep::required("See more", command!("kubectl describe node {}", quoted(name)));
 
     Some(Failure {
         since: ready.last_transition,
         // Parallel runs can tolerate a worker that is down.
         stops_reboots: !input.settings.is_parallel(),
-        ..machine(Object::Node(name.clone()), state, cause, next)
+        ..machine(Object::Node(name.clone()), state, cause, inspection(node))
     })
+}
+
+pub(super) fn inspection(node: &Node) -> NextStep {
+    NextStep::required("See more", command!("kubectl describe node {}", quoted(&node.metadata.name)))
 }
 
 fn of_volume(volume: &Volume) -> Failure {

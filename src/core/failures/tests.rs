@@ -71,7 +71,7 @@ fn list(change: fn(&mut World)) -> (Failures, bool) {
 #[test]
 fn records_name_the_workloads_and_the_pods_say_how_they_are() {
     type Row = (&'static str, fn(&mut World), &'static [&'static str], bool);
-    let rows: [Row; 7] = [
+    let rows: [Row; 8] = [
         ("held", |_| {}, &[CRASHED], false),
         ("it has recovered, and the record is stale", recover, &[], true),
         ("no record names it", |world| world.set(Maintenances, &[]), &[], true),
@@ -84,6 +84,12 @@ fn records_name_the_workloads_and_the_pods_say_how_they_are() {
                 world.of(WorkloadPods).push(crate::testing::pod("web-b"));
             },
             &["web has only 1 of 2 pods since worker2 rebooted, so reboots wait"],
+            false,
+        ),
+        (
+            "its own node is down, so the reboot is not blamed",
+            |world| world.switch_off_worker("worker2"),
+            &["worker2 is down, so reboots wait", "web has crashed, so reboots wait"],
             false,
         ),
         (
@@ -141,4 +147,5 @@ fn a_node_leads_an_alert_and_hides_nothing() {
 
     assert_eq!(lines[0], "worker3 is down, so reboots wait");
     assert_eq!(lines[2], "Also: volume data may lack its last writes, web has crashed.");
+    assert_eq!(lines[4], "See why (web): kubectl -n shop logs deploy/web --previous");
 }

@@ -6,7 +6,7 @@ use super::records::RunRecord;
 use super::workloads::Pods;
 use super::{Failure, Failures, Object, State};
 use crate::api::v1alpha1::{Regression, ShortForm};
-use crate::api::{NextStep, WorkloadName};
+use crate::api::{Attention, NextStep, WorkloadName};
 use crate::command;
 use crate::facts::{Facts, HarmKind, Pod};
 use crate::notification::{Notification, OtherProblem};
@@ -15,16 +15,21 @@ use crate::working::Fault;
 
 /// The most failures that a message names beside the first.
 const MAX_OTHERS: usize = 4;
+/// The most lines of the full text that precede the list.
+const LINES_BEFORE: usize = 8;
 
 impl Failure {
     /// The object and its state, as in `jellyfin has crashed`.
     pub(crate) fn subject(&self) -> String {
-        let name = match &self.object {
+        format!("{} {}", self.name(), self.predicate())
+    }
+
+    fn name(&self) -> String {
+        match &self.object {
             Object::Node(name) => name.clone(),
             Object::Volume(name) => format!("volume {}", name.rsplit('/').next().unwrap_or(name)),
             Object::Workload(workload) => workload.name.clone(),
-        };
-        format!("{name} {}", self.predicate())
+        }
     }
 
     fn predicate(&self) -> String {
@@ -106,6 +111,13 @@ impl Failures {
             Some(lead) => {
                 others.splice(..0, subject.is_none().then(|| own.subject.clone()));
                 let mut short = lead.short();
+
+                // The subject keeps its remedy behind a node or a volume.
+                let remedy = subject.filter(|subject| *subject != lead && !subject.is_effect).map(|one| &one.next);
+                if let Some(step) = remedy {
+                    let name = subject.map(Failure::name).unwrap_or_default();
+                    short = short.step(&format!("{} ({name})", step.advice), &step.command);
+                }
                 let is_new = |command: &String| short.steps.iter().all(|step| step.command != *command);
                 let last = own.steps.last().filter(|step| short.steps.len() < 2 && is_new(&step.command)).cloned();
                 short.steps.extend(last);
@@ -120,11 +132,17 @@ impl Failures {
         short.lines.splice(position..position, also);
         short.failures = self.open().map(Failure::key).collect();
 
-        // The last line can lead to the command.
+        // One first line has one urgency, whichever notification carries it.
+        if notification.content.needs_action && lead.is_some_and(Failure::is_machine) {
+            notification = notification.attention(Attention::Now);
+        }
+
+        // The last line can lead to the command, and a long notification loses those before it.
         let lines = &mut notification.content.lines;
         let end = lines.len() - usize::from(lines.last().is_some_and(|line| line.ends_with(':')));
+        let at = end.min(LINES_BEFORE);
         let described = self.iter().take(1 + MAX_OTHERS).map(|failure| format!("now: {}", failure.statement()));
-        lines.splice(end..end, described);
+        lines.splice(at..at, described);
         notification.short(short)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::records::{self, Record, RunRecord, Suspect};
-use super::{Excuse, Failure, Input, Object, State, text};
+use super::{Excuse, Failure, Input, Object, State, machines, text};
 use crate::api::v1alpha1::Regression;
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
@@ -166,7 +166,7 @@ impl<'a> Cluster<'a> {
             Record::Acceptance => false,
         };
 
-        Some(Failure {
+        let failure = Failure {
             object: Object::Workload(name.clone()),
             state,
             since: suspect.since,
@@ -176,8 +176,15 @@ impl<'a> Cluster<'a> {
             accepted,
             next,
             stops_reboots,
-            is_effect: pod.and_then(|pod| facts.nodes.named(pod.node_name.as_deref()?)).is_some_and(Node::is_down),
+            is_effect: false,
             record: Some(suspect.record.clone()),
+        };
+
+        let node = pod.and_then(|pod| facts.nodes.named(pod.node_name.as_deref()?));
+        let has_moved = matches!(state, State::AwayFromData | State::LostAddress);
+        Some(match node.filter(|node| node.is_down() && !has_moved) {
+            Some(node) => as_effect_of(node, failure),
+            None => failure,
         })
     }
 
@@ -225,6 +232,18 @@ impl<'a> Pods<'a> {
     fn failing(&self, now: jiff::Timestamp) -> Option<&'a Pod> {
         let failing = self.live.iter().copied().filter(|pod| !is_stable(pod, now));
         failing.min_by_key(|pod| (Fault::of(pod, now).is_none(), pod.is_ready()))
+    }
+}
+
+/// A workload whose failing pod is on a node that is down. Nothing shows that the recorded event is still the cause.
+fn as_effect_of(node: &Node, failure: Failure) -> Failure {
+    Failure {
+        since: node.condition("Ready").and_then(|ready| ready.last_transition),
+        event: None,
+        next: machines::inspection(node),
+        accept: failure.accept.filter(|_| !matches!(failure.state, State::Degraded { .. })),
+        is_effect: true,
+        ..failure
     }
 }
 

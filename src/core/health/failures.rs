@@ -44,12 +44,12 @@ fn problem(failure: &Failure) -> Problem {
         _ => (ProblemKind::RunLeftProblem, Level::Warning),
     };
     let label = match failure.state {
+        State::AwayFromData | State::LostAddress => "MOVED",
         _ if failure.accepted.is_some() => "NOT RECOVERED",
         State::Unreachable | State::NotReady | State::NotReturned => "NOT READY",
         State::Faulted => "FAULTED",
         State::Down(_) | State::WithoutPrimary | State::Stopped => "DOWN",
         State::Degraded { .. } => "DEGRADED",
-        State::AwayFromData | State::LostAddress => "MOVED",
         State::NotRecovered => "NOT RECOVERED",
         State::Unchecked => "RECOVERY UNKNOWN",
     };

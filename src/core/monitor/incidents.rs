@@ -44,6 +44,8 @@ pub(super) struct Incidents {
     reads_workloads: bool,
     /// Since when each failure has existed.
     seen: BTreeMap<Object, Timestamp>,
+    /// The nodes and volumes that an open alert names, and that have recovered since. Their next failure is news.
+    recovered: BTreeSet<Object>,
 }
 
 impl Incidents {
@@ -82,7 +84,10 @@ impl Incidents {
 
         let mut update = reports::open_or_new(input, ReportKind::Incident);
         let earlier = update.status.check.as_ref().map(|check| check.told.clone()).unwrap_or_default();
-        let named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).chain(earlier.clone()).collect();
+        let mut named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).collect();
+        self.follow_recoveries(&named, input);
+        named.retain(|key| Object::of_key(key).is_none_or(|object| !self.recovered.contains(&object)));
+        named.extend(earlier.clone());
         let new: Vec<&Failure> = failures.open().filter(|one| self.is_news(one, &named, input)).collect();
 
         let lasts = |key: &&String| {
@@ -112,6 +117,16 @@ impl Incidents {
         }
         update.status.check.get_or_insert_default().told = told;
         Some(update)
+    }
+
+    fn follow_recoveries(&mut self, named: &[String], input: &Input<'_>) {
+        let has_recovered = |object: &Object| match object {
+            Object::Node(_) => !self.seen.contains_key(object),
+            Object::Volume(_) => !self.seen.contains_key(object) && input.facts.longhorn_volumes.is_complete(),
+            Object::Workload(_) => false,
+        };
+        let objects = named.iter().filter_map(|key| Object::of_key(key));
+        self.recovered = objects.filter(|object| self.recovered.contains(object) || has_recovered(object)).collect();
     }
 
     /// Whether the failure has lasted, and no open alert has it among the `named` keys.

@@ -127,7 +127,8 @@ fn alert(input: &Input<'_>, oldest: &Overdue<'_>, late: &[Overdue<'_>]) -> Notif
         .lines((all != in_subject).then(|| format!("Overdue: {all}.")));
     let short = blockers::with_way_out(
         short,
-        reason.parse().ok().filter(|_| !input.facts.is_shut_down(input.settings)),
+        // The halt of the last window may have ended.
+        reason.parse().ok().filter(|reason| *reason != Reason::Halted),
         &oldest.request.metadata.name,
     );
 
@@ -179,7 +180,6 @@ fn describe(input: &Input<'_>, late: &Overdue<'_>) -> String {
 
 fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> NextStep {
     let node = quoted(&late.request.node_name);
-    let is_blocked_by = |reason: Reason| late.request.blockers.iter().any(|blocker| blocker == reason.as_str());
 
     if input.settings.mode == Mode::Observe {
         NextStep::required("Leave mode observe, or reboot it yourself", command!("maint reboot {node}"))
@@ -187,7 +187,7 @@ fn way_out(input: &Input<'_>, late: &Overdue<'_>, reason: Option<Reason>) -> Nex
         NextStep::required("To end its hold", command!("maint release {node}"))
     } else if input.facts.is_starting(input.settings) {
         NextStep::required("To see which pods wait", command!("maint status"))
-    } else if is_blocked_by(Reason::Halted) {
+    } else if input.facts.halt(input.settings, input.now).is_ok_and(|halt| halt.is_set()) {
         NextStep::required("To end the halt", input.facts.unhalt_command(input.settings))
     } else if let Some(run) = stopping_run(input) {
         let (name, accept) = (quoted(&run.metadata.name), accept_command(&run.metadata.name).code());

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::actions::kured::closing::SLOW_CLOSING;
 use super::state::{Run, Target};
 use super::steps::workloads::MAX_IN_HEADLINE;
-use super::steps::{hooks, host, host_data, other_workloads, workloads};
+use super::steps::{addresses, hooks, host, host_data, other_workloads, workloads};
 use crate::api::v1alpha1::{Content, FindingStatus, SkippedCheck};
 use crate::api::{
     Attention, Author, Circumstances, Explanation, MessageKind, Moment, NextStep, Outcome, POWER_OFF_SCOPE, Phase,
@@ -147,6 +147,7 @@ impl Run<'_> {
     /// The notification of the hold, from the findings and the failures of this step.
     fn held(&mut self, severity: Severity) -> Notification {
         other_workloads::observe(self);
+        addresses::observe(self);
 
         let is_path = [Reason::KubeletUnreachable, Reason::KubeletUnhealthy, Reason::APIServerUnreachable]
             .iter()
@@ -170,8 +171,8 @@ impl Run<'_> {
         let current =
             self.evaluated.iter().flat_map(|(_, findings)| findings).map(FindingStatus::from).collect::<Vec<_>>();
         let short = blockers::of_run(self.input.maintenance, &self.status, &current);
-        let is_for_workloads = blockers::of_status(&self.status, &current)
-            .is_some_and(|finding| finding.failing_workloads().next().is_some());
+        let is_for_workloads =
+            self.status.stopping_finding(&current).is_some_and(|finding| finding.failing_workloads().next().is_some());
         let is_away = self.status.outcome == Outcome::NodeNotBack;
         self.failures().tell(held.short(short), |failure| match &failure.object {
             Object::Node(name) => is_away && name == self.node_name(),

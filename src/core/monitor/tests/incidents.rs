@@ -75,3 +75,17 @@ fn an_old_kernel_calls_once_and_a_new_one_ends_that() {
     leader.node("worker2")["status"]["nodeInfo"]["kernelVersion"] = json!("7.0.0");
     assert_eq!(leader.after(0, "kernel"), [OLD, "resolved: no node has had the same kernel for 90 days"]);
 }
+
+#[test]
+fn a_node_that_an_open_alert_names_is_news_when_it_fails_again() {
+    let mut leader = Leader::new();
+    leader.boots("worker2");
+    leader.set_ready("worker3", "Unknown");
+    assert!(leader.poll_times(6, BROKEN_PATH).ends_with('b'));
+    assert_eq!(leader.after(600, "incident"), [""; 0], "the post-check's alert names it");
+
+    leader.set_ready("worker3", "True");
+    leader.after(60, "incident");
+    leader.set_ready("worker3", "Unknown");
+    assert_eq!(leader.after(300, "incident"), ["worker3 is down, so reboots wait"]);
+}

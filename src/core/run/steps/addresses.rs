@@ -24,6 +24,13 @@ pub fn is_known(run: &Run<'_>, workload: &WorkloadName) -> bool {
     run.input.facts.maintenances.valid().any(answers)
 }
 
+/// Stores them while the run is held, which can last for days. Its end replaces them.
+pub fn observe(run: &mut Run<'_>) {
+    if run.input.facts.workload_pods.is_complete() {
+        run.status.regressions = lost(run);
+    }
+}
+
 /// The workloads that have left their address.
 pub fn lost(run: &Run<'_>) -> Vec<Regression> {
     let (facts, settings, node) = (run.input.facts, run.input.settings, run.node_name());
@@ -42,7 +49,9 @@ pub fn lost(run: &Run<'_>) -> Vec<Regression> {
             gate: GateId::Workloads.as_str().to_owned(),
             reason: REASON.as_str().to_owned(),
             object: object.clone(),
-            message: format!("{namespace}/{name} has left {node}, so clients that use {address} there do not reach it"),
+            message: format!(
+                "{namespace}/{name} served on {address}, and clients that use the address of {node} no longer reach it"
+            ),
             needs: format!("a node selector for {node}, or an address that follows the pod"),
             remedy: pin
                 .map(|pin| Remedy { advice: format!("Pin it to {node}"), command: pin.command.line().to_owned() }),

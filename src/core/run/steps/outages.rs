@@ -13,7 +13,7 @@ use crate::config::Severity;
 use crate::facts::Pod;
 use crate::failures::Failure;
 use crate::gates::recovery;
-use crate::notification::{Notification, ProblemKey, started_at};
+use crate::notification::{Calls, Notification, ProblemKey, started_at};
 use crate::run::state::Run;
 use crate::text::{list, plural};
 use crate::working::{self, Fault};
@@ -66,6 +66,7 @@ pub fn report(run: &mut Run<'_>) {
         run.status.outages.extend(new.clone());
         let is_new = |failure: &Failure| new.contains(&failure.object.to_string());
         let notification = run.failures().tell(describe(run.node_name(), &failing), is_new);
+        let notification = notification.following(&Calls::default().and(&run.status.outbox), run.input.now);
         run.notify(notification);
     }
 }

@@ -54,6 +54,14 @@ fn unready(mut pod: Value) -> Value {
     pod
 }
 
+/// A pod that serves at the address of its node.
+fn serving(name: &str, node: &str) -> Value {
+    let mut pod = pod(name, node);
+    pod["spec"] = json!({"nodeName": node, "hostNetwork": true});
+    pod["metadata"]["labels"]["pod-template-hash"] = json!("1");
+    pod
+}
+
 fn unscheduled() -> Value {
     let mut pod = pod("web-9", "");
     (pod["spec"]["nodeName"], pod["status"]) = (Value::Null, json!({"phase": "Pending"}));
@@ -377,7 +385,7 @@ fn a_pod_that_has_left_its_device_is_away_too() {
 fn the_result_names_a_pod_that_was_to_stay_and_was_replaced() {
     let rows = [
         (json!({"volumes": [{"name": "db", "emptyDir": {}}]}), "has lost the data in its emptyDir db"),
-        (json!({"hostNetwork": true}), "has left worker2, so clients that use the host network there do not reach it"),
+        (json!({"hostNetwork": true}), "clients that use the address of worker2 no longer reach it"),
     ];
     for (spec, expected) in rows {
         let on = |node| {
@@ -398,12 +406,6 @@ fn the_result_names_a_pod_that_was_to_stay_and_was_replaced() {
 
 #[test]
 fn a_lost_address_fails_status_until_the_pod_is_back_or_the_user_has_decided() {
-    fn serving(name: &str, node: &str) -> Value {
-        let mut pod = pod(name, node);
-        pod["spec"] = json!({"nodeName": node, "hostNetwork": true});
-        pod["metadata"]["labels"]["pod-template-hash"] = json!("1");
-        pod
-    }
     fn pin_elsewhere(sim: &mut Simulation) {
         let mut pod = serving("web-2", "worker3");
         pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker3"});
@@ -438,4 +440,16 @@ fn a_lost_address_fails_status_until_the_pod_is_back_or_the_user_has_decided() {
             |problem: &Problem| problem.level == Level::Attention && problem.summary.contains("lost its address");
         assert_eq!(health.problems.iter().any(is_it), fails, "{row}: {:?}", health.problems);
     }
+}
+
+#[test]
+fn a_hold_does_not_hide_a_lost_address() {
+    let mut sim = request(&[serving("web-0", "worker2")]);
+    sim.scene.cluster.away_for = Some(400);
+    sim.run_until(Returning, 0);
+    set_pods(&mut sim, &[serving("web-1", "worker3")]);
+    sim.run_until(Held, 0);
+
+    let alert = sim.status().outbox.pop().and_then(|entry| entry.content?.short).expect("an alert");
+    assert!(format!("{alert:?}").contains("web has lost its address"), "{alert:?}");
 }
