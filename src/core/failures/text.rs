@@ -1,5 +1,7 @@
 //! Words the failures for a user: the object and its state, the likely cause, and what to paste.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::records::RunRecord;
@@ -102,7 +104,13 @@ impl Failures {
         let subject = self.open().find(|failure| is_subject(failure));
         let lead = self.open().find(|failure| failure.is_machine()).or(subject);
 
-        let is_listed = |other: &OtherProblem| self.iter().any(|failure| failure.has_object_of(&other.object));
+        // Many checks fail for a node that is down, and would leave no room for the applications.
+        let is_listed = |other: &OtherProblem| {
+            self.iter().any(|failure| match &failure.object {
+                Object::Node(name) => other.subject.split([' ', ':']).any(|word| word == name),
+                _ => failure.has_object_of(&other.object),
+            })
+        };
         let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !is_listed(other));
         let listed = self.iter().filter(|one| Some(*one) != lead).map(Failure::statement_in_list);
         let mut others: Vec<String> = unlisted.map(|other| other.subject).chain(listed).collect();
@@ -125,6 +133,9 @@ impl Failures {
             }
             None => own,
         };
+
+        let mut said = BTreeSet::from([short.subject.clone()]);
+        others.retain(|other| said.insert(other.clone()));
 
         // What else is wrong matters more than the details of the cause.
         let also = (!others.is_empty()).then(|| format!("Also: {}.", list(&others, MAX_OTHERS)));
