@@ -1,4 +1,14 @@
 {{- /*
+The annotation with which Helm prints the log of a failed hook. Flux's helm-controller gives Helm no writer for that log,
+and panics. A cluster that Flux manages from outside lacks Flux's API, but Flux adds the commit to the chart's version.
+*/}}
+{{- define "maint.hookLog" }}
+{{- if not (or (.Capabilities.APIVersions.Has "helm.toolkit.fluxcd.io/v2") (contains "+" .Chart.Version)) }}
+  {{- "helm.sh/hook-output-log-policy: hook-failed" | nindent 4 }}
+{{- end }}
+{{- end }}
+
+{{- /*
 Before Helm replaces anything, the new image checks the new configuration. Helm deletes the old ConfigMap before it waits
 for the pods, so a replica that outlived a failed upgrade could not start again.
 */}}
@@ -35,7 +45,7 @@ metadata:
   annotations:
     helm.sh/hook: {{ $events }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "maint.hookLog" . }}
 spec:
   activeDeadlineSeconds: {{ dig "timeoutSeconds" 180 $values | int64 }}
   # A failed Job is removed before it raises the usual alert, after 15 minutes.

@@ -6,7 +6,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "maint.hookLog" . }}
 spec:
   backoffLimit: 5
   podFailurePolicy:

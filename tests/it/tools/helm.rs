@@ -14,6 +14,7 @@ pub(super) type Objects = BTreeMap<String, Value>;
 
 const CHECK_JOB: &str = "Job/maint/maint-check-image-and-config";
 const CHECK_CONFIG: &str = "ConfigMap/maint/maint-check-image-and-config";
+const UNINSTALL_JOB: &str = "Job/maint/maint-uninstall";
 
 /// Runs a program without a cluster. Returns its output, or its error message.
 pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
@@ -129,7 +130,7 @@ fn the_chart_equals_the_kustomize_paths() {
         let mut found = chart("maint", &values);
         // Helm creates the release's namespace, and only the chart has the hooks and their objects.
         expected.remove("Namespace//maint").expect("the namespace");
-        let hook = ["Job/maint/maint-uninstall", "ServiceAccount/maint/maint-uninstall", CHECK_JOB, CHECK_CONFIG];
+        let hook = [UNINSTALL_JOB, "ServiceAccount/maint/maint-uninstall", CHECK_JOB, CHECK_CONFIG];
         for key in hook.into_iter().chain(["ClusterRoleBinding//maint-operator", "RoleBinding/maint/maint-operator"]) {
             found.remove(key).expect(key);
         }
@@ -431,6 +432,26 @@ fn the_new_image_checks_the_new_configuration_before_an_upgrade() {
     }
     let without = chart("maint", &json!({"configCheck": {"enabled": false}}));
     assert!(!without.contains_key(CHECK_JOB) && !without.contains_key(CHECK_CONFIG));
+}
+
+/// Flux's helm-controller panics when a hook with this annotation fails.
+#[test]
+#[ignore = "needs helm"]
+fn a_failed_hook_prints_its_log_except_with_flux() {
+    let with_log = |text: Result<String, String>| -> Vec<String> {
+        let mut found = objects(&text.expect("the chart renders"));
+        assert!(found.contains_key(CHECK_JOB) && found.contains_key(UNINSTALL_JOB));
+        found.retain(|_, object| object["metadata"]["annotations"]["helm.sh/hook-output-log-policy"] == "hook-failed");
+        found.into_keys().collect()
+    };
+    assert_eq!(with_log(template("maint", &json!({}))), [CHECK_JOB, UNINSTALL_JOB]);
+    assert_eq!(with_log(template_with("maint", &json!({}), &["--api-versions=helm.toolkit.fluxcd.io/v2"])), [""; 0]);
+
+    // A cluster that Flux manages from outside lacks that API.
+    let (_folder, path) = folder(&[]);
+    run("helm", &["package", "deploy/chart", "--version=1.0.0+abc", "--destination", &path]).expect("a package");
+    let (package, image) = (format!("{path}/maint-1.0.0+abc.tgz"), "--set=image.repository=maint");
+    assert_eq!(with_log(run("helm", &["template", &package, "--kube-version=1.31.0", "-n", "maint", image])), [""; 0]);
 }
 
 #[test]
