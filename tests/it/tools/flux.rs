@@ -1,11 +1,14 @@
-//! Builds the shipped manifests with Flux's command line, which shares that code with kustomize-controller.
+//! Builds the shipped manifests with Flux's command line, which shares that code with kustomize-controller, and
+//! follows the comments in the example of a HelmRelease.
 
 use serde_json::{Value, json};
 
-use super::helm::{Objects, objects, run};
-use crate::support::{folder, root};
-use crate::tidy::{files, relative_path};
+use super::helm::{Objects, chart, objects, run, settings};
+use crate::support::{DUMP, folder, maint, root};
+use crate::tidy::{files, read_text, relative_path};
 
+const EXAMPLE: &str = "deploy/flux/maint.yaml";
+const RELEASE: &str = "HelmRelease/maint/maint";
 const PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
 
 /// Builds a path of the repository, or an overlay, as a Kustomization with these further fields.
@@ -37,7 +40,7 @@ fn shipped() -> Vec<String> {
     let found = files("deploy", "/kustomization.yaml");
     assert!(found.len() > 10, "found only {found:?}");
     let directories = found.iter().filter_map(|file| file.parent()).map(relative_path);
-    directories.chain(["deploy/flux/maint.yaml".to_owned()]).collect()
+    directories.chain([EXAMPLE.to_owned()]).collect()
 }
 
 #[test]
@@ -61,4 +64,56 @@ fn pruning_keeps_the_previous_configuration() {
         let built = build(path, json!({})).expect(path);
         assert_eq!(built["ConfigMap/maint/maint-config"]["metadata"]["annotations"][PRUNE], "disabled", "{path}");
     }
+}
+
+/// The example with each block uncommented that follows a line with the word `uncomment`.
+fn uncommented_example() -> String {
+    let (mut lines, mut is_in_block) = (Vec::new(), false);
+    for line in read_text(&root().join(EXAMPLE)).lines() {
+        is_in_block &= line.trim_start().starts_with("# ");
+        lines.push(if is_in_block { line.replacen("# ", "", 1) } else { line.to_owned() });
+        is_in_block |= line.contains("uncomment");
+    }
+    lines.join("\n")
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_example_needs_no_other_object_and_keeps_its_namespace() {
+    let example = objects(&read_text(&root().join(EXAMPLE)));
+    let keys: Vec<&str> = example.keys().map(String::as_str).collect();
+    assert_eq!(keys, ["GitRepository/maint/maint", RELEASE, "Namespace//maint"]);
+    assert_eq!(example["Namespace//maint"]["metadata"]["annotations"][PRUNE], "disabled");
+
+    let values = &example[RELEASE]["spec"]["values"];
+    assert!(values["existingSecret"].is_null() && values["networkPolicy"].is_null(), "{values}");
+    let tag = values["image"]["tag"].as_str().expect("a tag");
+    assert!(read_text(&root().join("deploy/image/README.md")).contains(&format!("`{tag}`")), "{tag}");
+
+    let found = chart("maint", values);
+    assert_eq!(settings(&found, "maint").windows.len(), 1);
+    for key in ["Namespace//maint-actions", "HorizontalPodAutoscaler/kube-system/coredns"] {
+        assert!(found.contains_key(key), "{key}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_example_takes_the_values_of_init_beside_its_optional_parts() {
+    let text = uncommented_example();
+    let (kept, _) = text.split_once("    # Replace the rest").expect("the place for the values");
+    let written = maint(&["init", "--values", "--image", "registry.example/maint:own", "--from", DUMP]).stdout;
+    let indented: Vec<String> = written.lines().map(|line| format!("    {line}")).collect();
+    let example = objects(&format!("{kept}{}\n", indented.join("\n")));
+
+    let found = chart("maint", &example[RELEASE]["spec"]["values"]);
+    assert_eq!(settings(&found, "maint").windows.len(), 1);
+    // `chart` sets the repository.
+    assert_eq!(found["Deployment/maint/maint"]["spec"]["template"]["spec"]["containers"][0]["image"], "maint:own");
+    let egress = &found["NetworkPolicy/maint/maint-egress"]["spec"]["egress"];
+    assert_eq!(egress[1], json!({"ports": [{"port": 443}, {"port": 6443}]}));
+
+    let exceptions = &example["Kustomization/maint/maint-kyverno"]["spec"];
+    assert_eq!(exceptions["sourceRef"], example[RELEASE]["spec"]["chart"]["spec"]["sourceRef"]);
+    assert!(root().join(exceptions["path"].as_str().expect("a path")).join("kustomization.yaml").is_file());
 }

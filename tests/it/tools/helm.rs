@@ -483,12 +483,3 @@ fn bad_values_are_rejected() {
     assert!(error.contains("set image.repository"), "{error}");
     run("helm", &["lint", "--strict", "deploy/chart", "--set=image.repository=maint"]).expect("no warning");
 }
-
-#[test]
-#[ignore = "needs helm"]
-fn the_flux_example_has_valid_values_and_keeps_its_namespace() {
-    let example = objects(&read_text(&root().join("deploy/flux/maint.yaml")));
-    let values = &example["HelmRelease/maint/maint"]["spec"]["values"];
-    assert_eq!(settings(&chart("maint", values), "maint").windows.len(), 1);
-    assert_eq!(example["Namespace//maint"]["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/prune"], "disabled");
-}
