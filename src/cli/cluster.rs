@@ -15,7 +15,7 @@ use maint_core::setup::rbac::{Account, RuleTarget, permissions};
 use maint_core::state::installation::Installation;
 use maint_core::text::sanitize;
 use maint_core::{code, command, const_code};
-use maint_engine::client::{Exchange, api, send_with_retries};
+use maint_engine::client::{Exchange, REJECTED_CREDENTIALS_REMEDY, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
 use maint_engine::execute::{KubeReports, ReportList, WriteError};
 use maint_engine::observe::{History, KubeReader, Observer, was_unauthorized};
@@ -430,11 +430,7 @@ pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
 }
 
 fn unauthorized(detail: &str) -> anyhow::Error {
-    anyhow!(
-        "the API server rejected your credentials: {detail}\n  hint: check them with {}; the token or certificate in \
-         the kubeconfig may have expired",
-        code!("kubectl auth whoami")
-    )
+    anyhow!("the API server rejected your credentials: {detail}\n  hint: {REJECTED_CREDENTIALS_REMEDY}")
 }
 
 /// The error for a missing permission. It names the maint roles that grant it.
@@ -493,6 +489,7 @@ mod tests {
         assert!(text.contains("no maint role grants it to users"), "{text}");
         let text = forbidden(Permission::READ, "HTTP 401: Unauthorized").to_string();
         assert!(text.starts_with("the API server rejected your credentials: "), "{text}");
+        assert!(text.ends_with(REJECTED_CREDENTIALS_REMEDY), "{text}");
     }
 
     #[test]

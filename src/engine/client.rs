@@ -19,7 +19,7 @@ mod transport;
 
 pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, ProbeIdentity, url_of};
 pub use connect::{connect, connect_any};
-pub use error::ClientError;
+pub use error::{ClientError, REJECTED_CREDENTIALS_REMEDY};
 pub(crate) use exchange::retry_after;
 pub use exchange::{Exchange, send, send_with_retries};
 pub use failover::{EndpointAttempt, Failover, Rotation};

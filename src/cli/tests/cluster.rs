@@ -214,6 +214,23 @@ impl Cluster {
         self.kured_with(&[&["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"], flags].concat())
     }
 
+    /// Adds an application with its data in a host path of worker2.
+    pub fn with_host_data(self) -> Self {
+        let owner =
+            json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "notes", "uid": "notes", "controller": true});
+        self.with(json!({"apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": "notes-1", "namespace": "default", "ownerReferences": [owner]},
+            "spec": {"nodeName": "worker2", "volumes": [{"name": "data", "hostPath": {"path": "/srv/notes"}}],
+                "containers": [{"name": "main", "image": "notes:1", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]},
+            "status": {"phase": "Running"}}))
+    }
+
+    /// Adds a pod on worker2 that no controller would recreate, which blocks its drain for good.
+    pub fn with_bare_pod(self) -> Self {
+        self.with(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "debug", "namespace": "default"},
+            "spec": {"nodeName": "worker2", "containers": [{"name": "main", "image": "debug:1"}]}, "status": {"phase": "Running"}}))
+    }
+
     /// Adds kured's reboot-in-progress annotation to every node.
     pub fn annotated(self) -> Self {
         self.edit_nodes(|node| object::annotate(node, IN_PROGRESS, "2026-11-30T00:30:00Z"))

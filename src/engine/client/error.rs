@@ -3,6 +3,10 @@
 use maint_core::command;
 use maint_core::command::Command;
 
+/// What to do about a 401. It suggests no command, because each would use the same credentials.
+pub const REJECTED_CREDENTIALS_REMEDY: &str = "the client certificate or the token may have expired; if the kubeconfig is \
+    a copy of /etc/rancher/k3s/k3s.yaml, copy it from a server again, because k3s renews only its own file";
+
 /// Why the cluster cannot be queried at all.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
@@ -161,9 +165,19 @@ impl ClientError {
                  name, set tls-server-name in the kubeconfig"
                     .to_owned()
             }
-            Self::Forbidden { .. } => {
-                format!("a token may have expired; check the identity with {}", command!("kubectl auth whoami"))
-            }
+            Self::Forbidden { .. } => REJECTED_CREDENTIALS_REMEDY.to_owned(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejected_credentials_lead_to_the_file_that_k3s_renews() {
+        let remedy = ClientError::Forbidden { server: "s".to_owned(), detail: "HTTP 401".to_owned() }.remedy();
+        assert!(remedy.contains("client certificate") && remedy.contains("/etc/rancher/k3s/k3s.yaml"), "{remedy}");
+        assert!(!remedy.contains("kubectl"), "{remedy}");
     }
 }
