@@ -118,7 +118,7 @@ async fn run_replica(
     // Invalid settings must not wait for the API to be reported.
     LeaseTiming::try_from(&settings.election)?;
     let first_calls = KubeCalls::new(access.client()?, env.clock.clone());
-    startup::wait_for_api(&first_calls, &env.clock, &settings.namespace).await;
+    startup::wait_for_api(&first_calls, &env.clock, &access.server(), &settings.namespace).await;
     if settings.lacks_own_image() || (settings.action.pod.enabled && settings.image.is_none()) {
         match own_image::read(&first_calls, &env.clock, &settings.namespace, &options.pod).await {
             Ok(image) => settings.image = Some(image),

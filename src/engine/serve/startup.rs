@@ -38,12 +38,12 @@ pub(super) async fn when_answered<T, F: Future<Output = Result<T, WriteError>>>(
     }
 }
 
-/// Waits until the API answers a read of the Lease. If it refuses, the election reports that.
-pub(super) async fn wait_for_api(calls: &dyn Calls, clock: &Clock, namespace: &str) {
+/// Waits until the API at the URL `server` answers a read of the Lease. If it refuses, the election reports that.
+pub(super) async fn wait_for_api(calls: &dyn Calls, clock: &Clock, server: &str, namespace: &str) {
     let read = || async {
         match calls.read(api::namespaced::<Lease>(namespace).get(names::LEASE, &GetParams::default())?).await {
             Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
-            Err(error) => Err(error),
+            Err(error) => Err(with_likely_cause(error, server)),
         }
     };
     if let Err(error) = when_answered(clock, read).await {
@@ -51,11 +51,22 @@ pub(super) async fn wait_for_api(calls: &dyn Calls, clock: &Clock, namespace: &s
     }
 }
 
+/// A policy that drops the packets causes only a timeout, which names neither the server nor the policy.
+fn with_likely_cause(error: WriteError, server: &str) -> WriteError {
+    let WriteError::NotRead(why) = error else { return error };
+    WriteError::NotRead(format!(
+        "cannot reach the API server {server}: {why}; if this lasts, a NetworkPolicy may block it: see the chart's \
+         values networkPolicy.enabled and networkPolicy.egress"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::execute::KubeCalls;
     use crate::testing;
+
+    const SERVER: &str = "https://kubernetes.invalid/";
 
     #[tokio::test(start_paused = true)]
     async fn the_wait_ends_within_seconds_of_a_long_outage() {
@@ -69,8 +80,19 @@ mod tests {
                 testing::status(404, "NotFound", "no Lease yet")
             }
         });
-        wait_for_api(&KubeCalls::new(client, env.clock.clone()), &env.clock, "maint").await;
+        wait_for_api(&KubeCalls::new(client, env.clock.clone()), &env.clock, SERVER, "maint").await;
         let waited = env.clock.instant().duration_since(started);
         assert!((outage..=outage + MAX_DELAY).contains(&waited), "{waited:?}");
+    }
+
+    #[test]
+    fn a_silent_server_is_named_with_the_likely_cause() {
+        let text = with_likely_cause(WriteError::NotRead("deadline has elapsed".to_owned()), SERVER).to_string();
+        for part in [SERVER, "deadline has elapsed", "NetworkPolicy", "networkPolicy.egress"] {
+            assert!(text.contains(part), "{text}");
+        }
+
+        let answered = WriteError::Server("500: etcdserver: request timed out".to_owned());
+        assert_eq!(with_likely_cause(answered.clone(), SERVER), answered);
     }
 }
