@@ -52,8 +52,17 @@ fn command_around(text: &str, cut: usize) -> Option<Range<usize>> {
 
 /// The end of a text on one line, without control characters.
 pub(crate) fn excerpt(text: &str) -> String {
+    tail(&on_one_line(text), EXCERPT_CHARS)
+}
+
+/// Like [`excerpt`], for a text whose start says the most.
+pub(crate) fn excerpt_of_start(text: &str) -> String {
+    shorten(&on_one_line(text), EXCERPT_CHARS)
+}
+
+fn on_one_line(text: &str) -> String {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
-    tail(&words.collect::<Vec<_>>().join(" "), EXCERPT_CHARS)
+    words.collect::<Vec<_>>().join(" ")
 }
 
 /// Replaces text that may be a secret.

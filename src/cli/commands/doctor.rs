@@ -4,7 +4,10 @@ use clap::Args;
 use maint_core::facts::{Facts, Observation};
 use maint_core::setup::doctor::{self, Input as Question, Live, Stage};
 use maint_core::setup::init::{self, InitInput, Review};
+use maint_core::shutdown::admission::Replacements;
+use maint_core::shutdown::{self, Plan};
 
+use super::shutdown::TRIAL_TIMEOUT;
 use crate::cli::cluster::Session;
 use crate::cli::health::Observed;
 use crate::cli::input::Input;
@@ -42,7 +45,15 @@ impl Doctor {
         let stage = if self.pre { Stage::BeforeInstall } else { Stage::Installed };
         let mut sources = doctor::sources();
         sources.extend(init::sources_with(settings).into_iter().filter(|_| !self.pre));
+        let tries_replacements = self.input.is_live() && !self.pre;
+        sources.extend(shutdown::SOURCES.into_iter().filter(|_| tries_replacements));
         let mut gathered = self.input.gather(common, settings, sources, None).await?;
+
+        let replacements = if tries_replacements {
+            Box::pin(try_replacements(common, &gathered.facts)).await?
+        } else {
+            Replacements::default()
+        };
 
         let mut review = None;
         if !self.pre {
@@ -56,7 +67,7 @@ impl Doctor {
         let (mut live, mut dry_runs) = (None, Vec::new());
         if self.input.is_live() {
             let session = Session::open(common).await?;
-            live = Some(Box::pin(inspect(&session, &gathered.facts, stage)).await);
+            live = Some(Box::pin(inspect(&session, &gathered.facts, stage, replacements)).await);
             let node = gathered.facts.nodes.valid().next().map_or("", |node| &node.metadata.name);
             for pod in doctor::configured_pods(&gathered.facts, settings).into_iter().filter(|_| !self.pre) {
                 let result = session.requests.dry_run(settings, &pod, node).await;
@@ -80,8 +91,15 @@ impl Doctor {
     }
 }
 
+/// Makes the dry runs of a shutdown: one new pod for each workload that it would stop.
+async fn try_replacements(common: &Common, facts: &Facts) -> anyhow::Result<Replacements> {
+    let session = Session::open(common).await?;
+    let (shutdowns, plan) = (session.shutdowns(), Plan::of(facts, &session.settings, None));
+    Ok(shutdowns.try_replacements(&plan, TRIAL_TIMEOUT).await)
+}
+
 /// Reads what only a live cluster provides.
-async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
+async fn inspect(session: &Session, facts: &Facts, stage: Stage, replacements: Replacements) -> Live {
     let Session { requests, settings, installation, .. } = session;
     let access = async {
         let denied = match stage {
@@ -110,6 +128,7 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage) -> Live {
         crds,
         leader_version: installation.source.leader_version.clone(),
         denied,
+        replacements,
         is_in_cluster: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
     }
 }

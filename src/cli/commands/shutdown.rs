@@ -46,8 +46,8 @@ It continues if its terminal closes, and `maint status` then shows whether it ha
 const CONFIRMATION: &str = "shutdown";
 /// How long the check of the service may take. It only chooses a sentence.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a plan waits for the dry runs of the replacements.
-const TRIAL_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a plan or the doctor waits for the dry runs of the replacements.
+pub(super) const TRIAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Arguments of `shutdown`.
 #[derive(Debug, Args)]
@@ -103,6 +103,7 @@ impl Shutdown {
         let mut show = |shown: Shown<'_>| {
             let lines = match shown {
                 Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
+                Shown::FailedDeletion(error) => vec![format!("warning: failed to delete a pod: {error}")],
                 Shown::Warnings(warnings) if self.yes => {
                     Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
                 }

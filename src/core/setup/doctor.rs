@@ -33,6 +33,7 @@ use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, MaintenanceSummary,
 use crate::health::Health;
 use crate::run::Preflight;
 use crate::setup::init::Review;
+use crate::shutdown::admission::Replacements;
 
 pub use access::{Access, install_access, service_access};
 pub use actions::{DryRun, configured_pods};
@@ -93,6 +94,8 @@ pub struct Live {
     pub is_probe_unconfined: Observation<bool>,
     /// Whether the API server admits an action pod of the service with a command that is not configured.
     pub is_action_unconfined: Observation<bool>,
+    /// Whether the API server admits new pods of the applications; empty before the installation.
+    pub replacements: Replacements,
     /// The number of stored Maintenances and reports.
     pub stored: usize,
     /// Whether the checks run in a pod, and so can reach the cluster's Services.
@@ -114,7 +117,7 @@ crate::api::names! {
         Leftovers = "leftovers",
         /// The pods that request or perform a reboot.
         Actions = "actions",
-        /// The Kubernetes version, and what an installation needs.
+        /// The Kubernetes version, what an installation needs, and the admission of new pods.
         Cluster = "cluster",
         /// maint's replicas, version, CRDs and RBAC.
         Service = "maint",
@@ -294,7 +297,7 @@ fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'
     }
 }
 
-/// How many nodes a message names.
+/// How many nodes or workloads a check names.
 const MAX_NAMES: usize = 5;
 
 #[cfg(test)]

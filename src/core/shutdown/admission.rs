@@ -9,7 +9,7 @@ use super::plan::Plan;
 use super::warnings::{Warning, name_of};
 use crate::api::Denial;
 use crate::facts::Pod;
-use crate::text::{count, excerpt};
+use crate::text::{count, excerpt_of_start};
 
 /// The most workloads that are tried.
 const MAX_WORKLOADS: usize = 200;
@@ -38,21 +38,39 @@ pub fn samples<'a>(plan: &Plan<'a>) -> Vec<&'a Pod> {
     workloads(plan).into_iter().take(MAX_WORKLOADS).collect()
 }
 
-/// The warnings for the trials that have ended. The other workloads of the plan are unknown.
-pub fn warnings(plan: &Plan<'_>, trials: Vec<Trial>) -> Vec<Warning> {
-    let known = trials.iter().filter(|trial| !matches!(trial, Trial::Unknown)).count();
-    let mut found: Vec<Warning> = trials
-        .into_iter()
-        .filter_map(|trial| if let Trial::Refused(warning) = trial { Some(warning) } else { None })
-        .collect();
-    found.sort_by_key(ToString::to_string);
+/// What the dry runs have shown about all workloads of a plan.
+#[derive(Debug, Clone, Default)]
+pub struct Replacements {
+    /// One warning for each workload whose replacement is refused.
+    pub refused: Vec<Warning>,
+    /// The number of workloads without a result.
+    pub unknown: usize,
+}
 
-    let unknown = workloads(plan).len().saturating_sub(known);
-    if unknown > 0 {
-        let workloads = count(unknown, "workload");
-        found.push(Warning::new(format!("it is unknown whether the API server admits new pods of {workloads}")));
+impl Replacements {
+    /// Collects the trials that have ended. The other workloads of the plan are unknown.
+    pub fn of(plan: &Plan<'_>, trials: Vec<Trial>) -> Self {
+        let known = trials.iter().filter(|trial| !matches!(trial, Trial::Unknown)).count();
+        let mut refused: Vec<Warning> = trials
+            .into_iter()
+            .filter_map(|trial| if let Trial::Refused(warning) = trial { Some(warning) } else { None })
+            .collect();
+        refused.sort_by_key(ToString::to_string);
+
+        Self { refused, unknown: workloads(plan).len().saturating_sub(known) }
     }
-    found
+
+    /// The sentence about the workloads without a result, if there are any.
+    pub fn doubt(&self) -> Option<String> {
+        let workloads = count(self.unknown, "workload");
+        (self.unknown > 0).then(|| format!("it is unknown whether the API server admits new pods of {workloads}"))
+    }
+
+    /// The warnings for a shutdown.
+    pub fn into_warnings(self) -> Vec<Warning> {
+        let doubt = self.doubt().map(Warning::new);
+        self.refused.into_iter().chain(doubt).collect()
+    }
 }
 
 /// The object for a dry run, from a pod as the API server has it.
@@ -70,16 +88,19 @@ pub fn replacement(pod: &Value) -> Value {
 
 /// Interprets the message with which the API server has rejected that dry run.
 pub fn rejected(pod: &Pod, message: &str) -> Trial {
-    match Denial::of(message) {
+    let cause = match Denial::of(message) {
         None | Some(Denial::MayNotCreate | Denial::MayNotImpersonate) => return Trial::Unknown,
         // These say nothing new: the pod itself still uses the quota, or the plan has its own warning.
         Some(Denial::Quota | Denial::PodSecurity | Denial::WebhookFailed { lacks_endpoints: true }) => {
             return Trial::Passed;
         }
-        Some(_) => {}
-    }
+        // A webhook's own text can contain what usually precedes the cause.
+        Some(Denial::Webhook) => message,
+        Some(_) => Denial::cause(message),
+    };
 
-    let (name, cause) = (name_of(pod), excerpt(Denial::cause(message)));
+    // A denial names its policy first.
+    let (name, cause) = (name_of(pod), excerpt_of_start(cause));
     Trial::Refused(Warning::new(format!(
         "{name} may not start again, because the API server refuses a copy of its pod: {cause}"
     )))

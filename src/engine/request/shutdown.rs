@@ -1,6 +1,7 @@
 //! Performs `maint shutdown` and `maint start` with the caller's rights. The commands and the simulator share this code.
 
 mod admission;
+mod causes;
 mod policy;
 mod start;
 
@@ -16,6 +17,7 @@ use maint_core::facts::{Facts, Metadata, Observation, Restriction};
 use maint_core::shutdown::{Ending, Plan, Procedure, SOURCES, Step};
 use serde_json::{Value, json};
 
+use self::causes::Causes;
 use self::policy::PolicyEffect;
 use super::{Requests, Stops, USER_MANAGER};
 use crate::client::api::{self, ApiRequest, post_as};
@@ -53,6 +55,8 @@ pub enum Shown<'a> {
     Warnings(&'a [maint_core::shutdown::Warning]),
     /// A new line of progress.
     Progress(&'a str),
+    /// The deletion of a pod has failed for a cause that was not shown yet.
+    FailedDeletion(&'a WriteError),
 }
 
 /// Shuts the cluster down, and starts it, on behalf of a user.
@@ -87,6 +91,7 @@ impl Shutdowns<'_> {
         show: &mut (dyn FnMut(Shown<'_>) + Send),
     ) -> Outcome {
         let (clock, mut last_error, mut shown) = (&self.requests().clock, None, String::new());
+        let mut shown_causes = Causes::default();
         let steps = async {
             loop {
                 let facts = self.facts(&SOURCES).await;
@@ -102,7 +107,14 @@ impl Shutdowns<'_> {
                     show(Shown::Progress(&shown));
                 }
 
-                last_error = match (Box::pin(self.perform(&step, procedure, cancel)).await, step) {
+                let result = Box::pin(self.perform(&step, procedure, cancel)).await;
+                if let (Step::Delete(_), Err(error)) = (&step, &result)
+                    && shown_causes.insert(error)
+                {
+                    show(Shown::FailedDeletion(error));
+                }
+
+                last_error = match (result, step) {
                     (Ok(()), Step::End(ending)) => return Outcome::Ended(ending),
                     (Err(error), Step::Record(..) | Step::Block(_) | Step::Confirm(..)) if is_final(&error) => {
                         return Outcome::Refused(error);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, MAX_NAMES, read};
-use crate::api::{Policy, Reason, SourceId, Status};
+use crate::api::{Denial, Policy, Reason, SourceId, Status};
 use crate::code;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Distribution, Facts, Node};
@@ -132,21 +132,15 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         Preflight::Host => "the pod that examines the host".to_owned(),
         Preflight::Pull { .. } => "the pod that pulls an image".to_owned(),
     };
-    let (value, part) = match pod {
-        Preflight::Canary => ("canary", "canary"),
-        Preflight::Pull { .. } => ("prePull", "canary"),
-        Preflight::ActionPod | Preflight::Sentinel(_) | Preflight::Host => ("actions", "actions"),
-    };
+
     match input.dry_runs.iter().find(|(tried, _)| tried == pod).map(|(_, result)| result) {
         None => CheckResult::not_applicable(format!("{name} can only be checked in a live cluster")),
         Some(DryRun::Accepted) => CheckResult::pass(format!(
             "namespace {namespace} admits {name}; each run checks its image before the cordon"
         )),
         Some(DryRun::Rejected(why)) => {
-            CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}")).help(format!(
-                "set the chart's {value}.enabled or apply deploy/{part}, and exempt namespace {namespace} from \
-                     admission policies"
-            ))
+            let message = format!("maint cannot create {name}: {why}");
+            CheckResult::new(Status::Block, None, message).help(remedy_for_rejection(pod, namespace, why))
         }
         Some(DryRun::NotPermitted) => {
             CheckResult::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))
@@ -156,6 +150,36 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
             Status::Unknown,
             Some(Reason::ObservationFailed),
             format!("{name} could not be checked: {why}"),
+        ),
+    }
+}
+
+/// What to do about the message with which the API server has rejected the pod.
+fn remedy_for_rejection(pod: &Preflight, namespace: &str, message: &str) -> String {
+    let (value, part) = match pod {
+        Preflight::Canary => ("canary", "canary"),
+        Preflight::Pull { .. } => ("prePull", "canary"),
+        Preflight::ActionPod | Preflight::Sentinel(_) | Preflight::Host => ("actions", "actions"),
+    };
+    // The shipped exceptions cover only the privileged pods. Kyverno's webhooks have names such as `validate.kyverno.svc`.
+    let has_shipped_exception = part == "actions" && message.contains(".kyverno.");
+
+    match Denial::of(message) {
+        Some(Denial::Webhook) if has_shipped_exception => {
+            "apply the exceptions in deploy/kyverno/validating-policies, or deploy/kyverno for policies of kind \
+             ClusterPolicy; runbooks/guide/platforms.md says which policies they cover"
+                .to_owned()
+        }
+        Some(Denial::Webhook) => {
+            "add an exception for this pod in the policy engine that serves that webhook".to_owned()
+        }
+        Some(Denial::WebhookFailed { .. }) => {
+            "that admission webhook is down or unreachable, and has not judged the pod; check its pods and its Service"
+                .to_owned()
+        }
+        _ => format!(
+            "set the chart's {value}.enabled or apply deploy/{part}, and exempt namespace {namespace} from admission \
+             policies"
         ),
     }
 }

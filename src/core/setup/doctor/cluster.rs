@@ -1,8 +1,9 @@
 //! Family `cluster`: whether the cluster can run maint.
 
-use super::{CheckResult, Family, FamilyId, Input, Live, Stage, read};
+use super::{CheckResult, Family, FamilyId, Input, Live, MAX_NAMES, Stage, read};
 use crate::api::{Reason, SourceId, Status};
 use crate::facts::Observation;
+use crate::shutdown::admission::Replacements;
 use crate::text::{count, list};
 use crate::trust::look_alikes;
 use crate::{code, command};
@@ -50,6 +51,28 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             _ => CheckResult::not_applicable("the API server did not review your permissions"),
         });
     }
+    if let Some(live) = input.live {
+        results.extend(check_replacements(&live.replacements));
+    }
+    results
+}
+
+/// A pod that is older than a policy runs until it is evicted, and then stays down. A dry run without a result is no
+/// problem, because neither the service nor most users may create the pods of applications.
+fn check_replacements(replacements: &Replacements) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    for warning in replacements.refused.iter().take(MAX_NAMES) {
+        let result = CheckResult::new(Status::Warn, None, warning.to_string());
+        results.push(result.help("remove that cause before a drain or a shutdown stops the pod"));
+    }
+
+    if let Some(more @ 1..) = replacements.refused.len().checked_sub(MAX_NAMES) {
+        let message = format!("the API server refuses new pods of {}", count(more, "more workload"));
+        let help = format!("to list all: {}", command!("maint shutdown --dry-run"));
+        results.push(CheckResult::new(Status::Warn, None, message).help(help));
+    }
+
+    results.extend(replacements.doubt().map(CheckResult::not_applicable));
     results
 }
 

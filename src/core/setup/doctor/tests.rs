@@ -356,6 +356,32 @@ fn a_sentinel_pod_that_cannot_work_is_reported() {
 }
 
 #[test]
+fn the_remedy_for_a_rejected_pod_fits_the_cause() {
+    const KYVERNO: &str = r#"admission webhook "vpol.validate.kyverno.svc-fail" denied the request: no host PID"#;
+    const GATEKEEPER: &str = r#"admission webhook "validation.gatekeeper.sh" denied the request: no host PID"#;
+    const DOWN: &str = r#"500: failed calling webhook "validate.kyverno.svc-fail": no endpoints available"#;
+    const ENABLE: &str = "set the chart's actions.enabled";
+    let rows = [
+        (Preflight::ActionPod, KYVERNO, "deploy/kyverno/validating-policies"),
+        (Preflight::Canary, KYVERNO, "add an exception for this pod"),
+        (Preflight::ActionPod, GATEKEEPER, "add an exception for this pod"),
+        (Preflight::ActionPod, DOWN, "is down or unreachable"),
+        (Preflight::ActionPod, r#"namespaces "maint-actions" not found"#, ENABLE),
+    ];
+    let mut case = World::healthy().case();
+    (case.settings.action.pod.enabled, case.settings.canary.enabled) = (true, true);
+
+    for (pod, message, expected) in rows {
+        let dry_runs = &[(pod, DryRun::Rejected(message.to_owned()))];
+        let results = (actions::FAMILY.check)(&Input { dry_runs, ..input(&case.facts, &case.settings) });
+        let remedy = results.iter().find(|result| result.message.ends_with(message)).expect("a result").remedy.concat();
+
+        assert!(remedy.contains(expected), "{message}: {remedy}");
+        assert_eq!(remedy.contains(".enabled") || remedy.contains("exempt"), expected == ENABLE, "{remedy}");
+    }
+}
+
+#[test]
 fn a_missing_action_is_a_warning_unless_the_settings_are_unknown() {
     for (mut world, is_configured, status, text) in [
         (World::healthy().with_kured(), true, Status::Warn, "a node reboots only when kured asks"),

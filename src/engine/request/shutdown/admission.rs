@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{GetParams, PostParams};
 use maint_core::facts;
-use maint_core::shutdown::admission::{self, Trial};
+use maint_core::shutdown::admission::{self, Replacements, Trial};
 use maint_core::shutdown::{Plan, Warning};
 
 use super::{MAX_REQUESTS, Shutdowns};
@@ -15,6 +15,11 @@ use crate::client::api;
 impl Shutdowns<'_> {
     /// The warnings about the replacements that the API server refuses, or has not admitted within this time.
     pub async fn refusals(&self, plan: &Plan<'_>, limit: Duration) -> Vec<Warning> {
+        self.try_replacements(plan, limit).await.into_warnings()
+    }
+
+    /// Makes the dry runs for at most `limit`. One that the caller may not make has no result.
+    pub async fn try_replacements(&self, plan: &Plan<'_>, limit: Duration) -> Replacements {
         let trials: Vec<_> = admission::samples(plan).into_iter().map(|pod| Box::pin(self.trial(pod))).collect();
         let (mut results, mut ended) = (stream::iter(trials).buffer_unordered(MAX_REQUESTS), Vec::new());
         let collect = async {
@@ -25,7 +30,7 @@ impl Shutdowns<'_> {
 
         // A trial that has not ended counts as unknown.
         let _ = self.requests().clock.timeout(limit, Box::pin(collect)).await;
-        admission::warnings(plan, ended)
+        Replacements::of(plan, ended)
     }
 
     /// Returns `None` if a request fails without the API server's verdict.

@@ -8,6 +8,8 @@ use crate::api::{NextStep, crds};
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, known, now};
 use crate::health::{Level, Problem, ProblemKind};
+use crate::shutdown::Warning;
+use crate::shutdown::admission::Replacements;
 use crate::state::VERSION;
 use crate::testing::failed;
 
@@ -48,6 +50,7 @@ impl Setup {
             denied: read(Vec::new()),
             is_probe_unconfined: read(false),
             is_action_unconfined: read(false),
+            replacements: Replacements::default(),
             is_in_cluster: false,
         };
         Self { facts, settings: settings(&format!("mode = 'auto'\nwindows = [{NIGHT}]")), live }
@@ -102,6 +105,27 @@ fn a_healthy_installation_passes() {
             "{}: {results:?}",
             family.id
         );
+    }
+}
+
+#[test]
+fn a_refused_replacement_warns_and_an_untried_one_does_not() {
+    use Status::{NotApplicable, Warn};
+    let rows: [(usize, usize, &[Status], &str); 3] = [
+        (1, 0, &[Warn], "shop/db may not start again"),
+        (7, 0, &[Warn; 6], "refuses new pods of 2 more workloads"),
+        (0, 3, &[NotApplicable], "admits new pods of 3 workloads"),
+    ];
+    for (refused, unknown, expected, last) in rows {
+        let mut setup = Setup::healthy();
+        let refused = vec![Warning::new("shop/db may not start again".to_owned()); refused];
+        setup.live.replacements = Replacements { refused, unknown };
+
+        let mut results =
+            (cluster::FAMILY.check)(&Input { live: Some(&setup.live), ..input(&setup.facts, &setup.settings) });
+        results.retain(|result| result.status != Status::Pass);
+        assert_eq!(results.iter().map(|result| result.status).collect::<Vec<_>>(), expected, "{results:?}");
+        assert!(results.last().is_some_and(|result| result.message.ends_with(last)), "{results:?}");
     }
 }
 
