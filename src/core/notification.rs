@@ -247,6 +247,11 @@ impl Maintenance {
             && self.status.as_ref().is_some_and(|status| status.held_at.is_some())
     }
 
+    /// When the run left Pending, if it has.
+    pub fn started(&self) -> Option<Timestamp> {
+        started_at(self.status.as_ref()?)
+    }
+
     /// The duration of the run, from its start until its end or `now`. The wait of its request does not count. `None`
     /// if it has not started.
     pub fn run_seconds(&self, now: Timestamp) -> Option<i64> {

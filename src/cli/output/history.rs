@@ -37,6 +37,8 @@ pub struct HistoryEntry {
     pub scope: String,
     /// When it was created.
     pub created: Option<Timestamp>,
+    /// When the run started, or `None` if it has not. A request can wait for days.
+    pub started: Option<Timestamp>,
     /// The phase.
     pub phase: Lenient<Phase>,
     /// Why it ended or is waiting.
@@ -88,6 +90,7 @@ impl HistoryEntry {
             node: maintenance.spec.node_name.clone(),
             scope: maintenance.spec.scope.clone(),
             created: maintenance.created(),
+            started: maintenance.started(),
             phase: phase.into(),
             outcome: status.map(|status| status.outcome.to_string()).unwrap_or_default(),
             seconds,
@@ -104,13 +107,14 @@ pub fn history(report: &History) -> String {
     if report.items.is_empty() {
         return "no maintenances found\n".to_owned();
     }
-    let mut rows =
-        vec![["CREATED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"].map(str::to_owned).to_vec()];
+    let titles = ["CREATED", "STARTED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"];
+    let mut rows = vec![titles.map(str::to_owned).to_vec()];
     for item in &report.items {
         let result =
             if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), local_time::minute),
+            item.started.map_or_else(|| "-".to_owned(), local_time::minute),
             sanitize(&item.name),
             sanitize(&item.node),
             sanitize(&item.scope),
@@ -130,12 +134,14 @@ pub fn history(report: &History) -> String {
     text
 }
 
-/// Removes the scope if all runs have the default one, and the node if all names start with it.
+/// Removes the creation time if all runs have started, the scope if all have the default one, and the node if all names
+/// start with it.
 fn omit_obvious_columns(rows: &mut [Vec<String>], items: &[HistoryEntry]) {
+    let all_started = items.iter().all(|item| item.started.is_some());
     let has_default_scope = items.iter().all(|item| item.scope == Scope::DEFAULT);
     let names_node = items.iter().all(|item| item.name.starts_with(&format!("{}-", item.node)));
 
-    for (title, is_obvious) in [("SCOPE", has_default_scope), ("NODE", names_node)] {
+    for (title, is_obvious) in [("CREATED", all_started), ("SCOPE", has_default_scope), ("NODE", names_node)] {
         let column = rows.first().and_then(|header| header.iter().position(|cell| cell == title));
         if is_obvious && let Some(column) = column {
             for row in &mut *rows {
@@ -190,13 +196,28 @@ mod tests {
             named("c", "worker2", "Draining", "01:10:00"),
             named("d", "worker2", "Failed", "00:10:00"),
         ];
-        let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     DURATION  MESSAGE
-  2026-11-30T01:10:00Z  c     worker2  reboot  Draining   -         m
-  2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  15m       m
+        let expected =
+            "  CREATED               STARTED               NAME  NODE     SCOPE   RESULT     DURATION  MESSAGE
+  2026-11-30T01:10:00Z  2026-11-30T01:05:00Z  c     worker2  reboot  Draining   -         m
+  2026-11-30T01:00:00Z  2026-11-30T01:05:00Z  a     worker1  reboot  Succeeded  15m       m
   and 1 older: use --limit to show more
 ";
         assert_eq!(history(&History::new(&maintenances, None, 2, at("02:00:00"))), expected);
         assert_eq!(History::new(&maintenances, Some("worker1"), 1, at("02:00:00")).items[0].seconds, Some(1_200));
         assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no maintenances found\n");
+    }
+
+    #[test]
+    fn a_terminal_shows_the_creation_only_if_a_run_has_not_started() {
+        let started = named("a", "worker1", "Succeeded", "01:00:00");
+        let waiting = maintenance("Pending", |status| status.timeline.clear());
+        let columns = |maintenances: &[Maintenance]| {
+            let mut rows = [vec!["CREATED".to_owned(), "STARTED".to_owned()]];
+            omit_obvious_columns(&mut rows, &History::new(maintenances, None, 2, at("02:00:00")).items);
+            rows[0].join(" ")
+        };
+
+        assert_eq!(columns(std::slice::from_ref(&started)), "STARTED");
+        assert_eq!(columns(&[started, waiting]), "CREATED STARTED");
     }
 }
