@@ -83,6 +83,7 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     (&["unlock"], "`maint lock release` removes a holder from kured's lock"),
     (&["validate", "lint"], "`maint config check FILE` validates a configuration"),
     (&["install", "setup"], "`maint init` suggests a configuration for a cluster"),
+    (&["uninstall"], "`helm uninstall` removes maint; see Uninstall in deploy/README.md"),
     (&["dump"], "`maint snapshot` saves a cluster for --from"),
 ];
 
@@ -270,6 +271,7 @@ mod tests {
         let rows = [
             ("stop", "`maint halt`"),
             ("uncordon", "`maint resume NODE`"),
+            ("uninstall", "`helm uninstall`"),
             ("stauts", "`maint status`?"),
             ("Reboot", "`maint reboot`?"),
             ("postcheck", "`maint post-check`?"),

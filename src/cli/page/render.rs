@@ -23,6 +23,7 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.add_global("style", Value::from_safe_string(STYLE.to_owned()));
     environment.add_filter("prose", prose);
+    environment.add_filter("advice", advice);
     environment.set_formatter(|output, state, value| match value.as_str().filter(|_| !value.is_safe()) {
         Some(text) => {
             let text = shorten(&sanitize(text), VALUE_CHARS);
@@ -36,6 +37,16 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
 
 /// Escapes a message, and shows each command that it declares as code.
 fn prose(message: &str) -> Value {
+    with_commands(message, "<code>")
+}
+
+/// Like [`prose`], for a message whose commands are meant to be copied.
+fn advice(message: &str) -> Value {
+    with_commands(message, r#"<code class="command">"#)
+}
+
+/// Escapes a message, and puts each of its commands into the element that `code_tag` opens.
+fn with_commands(message: &str, code_tag: &'static str) -> Value {
     let message = shorten(&sanitize(message), VALUE_CHARS);
     let escaped =
         |part: Option<&str>| HtmlEscape(&command::render(part.unwrap_or_default(), cluster_options())).to_string();
@@ -43,7 +54,7 @@ fn prose(message: &str) -> Value {
     let (mut html, mut copied) = (String::new(), 0);
     for place in command::places(&message) {
         let (before, command) = (escaped(message.get(copied..place.start)), escaped(message.get(place.clone())));
-        html.extend([&before, "<code>", command.trim_matches('`'), "</code>"]);
+        html.extend([&before, code_tag, command.trim_matches('`'), "</code>"]);
         copied = place.end;
     }
     Value::from_safe_string(html + &escaped(message.get(copied..)))

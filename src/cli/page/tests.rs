@@ -6,7 +6,9 @@ use axum::Json;
 use axum::http::Uri;
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use maint_core::api::NextStep;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceSpec};
+use maint_core::command::Command;
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Observation, Source as _};
 use maint_core::health::HealthInput;
@@ -100,6 +102,24 @@ fn hostile_names_stay_text() {
     for html in [html, failed] {
         assert!(!html.contains("<script") && !html.contains("\"'>") && !html.contains('\u{202e}'), "{html}");
         assert!(html.contains("{{ 7*7 }}"), "{html}");
+    }
+}
+
+#[test]
+fn a_command_in_a_fix_is_shown_as_a_command() {
+    let (mut snapshot, settings) = troubled(3, "");
+    let advice = format!("Fix: <b>this</b> needs {}; see", Command::verbatim("kubectl patch <x>"));
+    let step = NextStep::required(advice, Command::explain("Halted"));
+    snapshot.status.ways_out = vec![step.clone()];
+    for problem in &mut snapshot.status.health.problems {
+        problem.next = step.clone();
+    }
+
+    let html = page(&snapshot, &settings);
+    for section in ["verdict", "nodes"] {
+        let part = html.split("<section").find(|part| part.contains(&format!("id=\"{section}\""))).expect(section);
+        assert!(part.contains(r#"needs <code class="command">kubectl patch &lt;x&gt;</code>; see"#), "{part}");
+        assert!(part.contains("Fix: &lt;b&gt;this"), "{part}");
     }
 }
 
