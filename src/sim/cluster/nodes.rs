@@ -324,7 +324,8 @@ fn set_taint(node: &mut Value, key: &str, effect: &str, present: bool, now: Time
     }
 }
 
-/// The etcd leader updates the condition of every member. Nothing is written without quorum.
+/// The etcd leader updates the condition of every member. As in k3s, that of a member that is down stays True and gets its
+/// heartbeats. Nothing is written without quorum.
 pub fn etcd(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(ETCD_TICK, ClusterEvent::Etcd)];
     let labelled = |node: &&Value| node.at("/metadata/labels").and_then(|labels| labels.get(ETCD_LABEL)).is_some();
@@ -336,7 +337,6 @@ pub fn etcd(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     for node in members {
         let name = object::name(node);
         let (status, reason) = match object::annotation(node, LEARNER_ANNOTATION) {
-            _ if state.down.contains(name) => ("False", "Unhealthy"),
             Some(_) => ("False", "MemberIsLearner"),
             None => ("True", "MemberNotLearner"),
         };

@@ -68,10 +68,9 @@ pub(super) fn controllers(now: Timestamp) -> [Value; 3] {
     ]
 }
 
-/// The cluster's timing: fast reboots, and etcd heartbeats every 30s instead of every five minutes.
+/// The cluster's timing, with fast reboots.
 pub fn timing() -> cluster::Settings {
-    let (reboot, etcd_period) = (Duration::from_secs(20), Duration::from_secs(30));
-    cluster::Settings { reboot, etcd_period, ..cluster::Settings::default() }
+    cluster::Settings { reboot: Duration::from_secs(20), ..cluster::Settings::default() }
 }
 
 /// maint's settings for a scenario: the defaults with shorter waits.

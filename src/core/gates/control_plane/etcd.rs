@@ -230,7 +230,9 @@ fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
     }
 }
 
-/// Checks that etcd confirmed the member as a voter after the node came back. The heartbeat can take up to six minutes.
+/// Checks the target's member after its return. `EtcdIsVoter` cannot show that it has rejoined: k3s asks the leader's own member
+/// for the status of every other (`getETCDStatus` in `pkg/etcd/etcd.go`), so the condition stays True while one is down. The
+/// `/readyz` of the target's API server shows it instead, because that server uses only the local member.
 fn verify(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
@@ -242,36 +244,10 @@ fn verify(
     if check_member(draft, input, target, leases) != Health::Healthy {
         return String::new();
     }
-    if !matches!(target.signal, Signal::Condition) {
-        return format!("etcd member {name} is back");
+
+    if target.node.is_control_plane() || matches!(target.signal, Signal::StaticPod(_)) {
+        format!("etcd member {name} is back")
+    } else {
+        format!("node {name} is Ready, but runs no API server through which its etcd member could be verified")
     }
-    let field = "status.conditions[EtcdIsVoter].lastHeartbeatTime";
-    let heartbeat = target.node.condition(Node::VOTER_CONDITION).and_then(|voter| voter.last_heartbeat);
-    let returned = input.run.and_then(|run| run.returned_at);
-    let (Some(heartbeat), Some(returned)) = (heartbeat, returned) else {
-        draft.unknown(
-            Reason::EtcdHeartbeatStale,
-            format!("cannot check the EtcdIsVoter heartbeat of {name}: the time of its return is unknown"),
-            Evidence::new(format!("Node {name}"), field, "not comparable", "later than the return"),
-        );
-        return String::new();
-    };
-    // k3s writes a change at once and the next heartbeat 5 minutes later (`setEtcdStatusCondition`). The member can
-    // rejoin before its node is Ready.
-    let changed = target.node.condition(Node::VOTER_CONDITION).and_then(|voter| voter.last_transition);
-    let rejoined = input.run.and_then(|run| run.committed_at).is_some_and(|committed| changed > Some(committed));
-    if heartbeat > returned || rejoined {
-        return format!("etcd member {name} is a voter again");
-    }
-    draft.push(
-        Problem::block(
-            Reason::EtcdHeartbeatStale,
-            format!(
-                "etcd has not confirmed {name} as a voter since it came back at {returned} (this can take up to 6m)"
-            ),
-            Evidence::new(format!("Node {name}"), field, heartbeat.to_string(), format!("> {returned}")),
-        )
-        .since(heartbeat),
-    );
-    String::new()
 }

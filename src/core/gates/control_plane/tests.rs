@@ -75,16 +75,6 @@ fn etcd_failed() -> Readiness {
     Readiness::NotReady { failing: vec!["etcd".to_owned()] }
 }
 
-/// Verifies a run that was committed 200 seconds ago.
-fn committed(case: &mut Case) {
-    verify(case);
-    case.run.as_mut().expect("a run").committed_at = ago(200).parse().ok();
-}
-fn voter_since(world: &mut World, seconds: i64) {
-    voter(world, "worker2")["lastTransitionTime"] = json!(ago(seconds));
-    voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(100));
-}
-
 const SERVERS: &[Row] = &[
     when("healthy").passes(PASS_MESSAGE),
     when("k3s#14629: a server without tunnels is still ready; the matrix detects it")
@@ -275,39 +265,21 @@ const ETCD: &[Row] = &[
 ];
 
 const AFTER: &[Row] = &[
-    when("verify: confirmed since the return")
+    when("verify: k3s has written no heartbeat since the return, and its server is ready")
+        .cluster(|world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(290)))
         .input(verify)
-        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
-    when("verify: the heartbeat is from before")
-        .cluster(|world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)))
+        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is back"),
+    when("verify: nothing verifies the member of a node without an API server")
+        .cluster(|world| node(world, "worker2")["metadata"]["labels"] = json!({"node-role.kubernetes.io/etcd": "true"}))
         .input(verify)
-        .blocks(
-            STALE,
-            "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this \
-             can take up to 6m)",
-        ),
-    when("verify: it rejoined before the node was Ready")
-        .cluster(|world| voter_since(world, 100))
-        .input(committed)
-        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
-    when("verify: it has been a voter since before the commit")
-        .cluster(|world| voter_since(world, 200))
-        .input(committed)
-        .blocks(
-            STALE,
-            "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (this \
-             can take up to 6m)",
+        .passes(
+            "checked API servers worker1, worker2, worker3; node worker2 is Ready, but runs no API server through which its \
+             etcd member could be verified",
         ),
     when("verify: it is a learner")
         .cluster(|world| learner(world, "worker2"))
         .input(verify)
         .blocks(VOTER, "etcd member worker2 is not a voter: EtcdIsVoter is False (MemberIsLearner)"),
-    when("verify: the return is not known")
-        .input(|case| {
-            verify(case);
-            case.run.as_mut().expect("a run").returned_at = None;
-        })
-        .is_unknown(STALE, "cannot check the EtcdIsVoter heartbeat of worker2: the time of its return is unknown"),
     when("verify: its server is not ready")
         .input(|case| {
             verify(case);
@@ -328,7 +300,7 @@ const AFTER: &[Row] = &[
             verify(case);
             set_readiness(case, 0, etcd_failed());
         })
-        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is a voter again"),
+        .passes("checked API servers worker1, worker2, worker3; etcd member worker2 is back"),
     when("verify: a worker has neither")
         .cluster(|world| workers(world, &["worker2"]))
         .input(verify)
