@@ -824,8 +824,8 @@ spec:
                 type: string
               cordonOffAt:
                 description: >-
-                  When maint observed, after the commit or a hold, that its cordon was removed or
-                  had never been set.
+                  When maint removed its cordon early, or observed after the commit or a hold
+                  that it was removed or had never been set.
                 nullable: true
                 type: string
               dataLeftAt:
@@ -994,6 +994,20 @@ spec:
                     description: Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
                     nullable: true
                     type: string
+                  kernelWait:
+                    description: Set if the drain has waited for replacements that run on another kernel.
+                    nullable: true
+                    properties:
+                      seconds:
+                        default: 0
+                        description: The length of the waits that have ended.
+                        format: int64
+                        type: integer
+                      since:
+                        description: Since when it is waiting, RFC 3339 UTC. Not set after the wait.
+                        nullable: true
+                        type: string
+                    type: object
                   left:
                     default: 0
                     description: The number of pods still on the node.

@@ -3,9 +3,9 @@
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Action, SourceId, action_of_scope, reboot_command};
 use maint_core::code;
-use maint_core::config::Settings;
+use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
-use maint_core::preview::{ActionChoice, Reboot, Routes};
+use maint_core::preview::{self, ActionChoice, Reboot, Routes};
 use maint_core::run::Preflight;
 use maint_core::setup::doctor::DryRun;
 use maint_core::text::quoted;
@@ -22,7 +22,7 @@ use super::{Exit, Failure};
 pub async fn choose_action(
     session: &Session,
     facts: Option<&Facts>,
-    scope: &str,
+    scope: &Scope,
     named: Option<Action>,
     node: &Node,
     pending: &[Maintenance],
@@ -47,7 +47,13 @@ pub async fn choose_action(
         is_queried: pending.iter().any(|maintenance| is_kured_request(maintenance, node)),
         insists_on_kured: named == Some(Action::Kured),
     };
-    let Routes { usable, mut obstacles } = reboot.routes().map_err(|why| read_error(facts, &why, name, scope))?;
+    let mut routes = reboot.routes().map_err(|why| read_error(facts, &why, name, &scope.name))?;
+    if named.is_none() && reboot.depends_on_pods(&routes) {
+        let with_pods = Box::pin(session.facts_about(name, preview::sources(settings), false)).await;
+        reboot.prefer_staying(&mut routes, &with_pods, scope, session.now());
+    }
+
+    let Routes { usable, mut obstacles } = routes;
     let is_allowed = |action: Action| named.is_none_or(|named| named == action);
     for route in usable.into_iter().filter(|route| is_allowed(route.action)) {
         let rejected = match &route.pod {
@@ -67,7 +73,7 @@ pub async fn choose_action(
     }
     lines.push(format!(
         "hint: maint's privileged pods need the chart's actions.enabled, or deploy/actions; {}",
-        alternatives(name, scope)
+        alternatives(name, &scope.name)
     ));
     Err(Failure::usage(lines.join("\n  ")).into())
 }

@@ -281,12 +281,18 @@ fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -
             for regression in status.flat_map(|status| status.away_from_data().chain(status.regressions.first())) {
                 terminal::stderr(&format!("{}\n", sanitize(&regression.next_step().to_string())))?;
             }
-            return Ok(Exit::Success);
         }
         Phase::Held => terminal::stderr(&held_hints(maintenance, &name))?,
         _ => terminal::stderr(&format!("see: {}\n", command!("maint show {name}")))?,
     }
-    Ok(Exit::NeedsAttention)
+    Ok(exit_of(maintenance))
+}
+
+/// The exit code of a finished or Held run. An application that runs without its data needs the user, although its node is
+/// verified.
+pub fn exit_of(maintenance: &Maintenance) -> Exit {
+    let is_away = maintenance.status.as_ref().is_some_and(|status| status.away_from_data().next().is_some());
+    if maintenance.phase() == Phase::Succeeded && !is_away { Exit::Success } else { Exit::NeedsAttention }
 }
 
 fn held_hints(maintenance: &Maintenance, name: &str) -> String {

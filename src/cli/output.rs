@@ -7,6 +7,7 @@ mod details;
 mod dns;
 mod doctor;
 mod downtime;
+mod faults;
 mod header;
 mod health;
 mod history;

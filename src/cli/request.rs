@@ -6,7 +6,9 @@ use std::io::IsTerminal as _;
 use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
-use maint_core::api::{Action, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, names};
+use maint_core::api::{
+    Action, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, Verdict, names,
+};
 use maint_core::command::Command;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
@@ -104,18 +106,27 @@ impl RequestArgs {
         Ok(())
     }
 
+    /// Takes the start timeout from a request that is blocked for good, so that the leader ends it at once, as it would after
+    /// the timeout. The leader still decides: if nothing blocks by then, the run starts.
+    pub fn skip_futile_wait(&self, spec: &mut MaintenanceSpec, plan: &PlanReport) {
+        if self.wait.is_none() && plan.is_blocked_for_good() {
+            spec.start_timeout_seconds = Some(0);
+        }
+    }
+
     /// Shows what the run would do and asks the user to confirm. With `--dry-run`, returns the exit code instead.
+    /// If the command `watches` the run, it does not wait for what cannot resolve.
     /// Fails if the user declines.
     pub async fn confirm_request(
         &self,
         session: &Session,
         common: &Common,
-        spec: &MaintenanceSpec,
+        (spec, watches): (&mut MaintenanceSpec, bool),
         scope: &Scope,
         action: ActionChoice,
         pending: &[Maintenance],
     ) -> anyhow::Result<Option<Exit>> {
-        let planned = Planned { spec, scope, action, at: None };
+        let planned = Planned { spec, scope, action: action.clone(), at: None };
         let mut report = Box::pin(planned.report(session, &session.settings, self.dry_run)).await;
         if self.dry_run {
             common.print(&report, output::plan)?;
@@ -129,14 +140,28 @@ impl RequestArgs {
         }
 
         report.is_confirmation = true;
+        let timeout = spec.start_timeout_seconds;
+        if watches {
+            self.skip_futile_wait(spec, &report);
+        }
+
         if self.yes {
             // A script may have closed stderr, which must not keep the run from being requested.
             let _ = terminal::stderr(&output::plan_warnings(&report, stderr_style(common)));
             return Ok(None);
         }
         let plan = output::short_plan(&report, stderr_style(common));
+        let plan = plan + &blocked_line(&report, spec.start_timeout_seconds != timeout).unwrap_or_default();
         let prompt = prompt(&session.cluster(), spec, scope, pending, &plan);
         confirm(&prompt, &spec.node_name, "the name does not match the node; no run was requested")?;
+
+        // The user may have removed the cause while the prompt was open, and its repair can take a moment.
+        if spec.start_timeout_seconds != timeout {
+            spec.start_timeout_seconds = timeout;
+            let again =
+                Box::pin(Planned { spec, scope, action, at: None }.report(session, &session.settings, false)).await;
+            self.skip_futile_wait(spec, &again);
+        }
         Ok(None)
     }
 }
@@ -344,6 +369,16 @@ pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<(
     Err(Failure::usage(mismatch).into())
 }
 
+/// The line before the prompt of a request that cannot start now. A long plan hides its first line.
+pub fn blocked_line(plan: &PlanReport, ends_at_once: bool) -> Option<String> {
+    let then = match ends_at_once {
+        true => "Waiting does not help, so the request ends at once unless you fix that first.",
+        false => "The request waits for that to end.",
+    };
+    (plan.verdict != Verdict::Clear)
+        .then(|| format!("\n{} {}\n{then}\n", sanitize(&plan.node), sanitize(&plan.message)))
+}
+
 fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], plan: &str) -> String {
     let strategy = spec.strategy.clone().unwrap_or(scope.strategy.into());
     let reboot_note = match (scope.name.as_str(), scope.reboots) {
@@ -358,7 +393,7 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maint
         format!("strategy  {strategy}"),
         format!("action    {}", spec.action),
     ];
-    if let Some(seconds) = spec.start_timeout_seconds {
+    if let Some(seconds) = spec.start_timeout_seconds.filter(|seconds| *seconds > 0) {
         lines.push(format!("timeout   waits up to {} for the gates", duration(seconds)));
     }
     for gate_override in &spec.overrides {

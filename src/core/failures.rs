@@ -5,6 +5,7 @@
 //! decides nothing about a run: the gates have their own rules.
 
 pub(crate) mod blockers;
+mod kernel;
 mod machines;
 mod records;
 #[cfg(test)]

@@ -58,6 +58,7 @@ pub use support::batch::BatchEvaluation;
 pub use support::batch::replace_node_name;
 pub(crate) use support::dns::READS as DNS_READS;
 pub(crate) use support::dns::outdated_endpoint as outdated_dns_endpoint;
+pub(crate) use support::dns::replicas as dns_replicas;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::drain_input;

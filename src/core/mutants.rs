@@ -123,6 +123,8 @@ mutants! {
     MovesHostData, "moves-host-data", "every pod is drained as if its rule accepted the move";
     StaysPastBudget, "stays-past-budget", "no budget applies to a pod that stays for the reboot";
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
+    TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
+    KeepsPinnedPodsWaiting, "keeps-pinned-pods-waiting", "an application that only its node admits waits for the matrix";
     ReleasesAnyApplication, "releases-any-application", "after a day, reboots continue although one may have broken an application";
     AcceptsAnyObject, "accepts-any-object", "an acceptance also covers objects that it does not name";
     TrustsOneReady, "trusts-one-ready", "a pod counts as recovered whenever it is Ready between two crashes";

@@ -39,7 +39,9 @@ use crate::command::Command;
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
-use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenishment_ends, spec_of};
+use crate::gates::{
+    Draft, GATES, GateInput, GateSpec, NO_NODE, Problem, custom, dns_replicas, replenishment_ends, spec_of,
+};
 
 pub(crate) use broken::broken_workloads;
 pub(crate) use checks::SHOWN;
@@ -275,6 +277,8 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let request = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
     // The list of expected API servers also depends on the ConfigMaps.
     let of_gates = request.flat_map(|gate| gate.reads_at(Moment::Settle)).chain([SourceId::ConfigMaps]);
+    // These show how many DNS replicas the cluster wants.
+    let of_gates = of_gates.chain([SourceId::Deployments, SourceId::HorizontalPodAutoscalers]);
     let of_gates = of_gates.chain(custom_gates(settings).map(|_| SourceId::CustomAtSettle));
     of_gates.chain(EXTRA_CHECKS.iter().flat_map(|check| check.reads.iter().copied())).collect()
 }
@@ -285,6 +289,7 @@ pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     let scope = power_off();
     let input = gate_input(request, &settings, &scope);
     let mut lines: Vec<CheckEntry> = gates().filter_map(|gate| gate_result(gate, request, &input)).collect();
+    warn_of_single_dns_replica(&mut lines, request);
     lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::evaluate_gate(gate, &input))));
     lines.extend(EXTRA_CHECKS.iter().map(|check| extra_check_result(check, request, &input)));
     // The stopped applications and databases would fail the other checks.
@@ -348,12 +353,36 @@ fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
     if !settings.alerts.moments.contains(&Moment::Settle) {
         settings.gates.insert(GateId::Alerts, crate::api::Policy::Off);
     }
+    // A cluster that wants one DNS replica is healthy with one. Only a reboot needs the second.
+    if dns_replicas::single_by_design(request.facts).is_some() {
+        let dns = &mut settings.coredns;
+        (dns.min_replicas, dns.min_nodes) = (dns.min_replicas.min(1), dns.min_nodes.min(1));
+    }
     if !request.nodes.is_empty() {
         let names = request.facts.nodes.valid().map(|node| &node.metadata.name);
         let others = names.filter(|name| !request.nodes.contains(name)).cloned();
         settings.limits.ignore_nodes.extend(others.collect::<Vec<_>>());
     }
     settings
+}
+
+/// Turns the pass of a cluster with one DNS replica into a warning, if the settings require more for a reboot.
+fn warn_of_single_dns_replica(lines: &mut [CheckEntry], request: &PostCheckInput<'_>) {
+    let wanted = request.settings.coredns.min_replicas;
+    let Some(dns) = dns_replicas::single_by_design(request.facts).filter(|_| wanted > 1) else { return };
+    let id = GateId::CorednsReplicas.as_str();
+    let Some(passed) = lines.iter_mut().find(|line| line.id == id && line.status == Status::Pass) else { return };
+
+    let scope = power_off();
+    let input = gate_input(request, request.settings, &scope);
+    let mut draft = Draft::new(GateId::CorednsReplicas, &input);
+
+    let object = format!("Deployment {}", dns.metadata.full_name());
+    let message = format!("DNS works, but {object} has only one replica; maint reboots a node only with {wanted}");
+    let evidence = Evidence::new(object, "spec.replicas", "1", format!(">= {wanted}"));
+    let problem = Problem::warn(Reason::CoreDNSReplicasInsufficient, message, evidence);
+    draft.push(problem.lasting().needs("another replica, or `min_replicas = 1` and `min_nodes = 1` under [coredns]"));
+    *passed = line(id, draft.finish(""));
 }
 
 fn worst(lines: &[CheckEntry]) -> Verdict {

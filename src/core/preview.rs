@@ -376,6 +376,7 @@ fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&
     if input.manual
         && let Ok(mut routes) = reboot.routes()
     {
+        reboot.prefer_staying(&mut routes, facts, scope, input.now);
         routes.obstacles.dedup_by(|next, first| next.1 == first.1);
         let obstacles: Vec<String> = routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")).collect();
         return match routes.usable.first() {

@@ -9,6 +9,7 @@ pub mod findings;
 mod follow;
 pub mod kured;
 pub mod metrics;
+pub mod obstacles;
 pub mod silences;
 #[cfg(test)]
 mod testing;

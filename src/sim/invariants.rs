@@ -21,6 +21,7 @@ mod leadership;
 mod nodes;
 mod outage;
 mod permissions;
+mod pinned;
 mod pods;
 mod power;
 pub(crate) mod recovery;
@@ -430,6 +431,10 @@ pub const INVARIANTS: &[Invariant] = &[
         "a boot in which a DaemonSet crashes is verified only if a user has accepted that DaemonSet", acceptances::acceptance_is_narrow),
     always("S59", "chat-is-true",
         "an alert fits a phone, calls no working node down, and no message says that all is well during a halt or beside a dead node", chat::chat_is_true),
+    always("S60", "pinned-apps-return",
+        "a node is uncordoned before its verification only for a pod that waits, and a broken path alone keeps no such pod down", pinned::pinned_apps_return),
+    always("S61", "crash-precedes-no-reboot",
+        "no node boots a kernel on which the replacement of its own pod has crashed", kernels::crash_precedes_no_reboot),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -538,6 +543,8 @@ mod tests {
         ("staying-within-budget", staying::tests::STAYING_WITHIN_BUDGET),
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
+        ("crash-precedes-no-reboot", kernels::tests::CRASH_PRECEDES_NO_REBOOT),
+        ("pinned-apps-return", pinned::tests::PINNED_APPS_RETURN),
         ("chat-is-true", chat::tests::CHAT_IS_TRUE),
         ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
@@ -583,6 +590,7 @@ mod tests {
             history.act("n1", "boot-n1");
             history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
             history.record("n1", |status| status["phase"] = json!("Verifying"));
+            history.record("n1", |status| status["phase"] = json!("Uncordoning"));
             history.uncordon("n1");
             history.mark_verified("n1", "second");
             history.record("n1", |status| status["phase"] = json!("Succeeded"));

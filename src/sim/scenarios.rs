@@ -18,6 +18,8 @@ pub mod kured;
 pub mod one_server;
 pub(crate) mod operator;
 mod people;
+#[cfg(test)]
+pub(crate) mod pinned;
 pub mod query_service;
 mod recoveries;
 mod replica;

@@ -87,7 +87,7 @@ fn init_prints_values_and_the_remaining_steps() {
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
     let values: Value = serde_saphyr::from_str(document["values"].as_str().expect("text")).expect("YAML");
     assert_eq!(values["configToml"], document["config"], "{run}");
-    assert_eq!(document["steps"][2]["lines"], json!(["maint reboot NODE"]), "{run}");
+    assert_eq!(document["steps"][3]["lines"], json!(["maint reboot NODE"]), "{run}");
     // What a failed build leaves in the README's variable.
     let run = maint(&["init", "--values", "--image", "", "--from", DUMP]);
     assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");

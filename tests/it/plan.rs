@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::{DUMP, assert_run, copied_dump, folder, maint};
 
@@ -194,6 +194,57 @@ fn a_drain_that_a_budget_currently_blocks() {
         "currentHealthy: 2\n    desiredHealthy: 2\n    disruptionsAllowed: 0\n    expectedPods: 3",
     );
     assert_run!("plan_held_now", maint(&["plan", "worker2", "--from", &path]).without(&path));
+}
+
+/// A copy of the dump with the database `shop/db`, which has an instance on each node and its primary on the first.
+fn dump_with_database(nodes: &[&str]) -> (tempfile::TempDir, String) {
+    let ready = json!([{"type": "Ready", "status": "True"}]);
+    let cluster = json!({"apiVersion": "postgresql.cnpg.io/v1", "kind": "ClusterList", "items": [{
+        "metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": nodes.len()},
+        "status": {"phase": "Cluster in healthy state", "readyInstances": nodes.len(), "currentPrimary": "db-1",
+            "targetPrimary": "db-1", "conditions": ready}}]});
+    let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+        "metadata": {"name": "db-primary", "namespace": "shop", "generation": 1},
+        "spec": {"minAvailable": 1,
+            "selector": {"matchLabels": {"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}}},
+        "status": {"observedGeneration": 1, "disruptionsAllowed": 0, "currentHealthy": 1, "desiredHealthy": 1,
+            "expectedPods": 1}});
+
+    let mut documents = vec![cluster.to_string(), budget.to_string()];
+    for (index, node) in nodes.iter().enumerate() {
+        let (name, role) = (format!("db-{}", index + 1), if index == 0 { "primary" } else { "replica" });
+        let labels = json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": role, "cnpg.io/podRole": "instance"});
+        let owner = json!({"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "name": "db", "controller": true});
+        let pod = json!({"apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": name, "namespace": "shop", "uid": name, "labels": labels, "ownerReferences": [owner]},
+            "spec": {"nodeName": node, "restartPolicy": "Always", "containers": [{"name": "postgres"}]},
+            "status": {"phase": "Running", "conditions": ready}});
+        documents.push(pod.to_string());
+    }
+
+    let (folder, path) = copied_dump();
+    fs::write(path.join("database.yaml"), format!("---\n{}\n", documents.join("\n---\n"))).expect("written");
+    (folder, path.display().to_string())
+}
+
+#[test]
+fn the_budget_of_a_primary_is_left_to_verbose_if_the_plan_explains_it() {
+    const BUDGET: &str = "budget shop/db-primary (now)";
+    let rows: [(&[&str], &str, &str, bool); 3] = [
+        (&["worker2", "worker3"], "", "refuses writes during a switchover: shop/db", false),
+        (&["worker2"], "", "cannot leave worker2: it has one instance", false),
+        (&["worker2"], "[gates]\ndatabases = 'off'\n", "a switchover needs another instance", true),
+    ];
+    for (nodes, config, explanation, is_shown) in rows {
+        let ((_dump, dump), (_folder, path)) = (dump_with_database(nodes), folder(&[("maint.toml", config)]));
+        let config = format!("{path}/maint.toml");
+        let arguments = ["plan", "worker2", "--manual", "--from", dump.as_str(), "--config", config.as_str()];
+
+        let short = maint(&arguments);
+        assert!(short.stdout.contains(explanation) && short.stdout.contains(BUDGET) == is_shown, "{short}");
+        let verbose = maint(&[&arguments[..], &["-v"]].concat());
+        assert!(verbose.stdout.contains(BUDGET), "{verbose}");
+    }
 }
 
 #[test]

@@ -59,7 +59,7 @@ impl Init {
         let installed = init::installed(&input, installation.published.as_ref().map(|published| &published.settings));
         let chart = CHART.filter(|chart| !chart.is_empty());
 
-        let values = if self.values {
+        let mut values = if self.values {
             let prometheuses = Box::pin(self.input.list_all(common, *now)).await?;
             let image = self.image.as_ref();
             Some(init::values(&ValuesInput { init: input, image, prometheuses: &prometheuses, installed, chart }))
@@ -73,8 +73,12 @@ impl Init {
 
         let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, settings)).await?;
         let unpinned_warning = describe_unpinned(&review);
-        let Review { mut obstacles, mut lasting_effects, unpinned, .. } = review;
+        let Review { mut obstacles, mut lasting_effects, unpinned, risks, .. } = review;
+        lasting_effects.extend(risks);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
+        if let Some(values) = &mut values {
+            values.require_repair_of(&obstacles);
+        }
         let look_alikes = trust::look_alikes(&gathered.facts);
 
         match common.output {
@@ -175,8 +179,9 @@ fn describe_unpinned(review: &Review) -> String {
         return String::new();
     }
 
-    let mut text = "\nwarning: these pods stay for a reboot, but Kubernetes moves them away from their host paths if \
-                    the node is away for long:\n"
+    let mut text = "\nwarning: nothing ties these pods to their nodes, so a drain or a long absence of the node can move them \
+                    away from what they have there. A pinned pod that is evicted also gets its grace period, which one that \
+                    stays for the reboot may not:\n"
         .to_owned();
     for line in review.unpinned_lines(!terminal::is_verbose()) {
         let _ = writeln!(text, "    {}", sanitize(&line));

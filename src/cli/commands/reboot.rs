@@ -46,7 +46,7 @@ pub struct Reboot {
     #[command(flatten)]
     request: RequestArgs,
     /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: the
-    /// first of kured and pod that can succeed]
+    /// first of kured and pod that can succeed, or pod if kured's drain would harm an application]
     #[arg(long, value_name = "NAME")]
     action: Option<Action>,
     /// Kind of maintenance; must be a scope that reboots
@@ -106,10 +106,11 @@ impl Reboot {
             return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
         }
         let (node, pending) = load_target(session, &spec.node_name).await?;
-        let action = Box::pin(choose_action(session, None, &scope.name, self.action, &node, &pending)).await?;
+        let action = Box::pin(choose_action(session, None, scope, self.action, &node, &pending)).await?;
         spec.action = action.action.map(Into::into).unwrap_or_default();
         if let Some(exit) =
-            Box::pin(self.request.confirm_request(session, common, &spec, scope, action, &pending)).await?
+            Box::pin(self.request.confirm_request(session, common, (&mut spec, !self.detach), scope, action, &pending))
+                .await?
         {
             return Ok(exit);
         }

@@ -80,7 +80,7 @@ impl Run {
         let action =
             ActionChoice { action: Some(Action::External), reason: "your command runs on this machine".into() };
         if let Some(exit) =
-            Box::pin(self.request.confirm_request(session, common, &spec, scope, action, &pending)).await?
+            Box::pin(self.request.confirm_request(session, common, (&mut spec, true), scope, action, &pending)).await?
         {
             return Ok(exit);
         }

@@ -1,7 +1,6 @@
 //! The short form of findings, for a terminal without `-v`: blockers first, and warnings without their evidence.
 //! No message is cut, because its end has the remedy and names the gate's other reasons.
 
-use std::cmp::Reverse;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
@@ -13,25 +12,6 @@ use super::check::SkippedSource;
 use super::closed_window;
 use super::text::{EVIDENCE_LINES, format_age, push};
 use crate::cli::terminal::Style;
-
-/// Prints findings that do not pass, worst first.
-pub(super) fn push_findings<'a>(
-    text: &mut String,
-    findings: impl IntoIterator<Item = &'a FindingReport>,
-    style: Style,
-    now: Timestamp,
-) {
-    let mut findings: Vec<&FindingReport> = distinct(findings);
-    findings.sort_by_key(|finding| (closed_window::opens_at(finding).is_some(), Reverse(finding.status)));
-    for finding in findings {
-        push_finding(text, finding, style, now);
-        // The finding's message only counts these, and one can be about data.
-        for effect in &finding.other_effects {
-            let line = sanitize(&format!("{}: {}", effect.reason, effect.message));
-            push(text, &format!("  {} {line}", style.mark(Status::Warn)));
-        }
-    }
-}
 
 /// Leaves out the findings that would read like an earlier one, as when several gates cannot read one source.
 pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a FindingReport>) -> Vec<&'a FindingReport> {

@@ -7,8 +7,8 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{
-    Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict,
-    check_command, names,
+    Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status, Strategy, Trigger,
+    Verdict, check_command, names,
 };
 use maint_core::command::Command;
 use maint_core::config::Mode;
@@ -133,6 +133,14 @@ pub struct PlanReport {
     /// The verdict as the text shows it.
     #[serde(skip)]
     headline: (Status, String),
+}
+
+impl PlanReport {
+    /// Whether a gate blocks for a cause that waiting does not end.
+    pub fn is_blocked_for_good(&self) -> bool {
+        let is_lasting = |part: &FindingPart| part.status == Status::Block && part.outlook.heals == SelfResolving::No;
+        self.gates.stopping.iter().any(|finding| !finding.problems(is_lasting).is_empty())
+    }
 }
 
 /// Summary of the gate results.

@@ -11,7 +11,7 @@ use maint_core::text::{count, duration, list, sanitize};
 
 use super::check::{CheckReport, NodeReport, SkippedSource};
 use super::tally::Tally;
-use super::{brief, closed_window};
+use super::{brief, closed_window, faults};
 use crate::cli::terminal;
 use crate::cli::terminal::{Style, local_time};
 
@@ -27,8 +27,9 @@ pub fn check(report: &CheckReport, style: Style) -> String {
 
 fn render(report: &CheckReport, style: Style, fold: bool) -> String {
     let mut text = String::new();
-    let view = CheckRenderer { report, style, fold };
+    let view = CheckRenderer { report, style };
     match report.nodes.as_slice() {
+        nodes if fold => view.short(&mut text, nodes),
         [node] => view.single_node(&mut text, node),
         nodes => view.multiple_nodes(&mut text, nodes),
     }
@@ -63,19 +64,29 @@ pub fn format_ago(at: Timestamp, now: Timestamp) -> String {
 struct CheckRenderer<'a> {
     report: &'a CheckReport,
     style: Style,
-    /// Whether findings have their short form, and the gates that pass are counted instead of listed.
-    fold: bool,
 }
 
 impl CheckRenderer<'_> {
+    /// Tells each fault once, and counts the gates that pass on all nodes.
+    fn short(&self, text: &mut String, nodes: &[NodeReport]) {
+        push(text, &if let [node] = nodes { self.headline(node) } else { self.summary(nodes) });
+        self.context(text);
+        push(text, "");
+        faults::push_faults(text, nodes, self.style, self.report.now);
+
+        // All nodes have the same gates, in the same order.
+        let of_gate = |index| nodes.iter().filter_map(move |node: &NodeReport| node.findings.get(index));
+        let gates = 0..nodes.first().map_or(0, |node| node.findings.len());
+        let passing = gates.filter(|index| of_gate(*index).all(is_passing));
+        let statuses = passing.filter_map(|index| of_gate(index).map(|finding| finding.status).max());
+        push_folded(text, statuses, "gate", self.style);
+    }
+
     fn single_node(&self, text: &mut String, node: &NodeReport) {
         push(text, &self.headline(node));
         self.context(text);
         push(text, "");
-        let (folded, listed): (Vec<_>, Vec<_>) =
-            node.findings.iter().partition(|finding| self.fold && is_passing(finding));
-        self.findings(text, listed.into_iter());
-        push_folded(text, folded.iter().map(|finding| finding.status), "gate", self.style);
+        self.findings(text, node.findings.iter());
     }
 
     fn multiple_nodes(&self, text: &mut String, nodes: &[NodeReport]) {
@@ -93,16 +104,11 @@ impl CheckRenderer<'_> {
         push(text, "");
         push(text, "all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
-        let (mut folded, mut short) = (Vec::new(), Vec::new());
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of =
                 |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_passing(finding));
             let shared = common.iter().find(|finding| finding.id == *gate);
-            if self.fold && nodes.iter().all(|node| of(&node)) {
-                folded.push(shared.map_or(Status::Pass, |shared| shared.status));
-            } else if let Some(shared) = shared.filter(|_| self.fold) {
-                short.push(*shared);
-            } else if let Some(shared) = shared {
+            if let Some(shared) = shared {
                 push_finding(text, shared, self.style, self.report.now);
             } else if nodes.iter().all(|node| of(&node)) {
                 // The gate passes everywhere, but with different messages. The JSON and the single-node output show
@@ -111,8 +117,6 @@ impl CheckRenderer<'_> {
                 push(text, &format!("  {mark} {gate:width$}  passes on every node"));
             }
         }
-        self.findings(text, short.into_iter());
-        push_folded(text, folded.into_iter(), "gate", self.style);
     }
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
@@ -166,9 +170,6 @@ impl CheckRenderer<'_> {
     }
 
     fn findings<'f>(&self, text: &mut String, findings: impl Iterator<Item = &'f FindingReport>) {
-        if self.fold {
-            return brief::push_findings(text, findings, self.style, self.report.now);
-        }
         for finding in findings {
             push_finding(text, finding, self.style, self.report.now);
         }
@@ -384,17 +385,18 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     }
 
     #[test]
-    fn the_short_form_has_blockers_first_and_no_evidence_of_warnings() {
+    fn the_short_form_has_blockers_first_and_no_evidence() {
         let warning = finding(GateId::Control, Status::Warn, Reason::PostCheckMissing, &"word ".repeat(100));
         let text = render(&report(vec![("a", vec![warning, blocked()])]), Style::PLAIN, true);
         let text = plain(&text);
         let lines: Vec<&str> = text.lines().skip(3).collect();
         let blocker = [
-            "  × LonghornVolumeRebuilding: volume v rebuilds; for 7m12s (01:23:45Z)",
-            "    Node a: status.x is 1, expected 2",
-            "    maint explain LonghornVolumeRebuilding",
+            "  × LonghornVolumeRebuilding, for 7m12s (01:23:45Z), resolves by itself",
+            "    volume v rebuilds",
+            "    needs the rebuild to finish",
         ];
-        assert_eq!((&lines[..3], lines.len()), (&blocker[..], 4), "{text}");
+        assert_eq!(lines[..3], blocker, "{text}");
+        assert_eq!(lines[4..], ["  runbook: maint explain LonghornVolumeRebuilding"], "{text}");
         assert_eq!(lines[3], format!("  ‼ PostCheckMissing: {}", "word ".repeat(100).trim_end()));
     }
 

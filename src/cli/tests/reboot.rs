@@ -35,6 +35,9 @@ async fn chooses_an_action_that_can_succeed() {
         ("the sentinel is not on the host", healthy().gated_kured(&["--reboot-sentinel=/f"]), None, &both, "pod"),
         ("kured's annotation may be stale", healthy().gated_kured(&[]).annotated(), None, POD, "pod"),
         ("the dry run fails", healthy().gated_kured(&[]).fault("GET /pods", Refuse(500)), None, &both, "kured"),
+        ("kured would move a pod from its data", healthy().gated_kured(&[]).with_host_data(), None, &both, "pod"),
+        ("the same, pod is not enabled", healthy().gated_kured(&[]).with_host_data(), None, IMAGE, "kured"),
+        ("the same, --action kured", healthy().gated_kured(&[]).with_host_data(), Some("kured"), &both, "kured"),
         ("no kured, pod is enabled", healthy(), None, POD, "pod"),
         ("--action pod", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
         ("--action external", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
@@ -58,6 +61,34 @@ async fn chooses_an_action_that_can_succeed() {
     for (row, cluster, action, settings, expected) in rows {
         assert_eq!(reboot(&cluster, action, settings).await, (Exit::Success, String::new()), "{row}");
         assert_eq!(cluster.created(&[])["spec"]["action"], expected, "{row}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reboot_that_kured_has_requested_stays_with_kured() {
+    let cluster = healthy().gated_kured(&[]).with_host_data().kured_request("by-kured", BY_KURED);
+    reboot(&cluster, None, &format!("{IMAGE}{POD}")).await;
+    assert_eq!(cluster.created(&["by-kured"])["spec"]["action"], "kured");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_application_away_from_its_data_needs_attention() {
+    let mut ended = status("Succeeded", "Proven");
+    ended["unrecovered"] = json!([{"gate": "workloads", "reason": "PodAwayFromData", "object": "Deployment default/notes",
+        "message": "it runs on worker1", "needs": "its return"}]);
+    let cluster = Cluster::new().leader(steps(vec![ended]));
+    assert_eq!(reboot(&cluster, None, POD).await.0, Exit::NeedsAttention);
+}
+
+#[tokio::test(start_paused = true)]
+async fn waits_for_a_lasting_block_only_if_asked_to() {
+    let rows: [(bool, &[&str], i64); 4] =
+        [(false, &[], 600), (true, &[], 0), (true, &["--wait", "5m"], 300), (true, &["--detach"], 600)];
+    for (is_blocked, flags, expected) in rows {
+        let cluster = if is_blocked { healthy().with_bare_pod() } else { healthy() };
+        let arguments = [&["reboot", "worker2", "--yes", "--as", "anna"], flags].concat();
+        run_in(&cluster, &arguments, Interrupts::none(), Settings::parse(POD, "f").expect("settings")).await;
+        assert_eq!(cluster.created(&[])["spec"]["startTimeoutSeconds"], expected, "{is_blocked} {flags:?}");
     }
 }
 

@@ -334,12 +334,12 @@ macro_rules! reason_table {
         /// A pod can move to another node without the data in its host path.
         HostPathDataLeftBehind: Target, No, Exemptible, [OutlastsRun],
             "a node selector for its node, or a volume that follows the pod";
-        /// A pod can move to another node without its serial or USB device.
+        /// A pod can move to another node without a device of its own node.
         HostDeviceLeftBehind: Target, No, Exemptible, [OutlastsRun], "a node selector for its node";
         /// A pod shares a claim with another pod, although only one node or pod can use it.
         ClaimShared: Target, No, Exemptible, [OutlastsRun],
             "a pod affinity between the pods, or a ReadWriteMany claim";
-        /// An eviction erases the only storage of a StatefulSet.
+        /// An eviction erases the only storage of a single replica.
         EmptyDirDataLost: Target, No, Exemptible, [OutlastsRun], "a PersistentVolumeClaim for the data";
         /// A single replica that serves at its node's address moves to another node.
         PodAddressChanges: Target, No, Exemptible, [OutlastsRun],

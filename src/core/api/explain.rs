@@ -243,6 +243,7 @@ fn failure(outcome: Option<Outcome>, finding: Option<&Explanation>) -> &str {
         (Some(Outcome::HandoverTimeout), _) => "the hand-over timed out",
         (Some(Outcome::WindowClosed), _) => "the window closed",
         (Some(Outcome::StartTimeout), _) => "it could not start in time",
+        (Some(Outcome::ReplacementCrashed), _) => "an application crashes on the new kernel",
         (Some(Outcome::KuredDrainFailed), _) => "kured's drain failed",
         (Some(Outcome::ActionNotStarted), _) => "the action did not start",
         (Some(Outcome::ActionFailed | Outcome::NodeDidNotReboot), _) => "the action failed",

@@ -104,7 +104,7 @@ names! {
         Cordoned = "cordoned",
         /// Immediately before the irreversible action, using fresh reads.
         Handover = "handover",
-        /// After the node returns, while it is still cordoned.
+        /// After the node returns, until it is verified.
         Verify = "verify",
         /// After the uncordon, until the cluster is healthy again.
         Settle = "settle",

@@ -349,6 +349,10 @@ impl Subject<'_> {
                 }
             }
             Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
+            Ok(outcome @ Outcome::ReplacementCrashed) => NextStep::required(
+                "Bring the application back, and keep the kernel from it; see",
+                Command::explain(outcome),
+            ),
             Ok(Outcome::KuredDrainFailed) => retry("Fix the error in kured's log"),
             Ok(Outcome::ActionFailed | Outcome::NodeDidNotReboot) => retry("Fix the reboot command"),
             // A run with one of these outcomes is Held.

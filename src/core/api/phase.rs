@@ -15,7 +15,7 @@ names! {
         Acting = "Acting",
         /// Committed: the node is going down and coming back.
         Returning = "Returning",
-        /// Verifying the node while it is still cordoned.
+        /// Verifying the node. It stays cordoned, unless a workload that is down can run nowhere else.
         Verifying = "Verifying",
         /// The cordon is being removed.
         Uncordoning = "Uncordoning",
@@ -100,6 +100,8 @@ names! {
         WishWithdrawn = "WishWithdrawn",
         /// The Maintenance was deleted.
         RecordDeleted = "RecordDeleted",
+        /// The replacement of an evicted pod kept crashing on a node with another kernel.
+        ReplacementCrashed = "ReplacementCrashed",
         /// kured released its lock without rebooting, because its drain failed.
         KuredDrainFailed = "KuredDrainFailed",
         /// The action could not be started.

@@ -47,7 +47,7 @@ pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use downtime::{DowntimeStatus, WorkloadDowntime};
-pub use drain::{DrainStatus, PodWait, RemainingPod, SurgeStatus};
+pub use drain::{DrainStatus, KernelWait, PodWait, RemainingPod, SurgeStatus};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use host::{HostFile, HostReport, HostStatus};
@@ -295,7 +295,7 @@ pub struct MaintenanceStatus {
     /// When maint observed that the node had returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned_at: Option<Time>,
-    /// When maint observed, after the commit or a hold, that its cordon was removed or had never been set.
+    /// When maint removed its cordon early, or observed after the commit or a hold that it was removed or had never been set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cordon_off_at: Option<Time>,
     /// The user who accepted the current boot without verification (`resume --accept`), if any.

@@ -18,7 +18,8 @@ pub struct RunSettings {
     pub verify_timeout_seconds: i64,
     /// Time allowed without progress after the uncordon. After that, the run is held.
     pub settle_timeout_seconds: i64,
-    /// Consecutive sweeps that must pass before the uncordon. k3s tunnels can flap after a boot.
+    /// Consecutive sweeps that must pass before a node counts as verified. k3s tunnels can flap after a boot. The uncordon
+    /// waits for them too, unless a workload is down that can run only on that node.
     pub sweeps: i64,
     /// Minimum interval between sweeps that are counted.
     pub sweep_interval_seconds: i64,

@@ -12,8 +12,8 @@ use crate::config::Then;
 use crate::facts::{Facts, Pod, components};
 use crate::text::list;
 
-/// Words in the name of a volume that show scratch space.
-const SCRATCH_WORDS: [&str; 10] = ["tmp", "temp", "cache", "scratch", "run", "socket", "log", "logs", "shm", "certs"];
+/// The namespace of Flux's controllers, whose volumes are caches.
+const FLUX_NAMESPACE: &str = "flux-system";
 /// A pod that listens on one of these ports of its node is an entry to the cluster, such as an ingress controller.
 const WEB_PORTS: [i64; 2] = [80, 443];
 
@@ -89,7 +89,9 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
         losses.push(Loss::Dependencies(dependencies));
     }
 
-    losses.extend(of_state(pod, view.facts));
+    // A Deployment's state counts only if its eviction would save no downtime. Most such volumes hold nothing of value.
+    let of_deployment = || (is_single && !can_move).then(|| of_application_state(view, pod)).flatten();
+    losses.extend(of_state(pod, view.facts).or_else(of_deployment));
 
     if is_single && can_move {
         losses.extend(node_address(view, pod).map(Loss::Address));
@@ -97,16 +99,25 @@ pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
     losses
 }
 
-/// The loss of the volumes that hold the only copy of an application's state.
+/// The loss of the volumes that hold the only copy of a StatefulSet's state.
 pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
     // The hand-over reads no StatefulSets.
     let sets = &facts.stateful_sets;
-    if !keeps_state(pod) || !sets.controlling(pod).map_or(sets.known().is_none(), |set| set.replicas == 1) {
-        return None;
-    }
+    let is_single = || sets.controlling(pod).map_or(sets.known().is_none(), |set| set.replicas == 1);
+    of_own_volumes(pod).filter(|_| keeps_state(pod) && is_single())
+}
 
-    let volumes: Vec<String> = lost_volumes(pod).into_iter().map(str::to_owned).collect();
-    volumes.iter().any(|name| !SCRATCH_WORDS.contains(&name.as_str())).then_some(Loss::State(volumes))
+/// The same for the pod of a Deployment. The cluster's own components rebuild their state from the API.
+pub(super) fn of_application_state(view: &DrainView<'_>, pod: &Pod) -> Option<Loss> {
+    let is_component =
+        || components::is_infrastructure(pod, view.facts, view.settings) || pod.metadata.namespace == FLUX_NAMESPACE;
+    of_own_volumes(pod).filter(|_| pod.is_controlled_by("ReplicaSet") && !is_component())
+}
+
+/// The loss of the volumes that are deleted with the pod, if it has no other storage and they are not scratch space.
+pub(super) fn of_own_volumes(pod: &Pod) -> Option<Loss> {
+    let volumes: Vec<String> = lost_state(pod).into_iter().map(str::to_owned).collect();
+    (has_no_lasting_storage(pod) && !volumes.is_empty()).then_some(Loss::State(volumes))
 }
 
 fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
@@ -126,18 +137,14 @@ fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
     Some(NodeAddress::Service(service.metadata.name.clone()))
 }
 
-/// Whether the name of a volume shows that its content need not last.
-pub fn is_scratch(volume: &str) -> bool {
-    volume.split(['-', '_']).any(|word| SCRATCH_WORDS.contains(&word))
-}
-
 /// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
 pub fn keeps_state(pod: &Pod) -> bool {
+    pod.is_controlled_by("StatefulSet") && has_no_lasting_storage(pod)
+}
+
+fn has_no_lasting_storage(pod: &Pod) -> bool {
     let has_claim = pod.placement.lasting_claims().next().is_some();
-    pod.is_controlled_by("StatefulSet")
-        && !has_claim
-        && pod.volume_servers.is_empty()
-        && pod.node_content.data_paths.is_empty()
+    !has_claim && pod.volume_servers.is_empty() && pod.node_content.data_paths.is_empty()
 }
 
 /// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
@@ -151,12 +158,17 @@ pub fn lost_volumes(pod: &Pod) -> Vec<&str> {
     directories.map(|one| &one.name).chain(pod.placement.ephemeral_volumes()).map(String::as_str).collect()
 }
 
+/// Those of them that are not scratch space.
+pub fn lost_state(pod: &Pod) -> Vec<&str> {
+    lost_volumes(pod).into_iter().filter(|name| !pod.placement.is_scratch(name)).collect()
+}
+
 /// What a pod has on its node, and its replacement would lack on another. The scheduler considers none of it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeDependencies {
     /// The host paths in which it has data.
     pub data_paths: Vec<String>,
-    /// The paths of its serial and USB devices.
+    /// The paths of the devices that not every node has.
     pub devices: Vec<String>,
     /// The images that no node pulls.
     pub images: Vec<String>,

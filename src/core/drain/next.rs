@@ -58,12 +58,24 @@ pub struct DrainStep {
 impl DrainStep {
     /// The same step for a drain that ends without sending its evictions.
     #[must_use]
-    pub fn unsent(mut self) -> Self {
+    pub fn unsent(self) -> Self {
+        self.postponed(&WaitReason::Queued)
+    }
+
+    /// The same step without its evictions, whose pods wait for this reason instead.
+    #[must_use]
+    pub fn postponed(mut self, why: &WaitReason) -> Self {
         self.send.clear();
         for pod in self.waiting.iter_mut().filter(|pod| pod.why == WaitReason::Evicting) {
-            pod.why = WaitReason::Queued;
+            pod.why = why.clone();
         }
         self
+    }
+
+    /// Whether the pods that can move have left: the node is drained, or the step evicts a pod of a late wave.
+    pub fn follows_moves(&self, view: &DrainView<'_>) -> bool {
+        let is_sent = |entry: &PodEntry<'_>| self.send.iter().any(|eviction| eviction.uid == uid(entry));
+        self.waiting.is_empty() || view.to_evict().any(|entry| entry.position().is_late() && is_sent(entry))
     }
 }
 

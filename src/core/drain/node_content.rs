@@ -2,6 +2,7 @@
 //! after the uncordon.
 
 use super::destination::{Destination, destinations};
+use super::guard::is_same_workload;
 use super::loss::is_protected;
 use super::obstacle::Obstacle;
 use super::view::{DrainView, PodEntry};
@@ -16,6 +17,19 @@ pub(super) fn other_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> imp
     let nodes = view.facts.nodes.valid().take_while(move |_| moves);
     destinations(view, entry, nodes)
         .filter(move |node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0))
+        .filter(move |node| !has_excluding_sibling(view, pod, node))
+}
+
+/// Whether the pod's required anti-affinity keeps it off the node, because another replica runs there. If runs can overlap,
+/// that replica may leave too.
+fn has_excluding_sibling(view: &DrainView<'_>, pod: &Pod, node: &Node) -> bool {
+    let excludes = |other: &Pod| {
+        other.node_name.as_ref() == Some(&node.metadata.name)
+            && other.is_live()
+            && is_same_workload(pod, other)
+            && pod.placement.avoids(&other.metadata.labels)
+    };
+    pod.placement.has_anti_affinity() && !view.settings.is_parallel() && view.facts.other_pods.valid().any(excludes)
 }
 
 /// The node selector that keeps a pod on this node.
@@ -101,7 +115,7 @@ pub(crate) fn claimed_data_paths<'a>(pod: &'a Pod, facts: &'a Facts) -> impl Ite
     })
 }
 
-/// The paths of the pod's serial and USB devices. One that runs to completion has none either.
+/// The paths of the pod's devices that not every node has. One that runs to completion has none either.
 pub(crate) fn device_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     let claimed = facts
         .volumes_of(pod)

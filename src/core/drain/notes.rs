@@ -10,8 +10,10 @@ use serde::Serialize;
 
 use super::classify::{Disposition, StayReason, describe_losses};
 use super::database::commits_wait_until;
+use super::descheduler::{DESCHEDULER_RISK, has_descheduler};
 use super::destination::Destination;
-use super::loss::{is_scratch, lost_volumes};
+use super::loss::{self, Loss, lost_state};
+use super::node_content::other_nodes;
 use super::view::{DrainView, PodEntry};
 use super::webhooks::lost_webhooks;
 use crate::facts::cnpg::Database;
@@ -26,6 +28,10 @@ crate::api::names! {
         WaitsForNode = "waits-for-node",
         /// Pods that a move would harm are not evicted, and restart with the node.
         Stays = "stays",
+        /// The descheduler can evict the pods that stay.
+        Descheduler = "descheduler",
+        /// Pods that cannot stay start on another node, without the data, device, image or address of this one.
+        LeavesNode = "leaves-node",
         /// Not even this node admits the replacements of these pods.
         MatchesNoNode = "matches-no-node",
         /// The images of these workloads are pulled before the cordon.
@@ -74,6 +80,8 @@ impl NoteKind {
                 format!("stays on {node} because a move would harm it, unless the kubelet's graceful shutdown is on")
             }
             Self::Stays => format!("stays on {node} for the reboot, because a move would harm it"),
+            Self::Descheduler => DESCHEDULER_RISK.to_owned(),
+            Self::LeavesNode => format!("moves away from what it has on {node}"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
             Self::PulledFirst => "has its images pulled before the cordon".to_owned(),
             Self::NotPulledFirst => "has a pull secret, so its images are not pulled before the cordon".to_owned(),
@@ -118,7 +126,10 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         if entry.surge.is_planned() && !entry.pod.has_probe && !has_ready_delay(view, entry.pod) {
             add(NoteKind::NoReadinessProbe, workload_name(entry.pod));
         }
-        let names: Vec<&str> = lost_volumes(entry.pod).into_iter().filter(|name| !is_scratch(name)).collect();
+        if let Some(left) = left_behind(view, entry) {
+            add(NoteKind::LeavesNode, format!("{} ({left})", workload_name(entry.pod)));
+        }
+        let names = lost_state(entry.pod);
         if !names.is_empty() {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
@@ -126,6 +137,11 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     for entry in &view.entries {
         if let Disposition::Stays(StayReason::Kept(losses)) = &entry.disposition {
             add(NoteKind::Stays, format!("{} ({})", workload_name(entry.pod), describe_losses(losses)));
+        }
+    }
+    if view.kept().next().is_some() && has_descheduler(view.facts) {
+        for entry in view.kept() {
+            add(NoteKind::Descheduler, workload_name(entry.pod));
         }
     }
 
@@ -143,6 +159,16 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         objects: objects.into_iter().collect(),
     };
     found.into_iter().map(note).collect()
+}
+
+/// What a pod that cannot stay has on its node, if its replacement can go to another.
+fn left_behind<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<String> {
+    entry.cannot_stay.as_ref()?;
+    other_nodes(view, entry).next()?;
+
+    let mut losses = loss::of(view, entry);
+    losses.retain(|loss| !matches!(loss, Loss::State(_)));
+    (!losses.is_empty()).then(|| describe_losses(&losses))
 }
 
 /// Whether the pod's Deployment has `minReadySeconds`, for which a surge waits too.

@@ -42,7 +42,7 @@ pub enum Obstacle {
         /// The node selector that keeps the pod on its node.
         selector: String,
     },
-    /// Its replacement can be scheduled on another node, without its serial or USB devices.
+    /// Its replacement can be scheduled on another node, without the devices of this one.
     HostDevice {
         /// The paths of the devices.
         paths: Vec<String>,

@@ -214,7 +214,7 @@ impl Operator {
     /// Returns what to do if the operator does not relax its budget.
     pub const fn advice(self) -> &'static str {
         match self {
-            Self::CloudNativePg => "the operator moves the primary after the cordon; gate databases says if it cannot",
+            Self::CloudNativePg => "a switchover needs another instance that can take over; gate databases checks that",
             Self::Longhorn => "if a volume's last replica is here, see Longhorn's node-drain-policy setting",
             Self::KubeVirt => "KubeVirt migrates the virtual machine first; stop it if it cannot live-migrate",
             Self::Rook => "Rook allows disruptions in one failure domain at a time; Ceph must be healthy in the others",

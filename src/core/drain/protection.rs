@@ -7,9 +7,11 @@ use serde_json::json;
 
 use super::guard::is_same_workload;
 use super::guarded::serves_dns;
+use super::loss::{self, Loss};
 use super::node_content::{claimed_data_paths, data_paths, node_selector};
 use super::obstacle::Obstacle;
 use super::pin::pin_to_node;
+use super::staying::address_of;
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
 use crate::api::Fix;
@@ -39,44 +41,72 @@ pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacl
     }
 }
 
-/// A pod that stays for its host data, although nothing ties it to its node.
+/// A pod that depends on the host data or the address of its node, although nothing ties it to that node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unpinned {
     /// The pod, as `namespace/name`.
     pub pod: String,
     /// Its node.
     pub node: String,
-    /// Its host paths, for a message.
-    pub paths: String,
+    /// What it has there, for a message.
+    pub needs: String,
+    /// Whether it stays for a reboot. Otherwise each drain moves it.
+    pub stays: bool,
     /// What pins it, if one command is enough.
     pub fix: Option<Fix>,
 }
 
 impl fmt::Display for Unpinned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { pod, node, paths, fix } = self;
+        let Self { pod, node, needs, stays, fix } = self;
         let advice = fix.as_ref().map(|fix| format!("; {}, run: {}", fix.purpose, fix.command)).unwrap_or_default();
-        write!(
-            f,
-            "pod {pod} stays on {node} for a reboot, but Kubernetes moves it away from host path {paths} if the node \
-             is away for long{advice}"
-        )
+        if *stays {
+            write!(
+                f,
+                "pod {pod} stays on {node} for a reboot, but Kubernetes moves it away from {needs} if the node is away \
+                 for long{advice}"
+            )
+        } else {
+            write!(f, "a drain of {node} moves pod {pod} away from {needs}{advice}")
+        }
     }
 }
 
-/// Advises a node selector for each pod that stays for its host data. Only that protects it from a rollout, or from a long
-/// absence of its node.
+/// Advises a node selector for each pod that stays for its host data, and for each that serves at its node's address. Only that
+/// keeps a rollout, a long absence of its node or kured's drain from moving it.
 pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
     let advise = |entry: &PodEntry<'_>| {
-        let paths = list(data_paths(entry.pod, view.facts), 3);
-        if paths.is_empty() {
-            return None;
-        }
+        let paths = if entry.is_kept() { list(data_paths(entry.pod, view.facts), 3) } else { String::new() };
+        let (needs, fix) = if paths.is_empty() {
+            let needs = format!("its address through {}", address_of(view, entry)?);
+            let purpose = "if clients use that address: to pin such a workload to its node, which restarts its pod";
+            (needs, pin_workload(view, entry.pod).map(|fix| Fix { purpose, ..fix }))
+        } else {
+            (format!("host path {paths}"), pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)))
+        };
 
-        let fix = pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod));
-        Some(Unpinned { pod: entry.pod.metadata.full_name(), node: view.node.to_owned(), paths, fix })
+        let (pod, node) = (entry.pod.metadata.full_name(), view.node.to_owned());
+        Some(Unpinned { pod, node, needs, stays: entry.is_kept(), fix })
     };
-    view.kept().filter_map(advise).collect()
+
+    // A pod that cannot stay with its host path blocks its node, and has its pin there. DNS must not be pinned.
+    let blocks = |entry: &PodEntry<'_>| !entry.is_kept() && loss::of(view, entry).iter().any(Loss::breaks_application);
+    view.disrupted()
+        .filter(|entry| !blocks(entry) && !serves_dns(entry.pod, view.settings))
+        .filter_map(advise)
+        .collect()
+}
+
+/// The single replicas whose only storage is an `emptyDir` with state, and which a drain moves and so erases, as `namespace/name`.
+pub fn erased_workloads(view: &DrainView<'_>) -> Vec<String> {
+    let is_erased = |entry: &&PodEntry<'_>| {
+        loss::is_protected(entry)
+            && entry.cannot_stay.is_none()
+            && view.workloads.replicas(entry.pod) == Some(1)
+            && loss::of_application_state(view, entry.pod).is_some()
+    };
+    let name = |entry: &PodEntry<'_>| Some(format!("{}/{}", entry.pod.metadata.namespace, workload_of(entry.pod)?.1));
+    view.to_evict().filter(is_erased).filter_map(name).collect()
 }
 
 /// A node selector would take the replicas on other nodes away from their data, and a drain does not stop several pinned
@@ -95,7 +125,11 @@ fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
     if view.workloads.replicas(pod)? > most {
         return None;
     }
-    pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts, view.settings)
+
+    // Only an examination of the hosts shows that a path is a network mount, and none precedes the installation.
+    let fix = pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts, view.settings)?;
+    let purpose = "unless all nodes share that storage: to pin such a workload to its node, which restarts its pod";
+    Some(if data_paths(pod, view.facts).is_empty() { fix } else { Fix { purpose, ..fix } })
 }
 
 /// Pins one member of a StatefulSet through a volume of its own. The API lets a volume get a node affinity if it has none.

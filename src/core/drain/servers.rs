@@ -122,22 +122,33 @@ pub fn clients_of_node<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
         return Vec::new();
     }
 
-    let here = || view.entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_finished());
-    let is_exported = |servers: &[VolumeServer], namespace: &str| {
-        let mut backends = servers.iter().map(|address| Backends::of(address, namespace, view.facts, view.node));
-        backends.any(|backends| backends.is_at_node() && !here().any(|pod| backends.include(pod)))
-    };
-    let is_share = |volume: &&PersistentVolume| {
-        volume.claim.as_ref().is_some_and(|(namespace, _)| is_exported(&volume.servers, namespace))
-    };
+    let is_share = |volume: &&PersistentVolume| is_share_of_node(view, volume);
     let shares: Vec<&PersistentVolume> = view.facts.persistent_volumes.valid().filter(is_share).collect();
 
     let is_client = |pod: &&Pod| {
-        is_exported(&pod.volume_servers, &pod.metadata.namespace) || shares.iter().any(|share| share.is_used_by(pod))
+        is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
+            || shares.iter().any(|share| share.is_used_by(pod))
     };
     let is_elsewhere = |pod: &&Pod| pod.node_name.as_deref().is_some_and(|node| node != view.node);
     let elsewhere = view.facts.other_pods.valid().filter(is_elsewhere);
-    here().chain(elsewhere).filter(|pod| pod.is_live()).filter(is_client).collect()
+    view.entries.iter().map(|entry| entry.pod).chain(elsewhere).filter(|pod| pod.is_live()).filter(is_client).collect()
+}
+
+/// Whether one of the node's pods is such a client. The host could not unmount the share after its server has stopped.
+pub(super) fn mounts_share_of_node(view: &DrainView<'_>, pod: &Pod) -> bool {
+    is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
+        || view.facts.volumes_in_use(pod).any(|volume| is_share_of_node(view, volume))
+}
+
+fn is_share_of_node(view: &DrainView<'_>, volume: &PersistentVolume) -> bool {
+    volume.claim.as_ref().is_some_and(|(namespace, _)| is_exported(view, &volume.servers, namespace))
+}
+
+/// Whether one of these servers has the node's address, and no pod listens there.
+fn is_exported(view: &DrainView<'_>, servers: &[VolumeServer], namespace: &str) -> bool {
+    let here = || view.entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_finished());
+    let mut backends = servers.iter().map(|address| Backends::of(address, namespace, view.facts, view.node));
+    backends.any(|backends| backends.is_at_node() && !here().any(|pod| backends.include(pod)))
 }
 
 /// The pods behind the address of a volume's server.

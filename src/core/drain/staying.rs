@@ -13,10 +13,10 @@ use super::classify::{Disposition, StayReason};
 use super::eviction::EvictionQueue;
 use super::guard::is_same_workload;
 use super::guarded::serves_dns;
-use super::loss::{self, Loss, NodeDependencies};
+use super::loss::{self, Loss, NodeAddress, NodeDependencies};
 use super::operator::Operator;
 use super::rules::Treatment;
-use super::servers::volume_clients;
+use super::servers::{mounts_share_of_node, volume_clients};
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::api::v1alpha1::HostStatus;
 use crate::api::{Action, POWER_OFF_SCOPE, Time, WorkloadName};
@@ -52,6 +52,8 @@ pub enum CannotStay {
     Volume,
     /// It mounts a volume from another pod of the node.
     VolumeClient,
+    /// It mounts a share that the node itself exports.
+    OwnShare,
     /// The kubelet rejects it after the boot, because its device plugin has not registered yet.
     Device,
     /// Kubernetes replaces it after its node was unreachable for this many seconds.
@@ -75,6 +77,7 @@ impl std::fmt::Display for CannotStay {
             Self::GracefulShutdown => f.write_str("the kubelet's graceful shutdown ends it"),
             Self::Volume => f.write_str("it has a volume that may have to detach"),
             Self::VolumeClient => f.write_str("another pod of the node serves its volume"),
+            Self::OwnShare => f.write_str("its node exports a share that it mounts, which can hang the reboot"),
             Self::Device => f.write_str("the kubelet rejects a pod with a plugin's device at the boot"),
             Self::Toleration(seconds) => write!(f, "it tolerates an unreachable node for only {seconds}s"),
             Self::Operator => f.write_str("its operator expects an eviction"),
@@ -154,32 +157,34 @@ fn key(pod: &Pod) -> String {
 }
 
 /// Says what a new pod has lost, if its predecessor was to stay on `node` for its state.
-pub fn loss_by_replacement(pod: &Pod, node: &str, decisions: &BTreeMap<String, bool>, facts: &Facts) -> Option<String> {
-    let state = loss::of_state(pod, facts).filter(|_| decisions.get(&key(pod)) == Some(&true))?;
+pub fn loss_by_replacement(pod: &Pod, node: &str, decisions: &BTreeMap<String, bool>) -> Option<String> {
+    let state = loss::of_own_volumes(pod).filter(|_| decisions.get(&key(pod)) == Some(&true))?;
     let name = pod.metadata.full_name();
     Some(format!("pod {name} has replaced the one that was to stay on {node}, and has lost the data in its {state}"))
+}
+
+/// How the pod serves at the address of its node, if a move would cost it that.
+pub(super) fn address_of(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NodeAddress> {
+    let losses = match &entry.disposition {
+        Disposition::Stays(StayReason::Kept(losses)) => losses.clone(),
+        _ if loss::is_protected(entry) => loss::of(view, entry),
+        _ => return None,
+    };
+    losses.into_iter().find_map(|loss| if let Loss::Address(address) = loss { Some(address) } else { None })
 }
 
 impl DrainView<'_> {
     /// How each single replica serves at the address of the node, whether it stays or not.
     pub fn served_at(&self) -> BTreeMap<WorkloadName, String> {
-        let address = |entry: &PodEntry<'_>| {
-            let losses = match &entry.disposition {
-                Disposition::Stays(StayReason::Kept(losses)) => losses.clone(),
-                _ if loss::is_protected(entry) => loss::of(self, entry),
-                _ => return None,
-            };
-            let address =
-                losses.iter().find_map(|loss| if let Loss::Address(address) = loss { Some(address) } else { None })?;
-            Some((entry.pod.workload_name()?, address.to_string()))
-        };
+        let address = |entry: &PodEntry<'_>| Some((entry.pod.workload_name()?, address_of(self, entry)?.to_string()));
         self.entries.iter().filter_map(address).collect()
     }
 
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
         let depends = |entry: &PodEntry<'_>| {
-            loss::keeps_state(entry.pod) || !NodeDependencies::of(entry.pod, self.facts).is_empty()
+            let has_state = loss::keeps_state(entry.pod) || loss::of_own_volumes(entry.pod).is_some();
+            has_state || !NodeDependencies::of(entry.pod, self.facts).is_empty()
         };
         let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
         moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
@@ -217,6 +222,8 @@ fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotS
         Some(CannotStay::Volume)
     } else if is_client_of_neighbor(view, pod) {
         Some(CannotStay::VolumeClient)
+    } else if mounts_share_of_node(view, pod) {
+        Some(CannotStay::OwnShare)
     } else if let Some(obstacle) = obstacle_of_restart(pod) {
         Some(obstacle)
     } else if entry.operator.is_some() || cnpg::is_part_of_operator(pod, view.facts) {

@@ -136,6 +136,8 @@ pub enum WaitReason {
     },
     /// The pod's replacement starts first.
     Surge(SurgeWait),
+    /// The replacements of the other pods must first be stable on another kernel. The text says which one is not.
+    NewKernel(String),
     /// Another DNS pod is being evicted.
     Dns,
     /// A replacement pod cannot be scheduled, so the budget or StatefulSet allows no further eviction.
@@ -247,6 +249,7 @@ impl WaitReason {
             Self::Kept { .. } => "stays for the reboot".to_owned(),
             Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
             Self::Surge(wait) => wait.summary().to_owned(),
+            Self::NewKernel(_) => "waits for the replacements on another kernel".to_owned(),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::DatabaseOrder(wait) => wait.summary(),
@@ -283,6 +286,7 @@ impl WaitReason {
             | Self::LastReplica { why, .. }
             | Self::Returned { why, .. }
             | Self::Kept { why, .. }
+            | Self::NewKernel(why)
             | Self::ClientsUnknown(why)
             | Self::ClaimsUnknown(why) => why.clone(),
             Self::Clients(names) => crate::text::list(names, MAX_NAMED_CLIENTS),

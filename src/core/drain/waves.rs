@@ -53,10 +53,7 @@ pub struct Wave {
 
 impl Ord for Wave {
     fn cmp(&self, other: &Self) -> Ordering {
-        let key = |wave: &Self| {
-            let is_late = wave.pinned || wave.kind >= WaveKind::Storage;
-            (wave.own, wave.order, is_late, wave.kind, wave.depth, wave.pinned)
-        };
+        let key = |wave: &Self| (wave.own, wave.order, wave.is_late(), wave.kind, wave.depth, wave.pinned);
         key(self).cmp(&key(other))
     }
 }
@@ -78,6 +75,11 @@ impl Wave {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };
         Self { own, order: treatment.order, kind, depth: 0, pinned: false }
+    }
+
+    /// Whether it follows the pods that can move, because its eviction makes sense only if the node then goes down.
+    pub fn is_late(self) -> bool {
+        self.pinned || self.kind >= WaveKind::Storage
     }
 }
 

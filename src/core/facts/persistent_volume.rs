@@ -23,7 +23,7 @@ pub struct PersistentVolume {
     pub is_mounted_read_only: bool,
     /// `spec.local.path`, or `spec.hostPath.path` if that can hold an application's data.
     pub data_path: Option<String>,
-    /// `spec.hostPath.path` if that is a serial or USB device.
+    /// `spec.hostPath.path` if that is a device that not every node has.
     pub plugged_device: Option<String>,
     /// The servers of a network volume.
     pub servers: Vec<VolumeServer>,

@@ -5,6 +5,7 @@ mod diagnosis;
 mod host_ports;
 mod node_content;
 mod placement;
+mod scratch;
 mod security;
 mod spreading;
 

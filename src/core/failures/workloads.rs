@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::records::{self, Record, RunRecord, Suspect};
-use super::{Excuse, Failure, Input, Object, State, machines, text};
+use super::{Excuse, Failure, Input, Object, State, kernel, machines, text};
 use crate::api::v1alpha1::Regression;
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
@@ -134,7 +134,10 @@ impl<'a> Cluster<'a> {
                 (text::sentence(&entry.message), entry.next_step())
             }
             (.., Some(pods)) => {
-                (text::cause(pods, pod, suspect.run, kind, facts, now), text::inspection(pods, pod, now))
+                let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
+                let way_back = moved.and_then(|(pod, run)| kernel::move_back(pod, run, facts, now));
+                let next = way_back.unwrap_or_else(|| text::inspection(pods, pod, now));
+                (text::cause(pods, pod, suspect.run, kind, facts, now), next)
             }
             (_, Some(entry), None) if entry.unknown || Regression::are_unread(std::slice::from_ref(entry)) => {
                 (text::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))

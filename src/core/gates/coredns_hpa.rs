@@ -259,7 +259,7 @@ fn without_autoscaler<'a>(
         if let Some(budget) = holds {
             let (name, least) = (budget.metadata.full_name(), crate::text::count(budget.desired_healthy, "replica"));
             summary.push(format!("PodDisruptionBudget {name} protects {least} of {object}"));
-        } else if complete && budgets.complete {
+        } else if complete && budgets.complete && input.settings.coredns.min_replicas > 1 {
             let replicas = deployment.replicas;
             draft.warn(
                 Reason::CoreDNSFloorMissing,

@@ -5,7 +5,7 @@
 //!
 //! When unknown: a list could not be read, or the node of an endpoint that decides the result is unknown.
 
-use super::support::dns::{self, Dns, Shortage, placement};
+use super::support::dns::{self, Dns, Shortage, placement, replicas};
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
@@ -52,7 +52,7 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
         let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };
-        draft.extend(dns.shortage(counted, wanted, lack));
+        draft.extend(dns.shortage(counted, wanted, lack).map(|problem| replicas::with_fix(input, problem)));
         return String::new();
     }
     format!("{message}: {}", dns.describe())
@@ -67,6 +67,9 @@ fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
     let full = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_replicas);
     if input.moment != Moment::Handover {
         return (full, false);
+    }
+    if placement::keeps_serving(input) {
+        return (full.min(1), false);
     }
     // Unreadable pods only make the requirement stricter.
     let pods = placement::live_pods(&mut Draft::new(GateId::CorednsReplicas, input), input).unwrap_or_default();

@@ -11,11 +11,12 @@ mod remedy;
 
 use std::collections::BTreeSet;
 
-use super::support::dns::{self, Dns, Shortage, placement};
+use super::support::dns::{self, Dns, Shortage, placement, replicas};
 use super::support::flight;
 use super::support::parallel::OtherRuns;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
+use crate::drain::Treatment;
 use crate::facts::Pod;
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -102,7 +103,7 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
     } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
         problem.with_outlook(remedy::move_a_pod(input, &pods, wanted))
     } else {
-        problem
+        replicas::with_fix(input, problem)
     });
 }
 
@@ -138,7 +139,7 @@ fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
 /// Requires an endpoint on a node that stays up. With `min_nodes` at most 1, the user has accepted that DNS moves
 /// during a drain, so the gate only warns at start, provided that another node accepts the pod.
 fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
-    let leaving = |node: &str| node == input.target || away.contains(node);
+    let leaving = |node: &str| (node == input.target && !placement::keeps_serving(input)) || away.contains(node);
     let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX).min(1);
     if staying >= wanted {
@@ -159,10 +160,14 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
             let message = format!("{message}, and no other node accepts the DNS pods: {}", dns.describe());
             return draft.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
         }
-        let message = format!("{message}, so DNS fails until its pod has moved: {}", dns.describe());
+        let may_surge = pods.iter().any(|pod| Treatment::of(pod, &input.settings.drain).surge.is_some());
+        let condition = if may_surge { ", unless its replacement starts first (surge)" } else { "" };
+        let message = format!("{message}, so DNS fails until its pod has moved{condition}: {}", dns.describe());
         draft.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());
     } else {
-        draft.extend(dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message }));
+        let problem = dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
+        let has_other_node = !placement::is_single_node(input);
+        draft.extend(problem.map(|problem| if has_other_node { replicas::with_fix(input, problem) } else { problem }));
     }
 }
 

@@ -98,6 +98,9 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     mutant!(IgnoresReplacements => return draft.finish("not checked"));
     control_loops::check(&mut draft, input);
+    if input.moment == Moment::Start {
+        control_loops::check_scheduling(&mut draft, input);
+    }
     if matches!(input.moment, Moment::Cordoned | Moment::Handover) {
         return draft.finish("no control loop has stopped");
     }

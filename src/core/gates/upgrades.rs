@@ -6,7 +6,7 @@
 //! the upgrade of an ignored node that is down: the controller selects nodes whether or not they are Ready.
 //! A Plan with `cordon` or `drain` warns even when it is complete, because its next version can start during a run. Its
 //! completed Job blocks that Job's node until it is gone. The Job of an application's chart only warns once it is stuck,
-//! see [`charts`].
+//! see [`charts`]. At settle, only the Jobs of the cluster's own charts count: a new k3s upgrades those when it starts.
 //!
 //! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
 //! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). It does so again whenever it handles the completed
@@ -35,10 +35,12 @@ use crate::command::Command;
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
 
+pub(crate) use charts::resembles_helm_job;
+
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Upgrades,
-    moments: &[Moment::Start, Moment::Handover],
+    moments: &[Moment::Start, Moment::Handover, Moment::Settle],
     reads: &[
         SourceId::UpgradePlans,
         SourceId::Jobs,
@@ -66,6 +68,10 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Upgrades, input);
+    if input.moment == Moment::Settle {
+        return charts::check_system(draft, input);
+    }
+
     let mut installed = false;
     let mut plans = match draft.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {
         Read::Known(plans) => {
@@ -179,12 +185,7 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
         return;
     }
 
-    let evidence = Evidence::new(
-        format!("Job {name}"),
-        "status.conditions",
-        format!("neither Complete nor Failed, {} active", job.active),
-        "Complete or Failed",
-    );
+    let evidence = charts::unfinished(job);
     let (reason, message) = if is_upgrade {
         let plan = label(LABEL_PLAN).unwrap_or("an unknown plan");
         let node = label(LABEL_NODE).unwrap_or("an unknown node");
@@ -194,8 +195,8 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
         }
         (Reason::UpgradeApplying, format!("Job {name} of upgrade plan {plan} is upgrading {node}"))
     } else {
-        let chart = label(Job::LABEL_CHART).unwrap_or_else(|| chart_of(&job.metadata.name));
-        if charts::is_stuck_application(draft, input, job, chart) {
+        let chart = charts::name_of(job);
+        if charts::is_stuck_application(draft, input, job) {
             let message =
                 format!("Job {name} for chart {chart} has not finished in over an hour; runs do not wait for it");
             draft.push(Problem::warn(Reason::HelmJobRunning, message, evidence).since(job.started));
@@ -214,8 +215,6 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
 const UPGRADE_LABELS: &str = "upgrade.cattle.io/";
 const LABEL_PLAN: &str = "upgrade.cattle.io/plan";
 const LABEL_NODE: &str = "upgrade.cattle.io/node";
-/// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
-const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 
 /// Whether the Job names a Plan, or has another label of the controller and a Plan in its namespace. The controller
 /// deletes the Job of a deleted Plan in the background (`handleJobs` in its `pkg/upgrade`), so that Job may still change
@@ -225,13 +224,4 @@ pub(crate) fn resembles_upgrade_job(job: &Job, plans: &Listed<Plan>) -> bool {
     labels.contains_key(LABEL_PLAN)
         || (labels.keys().any(|key| key.starts_with(UPGRADE_LABELS))
             && plans.valid().any(|plan| plan.metadata.namespace == job.metadata.namespace))
-}
-
-pub(crate) fn resembles_helm_job(job: &Job) -> bool {
-    job.metadata.labels.contains_key(Job::LABEL_CHART)
-        || HELM_NAMES.iter().any(|name| job.metadata.name.starts_with(name))
-}
-
-fn chart_of(job: &str) -> &str {
-    HELM_NAMES.iter().find_map(|name| job.strip_prefix(name)).unwrap_or(job)
 }

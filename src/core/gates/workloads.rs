@@ -10,8 +10,8 @@
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
 //! - Start: a pod that cannot stay blocks an unattended run if it can move away from an image that it cannot pull, from
-//!   data in a host path, from a serial or USB device, or from another workload on its claim. A manual run only warns.
-//! - Start: a pod that cannot stay warns if it loses the only storage of its StatefulSet, or its address.
+//!   data in a host path, from a device of its node, or from another workload on its claim. A manual run only warns.
+//! - Start: a pod that cannot stay warns if it loses the only storage of its workload, or its address.
 //! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:

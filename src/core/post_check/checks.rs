@@ -164,7 +164,11 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<
 /// Checks that maint's clock agrees with the nodes' clocks.
 pub(super) fn clocks<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     compared::compare(input, draft);
-    "maint's clock agrees with the nodes' clocks".to_owned().into()
+    match compared::uncompared(input).as_slice() {
+        [] => "maint's clock agrees with the nodes' clocks".to_owned(),
+        nodes => format!("not compared with {}, for lack of a current Lease", crate::text::list(nodes, SHOWN)),
+    }
+    .into()
 }
 
 /// Reports which boots a run or post-check has verified. An unverified boot does not fail the check, because this check

@@ -2,6 +2,7 @@
 
 mod losses;
 mod power_cycle;
+mod stock_k3s;
 
 use std::collections::BTreeSet;
 

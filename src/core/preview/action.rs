@@ -1,12 +1,14 @@
 //! The ways in which a manual reboot could take a node down, in order of preference.
 
+use jiff::Timestamp;
+
 use crate::api::{Action, names};
-use crate::config::Settings;
+use crate::config::{Scope, Settings};
 use crate::const_code;
 use crate::facts::Facts;
 use crate::kured::{LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::run::Preflight;
-use crate::scheduling::requests::unsupported;
+use crate::scheduling::requests::{keeps_pods, unsupported};
 
 /// An action that the settings and kured's configuration allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,6 +81,24 @@ impl Reboot<'_> {
             add(Action::Kured, Ok((None, "kured has marked the node as needing a reboot")));
         }
         Ok(routes)
+    }
+
+    /// Whether the node's pods decide between the routes. A reboot that kured has requested stays kured's.
+    pub fn depends_on_pods(&self, routes: &Routes) -> bool {
+        let actions = || routes.usable.iter().map(|route| route.action);
+        !self.is_queried && actions().next() == Some(Action::Kured) && actions().any(|action| action == Action::Pod)
+    }
+
+    /// Puts action `pod` first if kured's drain would harm a pod that can stay. `facts` must have the node's pods.
+    pub fn prefer_staying(&self, routes: &mut Routes, facts: &Facts, scope: &Scope, now: Timestamp) {
+        if !self.depends_on_pods(routes) || !keeps_pods(facts, self.settings, self.node, scope, now) {
+            return;
+        }
+
+        routes.usable.sort_by_key(|route| route.action != Action::Pod);
+        if let Some(route) = routes.usable.first_mut() {
+            route.how = "a privileged pod runs the reboot command, so that the pods that need the node can stay";
+        }
     }
 
     /// Why the node's operating system cannot run the action's command, if so.

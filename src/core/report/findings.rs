@@ -45,6 +45,31 @@ pub struct FindingReport {
     /// The warnings of harm that outlasts a run, except the one in `message`. They are for a view without evidence.
     #[serde(skip)]
     pub other_effects: Vec<FindingPart>,
+    /// The problems that the message summarizes. A large cluster has only the message.
+    #[serde(skip)]
+    pub parts: Vec<FindingPart>,
+}
+
+impl FindingReport {
+    /// The problems that pass a test. None is worse than the finding, which stands for itself if no part explains its status.
+    pub fn problems(&self, is_wanted: impl Fn(&FindingPart) -> bool) -> Vec<FindingPart> {
+        let lowered = |part: &FindingPart| FindingPart { status: part.status.min(self.status), ..part.clone() };
+        let parts: Vec<FindingPart> = self.parts.iter().map(lowered).filter(&is_wanted).collect();
+        if parts.iter().any(|part| part.status == self.status) {
+            return parts;
+        }
+
+        let whole = FindingPart {
+            status: self.status,
+            reason: self.reason,
+            message: self.message.clone(),
+            evidence: self.evidence.first().cloned(),
+            since: self.since,
+            outlook: self.outlook.clone().unwrap_or_else(|| Remediation::of(self.reason)),
+            fix: None,
+        };
+        Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
+    }
 }
 
 impl From<Finding> for FindingReport {
@@ -55,7 +80,17 @@ impl From<Finding> for FindingReport {
         let other_effects = finding.lasting_effects().filter(is_other).cloned().collect();
 
         let Finding {
-            gate: id, status, reason, message, evidence, evidence_left_out, since, observed_at, outlook, ..
+            gate: id,
+            status,
+            reason,
+            message,
+            evidence,
+            evidence_left_out,
+            since,
+            observed_at,
+            outlook,
+            parts,
+            ..
         } = finding;
         Self {
             id,
@@ -70,6 +105,7 @@ impl From<Finding> for FindingReport {
             hint,
             explanation,
             other_effects,
+            parts,
         }
     }
 }

@@ -153,7 +153,7 @@ impl Run<'_> {
             .iter()
             .chain(&[Reason::KubeletPathUnknown])
             .any(|reason| self.status.outcome.reason() == Some(*reason));
-        let rebuilds = if is_path { blocked_rebuilds(self) } else { None };
+        let rebuilds = if is_path && self.status.cordon_off_at.is_none() { blocked_rebuilds(self) } else { None };
         let hooks = hooks::outstanding(&self.status).join(", ");
         let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
         let explanation = self.store_explanation(rebuilds.into_iter().chain(hooks).collect()).unwrap_or_default();

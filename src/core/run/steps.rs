@@ -6,6 +6,7 @@ pub mod canary;
 pub mod cordon;
 pub mod denial;
 pub mod drain;
+pub mod early_uncordon;
 pub mod hooks;
 pub mod host;
 pub mod host_data;

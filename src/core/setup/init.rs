@@ -1,6 +1,7 @@
 //! Proposes a configuration or the chart's values for a cluster, and finds what would block its runs every night.
 
 mod dns;
+mod gitops;
 mod image;
 mod kured;
 mod kured_flags;
@@ -24,9 +25,10 @@ use crate::gates::{self, GateInput};
 use crate::scheduling::requests::talos_reboot;
 use crate::{text, trust};
 
+pub use crate::report::obstacles::{BlockingObject, Obstacle};
 pub use image::{Image, InvalidImage};
 pub use monitoring::Prometheus;
-pub use obstacles::{BlockingObject, Obstacle, Review, review};
+pub use obstacles::{Review, review};
 pub use steps::Step;
 pub use surge::{SurgeOffer, with_surge};
 pub use values::{Values, ValuesInput, values};
@@ -66,7 +68,11 @@ pub fn sources() -> BTreeSet<SourceId> {
 /// The same for the gates that these settings enable.
 pub fn sources_with(settings: &Settings) -> BTreeSet<SourceId> {
     let read = gates::sources_of(Moment::Start, settings);
-    read.into_iter().filter(|id| spec_of(*id).is_some()).chain([SourceId::Deployments]).chain(SURGE_READS).collect()
+    read.into_iter()
+        .filter(|id| spec_of(*id).is_some())
+        .chain([SourceId::Deployments, SourceId::FluxHelmReleases])
+        .chain(SURGE_READS)
+        .collect()
 }
 
 /// The settings that a leader has published, provided that maint still runs in this cluster.

@@ -328,7 +328,7 @@ async fn night(sim: &KuredSimulation) {
         "After a held run, no other run starts automatically in this window. The operator requests the next \
          node manually: maint reboot n3",
     );
-    sim.tell(OPERATOR, "run `maint reboot n3`: no node starts by itself after a held run.");
+    sim.tell(OPERATOR, "run `maint reboot n3`, because maint pauses after a fault.");
     reboot(sim, "n3").await;
 }
 

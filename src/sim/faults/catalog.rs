@@ -223,7 +223,7 @@ catalog! {
     // Applications that depend on their node.
     HomeApps, "home-apps", Condition, [Plain, Drains, Kured, Rounds], "pods need data, a device, an image or the address of the target, and the budget of one can close";
     LongAbsence, "long-absence", Condition, [Rounds], "the target stays down until Kubernetes has replaced such pods on other nodes";
-    BadKernel, "bad-kernel", Condition, [Rounds], "an application of the target crashes on the kernel that all nodes boot next";
+    BadKernel, "bad-kernel", Condition, [Rounds], "an application crashes on the kernel that all nodes boot next";
     CrashingDaemons, "crashing-daemons", Condition, [Rounds], "a DaemonSet crashes after each boot, a user accepts that, and then another one crashes";
 }
 

@@ -1,4 +1,4 @@
-//! The invariant that a bad kernel does not spread, although its only sign is an application that crashes.
+//! The invariants that a bad kernel does not spread, although its only sign is an application that crashes.
 
 use std::collections::BTreeSet;
 
@@ -43,6 +43,35 @@ pub fn bad_kernel_stops(_: &Rules, history: &History) -> Vec<Violation> {
     found
 }
 
+/// `crash-precedes-no-reboot`: if a drain moves an application from a working kernel to one on which it crashes, maint does not
+/// let the drained node boot that kernel too. The crash can come after the action would have started.
+pub fn crash_precedes_no_reboot(_: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    // The nodes on which the application worked when their latest run started.
+    let mut origins = BTreeSet::new();
+
+    history.replay(|objects, step| {
+        let pods = || views::all(objects, "", "pods").map(|(_, pod)| pod).filter(|pod| is_sensitive(pod));
+        for node in views::started(step).map(node_of) {
+            origins.remove(node);
+            if pods().any(|pod| is_serving(pod) && node_of(pod) == node) && !has_booted_it(objects, node) {
+                origins.insert(node.to_owned());
+            }
+        }
+
+        let offered = changes(step, "maint.dev", "maintenances").filter(|change| views::offers(change));
+        for node in offered.filter_map(|change| change.after.as_deref()).map(node_of) {
+            let would_boot_it = objects.contains_key(&HostFault::BadKernel.key(node)) && origins.contains(node);
+            if would_boot_it && pods().any(|pod| has_booted_it(objects, node_of(pod))) {
+                let what =
+                    format!("{node} may reboot, although its new kernel crashes {KERNEL_SENSITIVE} on another node");
+                found.push(Violation { invariant: "crash-precedes-no-reboot", step: step.number, what });
+            }
+        }
+    });
+    found
+}
+
 fn is_sensitive(pod: &Value) -> bool {
     views::label(pod, "app") == Some(KERNEL_SENSITIVE)
 }
@@ -82,6 +111,31 @@ pub(super) mod tests {
         meanwhile(history);
         history.start("n2");
     }
+
+    /// Drains n2, whose pod goes to n1, and offers the action.
+    fn move_to_n1(history: &mut HistoryBuilder, has_rebooted: bool) {
+        for name in ["n1", "n2"] {
+            let node = fixture::node(name, "10.0.0.1", true, &format!("boot-{name}"), history.now());
+            history.seed("host", vec![bad_kernel(&node)]);
+        }
+        if has_rebooted {
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+        }
+        history.change_pod("world", "web-n1", |pod| {
+            pod["metadata"]["labels"] = json!({"app": KERNEL_SENSITIVE});
+            pod["spec"]["nodeName"] = json!("n2");
+            pod["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+        });
+
+        history.start("n2");
+        history.change_pod("world", "web-n1", |pod| pod["spec"]["nodeName"] = json!("n1"));
+        history.grant("n2");
+    }
+
+    pub(crate) const CRASH_PRECEDES_NO_REBOOT: &[Row] = &[
+        ("the replacement has the old kernel", false, |history| move_to_n1(history, false)),
+        ("it has the bad one", true, |history| move_to_n1(history, true)),
+    ];
 
     pub(crate) const BAD_KERNEL_STOPS: &[Row] = &[
         ("only time has passed", true, |history| start_both(history, |_| {})),

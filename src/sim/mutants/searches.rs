@@ -82,6 +82,8 @@ pub(super) const SEARCHES: &[Search] = &[
     // After commit.
     search(Mutant::AcceptsAnyObject, Source::Round(FaultKind::CrashingDaemons), 1),
     search(Mutant::ReleasesAnyApplication, Source::Home(Problem::BadKernel), 1),
+    search(Mutant::TrustsNewKernel, Source::Home(Problem::BadKernelAfterMove), 1),
+    search(Mutant::KeepsPinnedPodsWaiting, Plain("held-while-serving"), 1),
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
     search(Mutant::IgnoresDnsEndpoints, Sweep(Family::Plain), 628),
     search(Mutant::ToleratesLostPaths, Plain("server-loses-worker"), 1),

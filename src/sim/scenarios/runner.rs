@@ -197,7 +197,7 @@ impl Simulation {
             applications::prepare(plan, &mut inner, now);
             home_apps::prepare(plan, &mut inner, now);
             if plan.conditions.contains(&kernels::KIND) {
-                inner.store.seed(kernels::application(super::TARGET), now);
+                inner.store.seed(kernels::application_of(plan.seed), now);
             }
             for set in daemons::objects(plan) {
                 inner.store.seed(set, now);

@@ -12,7 +12,7 @@ use crate::cli::action::choose_action;
 use crate::cli::cluster::Session;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, PlanReport, RebootReport, RebootResult, RebootRow};
-use crate::cli::request::{Planned, confirm, describe_replaced, in_progress, stderr_style};
+use crate::cli::request::{Planned, blocked_line, confirm, describe_replaced, in_progress, stderr_style};
 use crate::cli::{Common, Exit, terminal};
 
 /// What the order, the actions and the start times depend on.
@@ -50,7 +50,7 @@ pub(super) async fn run(
         if let Some(running) = pending.iter().find(|maintenance| maintenance.phase() != Phase::Pending) {
             return Err(in_progress(running));
         }
-        let action = Box::pin(choose_action(session, Some(&facts), &scope.name, named, node, &pending)).await?;
+        let action = Box::pin(choose_action(session, Some(&facts), scope, named, node, &pending)).await?;
         let chosen = action.action.map(Into::into).unwrap_or_default();
         let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, ..spec.clone() };
         let mut target = Target { node: node.clone(), pending, spec, action, begins: None };
@@ -73,7 +73,13 @@ pub(super) async fn run(
         Some(first) => Some(Box::pin(roll::Mode::choose(session, &first.spec, args.detach)).await?),
         None => None,
     };
-    let warnings = Box::pin(warnings(session, common, scope, &targets)).await;
+    let mut warnings = Box::pin(warnings(session, common, scope, &targets)).await;
+    if let Some(first) = targets.first_mut().filter(|_| !args.tonight && !args.detach) {
+        // Only the first node's state is known now. The others can change until their turn.
+        let (plan, timeout) = (Box::pin(plan(session, scope, first, false)).await, first.spec.start_timeout_seconds);
+        args.request.skip_futile_wait(&mut first.spec, &plan);
+        warnings.extend(blocked_line(&plan, first.spec.start_timeout_seconds != timeout));
+    }
     if args.request.yes {
         // A script may have closed stderr, which must not keep the runs from being requested.
         let _ = terminal::stderr(&warnings);

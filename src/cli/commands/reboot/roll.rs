@@ -13,7 +13,7 @@ use super::target::Target;
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::commands::operator::{after_end, explain_command};
 use crate::cli::confirmation::await_leader;
-use crate::cli::follow::{WatchEnd, Watcher, conclude};
+use crate::cli::follow::{WatchEnd, Watcher, conclude, exit_of};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{create, in_progress, load_target};
@@ -178,8 +178,7 @@ impl Progress<'_> {
             let of_run = match (&ended, self.rows[index].result) {
                 (_, RebootResult::Skipped) => Exit::Success,
                 // The report is the only JSON document.
-                (WatchEnd::Finished(_), RebootResult::Succeeded) if self.common.output == Output::Json => Exit::Success,
-                (WatchEnd::Finished(_), _) if self.common.output == Output::Json => Exit::NeedsAttention,
+                (WatchEnd::Finished(run), _) if self.common.output == Output::Json => exit_of(run),
                 _ => conclude(session, self.common, name, &target.spec.author(), ended).await?,
             };
             if !continues {

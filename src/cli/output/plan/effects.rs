@@ -34,7 +34,12 @@ pub(super) fn downtime(report: &PlanReport, limit: usize) -> Vec<[String; 2]> {
 /// The most names in a note. `limit` applies only to what passes by itself and costs no data.
 pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
     match kind {
-        NoteKind::Stays | NoteKind::EmptyDir | NoteKind::MatchesNoNode | NoteKind::CommitsWait => usize::MAX,
+        NoteKind::Stays
+        | NoteKind::Descheduler
+        | NoteKind::LeavesNode
+        | NoteKind::EmptyDir
+        | NoteKind::MatchesNoNode
+        | NoteKind::CommitsWait => usize::MAX,
         NoteKind::BrieflyDown
         | NoteKind::WaitsForNode
         | NoteKind::PulledFirst

@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use maint_core::drain::{DrainPlan, NoteKind};
+use maint_core::api::GateId;
+use maint_core::drain::{BudgetSummary, DownUntil, DrainPlan, NoteKind};
 use maint_core::preview::Drain;
 use maint_core::text::{count, list, sanitize};
 
@@ -28,9 +29,7 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     for finding in brief::distinct(stopping) {
         brief::push_finding(&mut text, finding, style, evaluated_at(report, finding));
     }
-    // The text of a finding is about its first piece of evidence.
-    let reported: Vec<_> = report.gates.stopping.iter().filter_map(|finding| finding.evidence.first()).collect();
-    push_some(&mut text, drain_of(report).map(|plan| plan.obstacles(false, &reported)).unwrap_or_default());
+    push_some(&mut text, obstacles(report));
     end_section(&mut text, start);
 
     let added_steps = report.steps.iter().filter(|step| step.is_configured).map(|step| step.what.clone());
@@ -76,6 +75,25 @@ pub(super) fn in_terminal(limit: usize) -> usize {
 
 fn drain_of(report: &PlanReport) -> Option<&DrainPlan> {
     if let Some(Drain::Planned(plan)) = &report.drain { Some(plan) } else { None }
+}
+
+/// What blocks or delays the drain, unless the plan says it elsewhere.
+fn obstacles(report: &PlanReport) -> Vec<String> {
+    let Some(mut plan) = drain_of(report).cloned() else { return Vec::new() };
+    plan.budgets.retain(|budget| !is_explained(report, budget));
+
+    // The text of a finding is about its first piece of evidence.
+    let reported: Vec<_> = report.gates.stopping.iter().filter_map(|finding| finding.evidence.first()).collect();
+    plan.obstacles(false, &reported)
+}
+
+/// Whether it is the budget that a database's primary always has, and the plan names the switchover or what prevents it.
+fn is_explained(report: &PlanReport, budget: &BudgetSummary) -> bool {
+    let mut downtime = report.downtime.iter().flatten();
+    let switches_over = downtime.any(|one| one.until == DownUntil::SwitchedOver && one.namespace == budget.namespace);
+    let is_stopped = report.gates.stopping.iter().any(|finding| finding.id == GateId::Databases);
+
+    budget.checked_by == Some(GateId::Databases) && (switches_over || is_stopped)
 }
 
 fn push_warnings(text: &mut String, report: &PlanReport, style: Style) {

@@ -264,12 +264,14 @@ fn how_to_request(report: &PlanReport) -> String {
     }
 }
 
-/// Counts the gates that the verdict does not mention, and names the command that shows all.
+/// Counts the gates, and names the command that shows all.
 pub(super) fn gates_line(report: &PlanReport) -> String {
     let gates = &report.gates;
     let counts = count_passed(gates.fine - gates.not_applicable, gates.not_applicable, "gate");
     let counts = counts.map_or_else(|| "no gate passed".to_owned(), |(_, counts)| counts);
-    format!("{counts}; details: {}", gates.command)
+    let stopping =
+        if gates.stopping.is_empty() { String::new() } else { format!(", {} not passed", gates.stopping.len()) };
+    format!("{counts}{stopping}; details: {}", gates.command)
 }
 
 /// The time for which a finding was evaluated.

@@ -27,6 +27,20 @@ pub struct DrainStatus {
     /// Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impossible_since: Option<Time>,
+    /// Set if the drain has waited for replacements that run on another kernel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kernel_wait: Option<KernelWait>,
+}
+
+/// The time that a drain has spent on replacements that run on another kernel, until they were stable.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct KernelWait {
+    /// Since when it is waiting, RFC 3339 UTC. Not set after the wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+    /// The length of the waits that have ended.
+    pub seconds: i64,
 }
 
 crate::api::names! {

@@ -343,7 +343,7 @@ fn each_budget_has_a_verdict_and_a_remedy() {
             cnpg(),
             selects(json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}), status(0, 1, 1, 1)),
             "now (-): it protects the primary until the switchover; CloudNativePG relaxes it automatically | \
-             the operator moves the primary after the cordon; gate databases says if it cannot",
+             a switchover needs another instance that can take over; gate databases checks that",
         ),
         (
             "an instance manager is waited for",

@@ -6,6 +6,7 @@ use super::super::testing::{
     Cluster, budget_document, now, pod_document, settings, status, with_kured_view, with_view, workload,
 };
 use super::super::{DrainPlan, expected_downtime};
+use super::NoteKind;
 use crate::facts::{Facts, Listed, Observation, Source};
 
 fn known<S: Source>(documents: &[Value]) -> Listed<S> {
@@ -135,13 +136,16 @@ fn a_pod_whose_image_no_other_node_has_is_not_just_briefly_down() {
         json!({"metadata": {"name": name}, "spec": {},
             "status": {"nodeInfo": {"bootID": "b"}, "images": [{"names": [image]}]}})
     };
-    for (image, until, notes) in [("own:1", "replaced", 1), ("other:1", "repaired", 0)] {
+    for (image, until, kind) in
+        [("own:1", "replaced", NoteKind::BrieflyDown), ("other:1", "repaired", NoteKind::LeavesNode)]
+    {
         let spec = json!({"containers": [{"image": "own:1", "imagePullPolicy": "Never"}]});
         let facts = Facts { nodes: known(&[node("n1", "own:1"), node("n2", image)]), ..facts(&[("meter", spec)]) };
         let (found, plan) = with_kured_view(&facts, &settings(""), now(), |view| {
             (expected_downtime(view, true, true), DrainPlan::of(view, 1800))
         });
-        assert_eq!((found[0].until.as_str(), plan.notes.len()), (until, notes), "{image}");
+        let kinds: Vec<NoteKind> = plan.notes.iter().map(|note| note.kind).collect();
+        assert_eq!((found[0].until.as_str(), kinds), (until, vec![kind]), "{image}");
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::api::{Action, GateId};
 use crate::config::{Scope, Settings};
 use crate::drain::testing::{budget_document, merge, pod_document, status, workload};
-use crate::drain::{DrainView, EvictionHistory, next_step};
+use crate::drain::{DrainPlan, DrainView, EvictionHistory, NoteKind, next_step};
 use crate::gates::testing::prelude::*;
 use crate::gates::{drain_input, spec_of};
 
@@ -89,6 +89,36 @@ fn imported(world: &mut World) {
 
 fn empty_dir(world: &mut World) {
     mount(world, "db", json!({"emptyDir": {}}));
+}
+
+fn scratch(world: &mut World) {
+    mount(world, "home", json!({"emptyDir": {}}));
+    spec(world)["containers"][0]["volumeMounts"][0]["mountPath"] = json!("/home/web");
+}
+
+fn device(world: &mut World, path: &str) {
+    mount(world, "device", json!({"hostPath": {"path": path}}));
+}
+
+/// A claim on a share that worker2 exports.
+fn own_share(world: &mut World) {
+    claim(world, json!({"nfs": {"server": "10.0.0.2", "path": "/x"}}));
+}
+
+/// Replicas on these other nodes, which exclude each other.
+fn apart(world: &mut World, nodes: &[&str]) {
+    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}});
+    spec(world)["affinity"] = json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+    for node in nodes {
+        let mut other = world.of(TargetPods)[0].clone();
+        merge(
+            &mut other,
+            json!({"metadata": {"name": format!("web-{node}"), "uid": node}, "spec": {"nodeName": node}}),
+        );
+        world.of(OtherPods).push(other);
+    }
+    let replicas = 1 + i64::try_from(nodes.len()).unwrap();
+    scale(world, replicas, replicas);
 }
 
 fn member(world: &mut World) {
@@ -216,6 +246,10 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[host_path, |w| shares(w, &["a", "a"])],
             &[host_path, receiver],
             &[stick],
+            &[|w| device(w, "/dev/sr0")],
+            &[|w| device(w, "/dev/disk/by-id/usb-1")],
+            &[empty_dir, pinned],
+            &[host_path, member, |w| apart(w, &["worker1", "worker3"])],
             &[|w| claim(w, json!({"hostPath": {"path": "/dev/ttyACM0", "type": "CharDevice"}}))],
             &[host_path, read_only],
             &[host_volume, read_only],
@@ -244,7 +278,12 @@ fn what_moves_harmlessly_leaves() {
             &[empty_dir],
             &[member, empty_dir, |w| mount(w, "nas", json!({"nfs": {"server": "nas", "path": "/x"}}))],
             &[host_path, read_only, critical],
-            &[member, |w| mount(w, "tmp", json!({"emptyDir": {}}))],
+            &[member, scratch],
+            &[scratch, pinned],
+            &[empty_dir, pinned, attached],
+            &[empty_dir, pinned, critical],
+            &[|w| device(w, "/dev/dri/renderD128"), |w| device(w, "/dev/net/tun"), |w| device(w, "/dev/")],
+            &[host_path, member, kured, |w| apart(w, &["worker1", "worker3"])],
             &[member, empty_dir, attached],
             &[member, empty_dir, |w| scale(w, 3, 3)],
             &[member, |w| mount(w, "db", json!({"emptyDir": {"medium": "Memory"}}))],
@@ -266,6 +305,8 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
         &[
             &[host_path, kured],
             &[host_path, attached],
+            &[host_path, own_share],
+            &[host_path, member, kured, |w| apart(w, &["worker1"])],
             &[host_path, second_replica],
             &[host_path, member, second_replica],
             &[host_path, |w| examined(w, &[json!({}), json!({"gracefulShutdown": true})])],
@@ -285,7 +326,10 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
         ],
     );
 
-    assert_outcomes("leaves, warn EmptyDirDataLost", &[&[member, empty_dir, kured], &[member, empty_dir, receiver]]);
+    assert_outcomes(
+        "leaves, warn EmptyDirDataLost",
+        &[&[member, empty_dir, kured], &[member, empty_dir, receiver], &[empty_dir, pinned, kured]],
+    );
     assert_outcomes(
         "leaves, warn PodAddressChanges",
         &[&[host_network, attached], &[host_port, |w| webhook(w, "", "pods")]],
@@ -299,6 +343,53 @@ fn a_manual_run_only_warns_and_no_pod_stays_for_a_power_off() {
 
     case.scope = Scope::find(&case.settings, "power-off").unwrap();
     assert_eq!(outcome(&case), "leaves, warn HostPathDataLeftBehind");
+}
+
+/// All that `maint init` says about the pods, apart from the obstacles.
+fn advice_of_init(changes: &[Change]) -> String {
+    let mut case = cluster(changes).case();
+    case.settings.action.pod.enabled = true;
+    let review = crate::setup::init::review(&mut case.facts, &case.settings, now());
+    crate::command::plain(&[review.unpinned_lines(false), review.risks].concat().join("\n")).into_owned()
+}
+
+fn descheduler(world: &mut World) {
+    let job =
+        json!({"metadata": {"name": "descheduler-29000000", "namespace": "kube-system"}, "spec": {}, "status": {}});
+    world.of(Jobs).push(job);
+}
+
+#[test]
+fn init_names_what_no_gate_blocks() {
+    let rows: [(&[Change], &[&str]); 7] = [
+        (&[empty_dir], &["erases the emptyDir volumes", "shop/web"]),
+        (&[host_port], &["its address through host port 80", "patch deployment web"]),
+        (&[host_port, kured], &["its address through host port 80", "patch deployment web"]),
+        (&[host_path], &["host path /srv/web", "unless all nodes share that storage"]),
+        (&[stick, descheduler], &["excludedTaints"]),
+        (&[scratch, descheduler], &[]),
+        (&[empty_dir, pinned], &[]),
+    ];
+    for (changes, expected) in rows {
+        let advice = advice_of_init(changes);
+        assert!(
+            expected.iter().all(|part| advice.contains(part)) && advice.is_empty() == expected.is_empty(),
+            "{advice}"
+        );
+    }
+}
+
+#[test]
+fn the_plan_names_what_can_leave_its_node() {
+    let rows: [(&[Change], NoteKind, &str); 3] = [
+        (&[host_path, descheduler], NoteKind::Descheduler, "shop/web"),
+        (&[host_path, kured], NoteKind::LeavesNode, "shop/web (host path /srv/web)"),
+        (&[host_port, kured], NoteKind::LeavesNode, "shop/web (address through host port 80)"),
+    ];
+    for (changes, kind, object) in rows {
+        let notes = DrainPlan::of(&view(&cluster(changes).case()), 1800).notes;
+        assert!(notes.iter().any(|note| note.kind == kind && note.objects == [object]), "{notes:?}");
+    }
 }
 
 #[test]

@@ -23,12 +23,16 @@ const SYSTEM_PATHS: &[&str] = &[
     "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rook",
     "/var/lib/rancher/rke2/agent", "/var/lib/rancher/rke2/server",
 ];
-/// Prefixes of the files in `/dev` that only a node with certain hardware has, such as a Zigbee stick.
+/// The files in `/dev` that every node has, or that an application can do without, as it can without a GPU's acceleration. Any
+/// other device may be on one node only, such as a Zigbee stick or a disc drive.
 #[rustfmt::skip]
-const PLUGGED_DEVICES: &[&str] = &[
-    "ttyUSB", "ttyACM", "ttyAMA", "ttyS", "serial", "bus/usb/", "usb/", "hidraw", "zigbee", "zwave", "conbee", "dvb/",
-    "video0/", "apex_",
+const COMMON_DEVICES: &[&str] = &[
+    "", "block", "char", "console", "disk", "disk/by-id", "disk/by-label", "disk/by-path", "disk/by-uuid", "full", "fuse", "kmsg",
+    "kvm", "log", "loop-control", "mapper", "mapper/control", "mem", "null", "ppp", "ptmx", "random", "rtc", "rtc0", "stderr",
+    "stdin", "stdout", "termination-log", "tty", "uinput", "urandom", "vhost-net", "vhost-vsock", "vsock", "zero",
 ];
+/// The same for the directories in `/dev`, with all that is below them.
+const COMMON_DIRECTORIES: &[&str] = &["cpu", "dri", "fd", "hugepages", "longhorn", "mqueue", "net", "pts", "shm"];
 /// Where removable disks are mounted.
 const MEDIA_PATH: &str = "/run/media";
 
@@ -47,7 +51,7 @@ pub struct NodeContent {
     pub read_paths: BTreeSet<String>,
     /// The host paths of its volumes that can hold data, whether or not it writes to them.
     pub host_paths: BTreeSet<String>,
-    /// The host paths of serial and USB devices.
+    /// The host paths of the devices that not every node has.
     pub plugged_devices: BTreeSet<String>,
     /// The ports that it reserves.
     pub ports: HostPorts,
@@ -117,12 +121,17 @@ impl NodeContent {
     }
 }
 
-/// The path of a `hostPath` volume, if it is a serial or USB device.
+/// The path of a `hostPath` volume, if it is a device that not every node has.
 pub(in crate::facts) fn plugged_device<'a>(volume: &Fields<'a>) -> Result<Option<&'a str>, Malformed> {
     let Some(host) = volume.optional_object("hostPath")? else { return Ok(None) };
-    let is_plugged =
-        |path: &&str| PLUGGED_DEVICES.iter().any(|prefix| format!("{path}/").starts_with(&format!("/dev/{prefix}")));
-    Ok(host.optional_str("path")?.filter(is_plugged))
+    Ok(host.optional_str("path")?.filter(|path| is_own_device(Path::new(path))))
+}
+
+fn is_own_device(path: &Path) -> bool {
+    path.strip_prefix("/dev").is_ok_and(|name| {
+        !COMMON_DEVICES.iter().any(|common| name == Path::new(common))
+            && !COMMON_DIRECTORIES.iter().any(|common| name.starts_with(common))
+    })
 }
 
 /// The path of a `hostPath` volume, unless it is a socket or a device.

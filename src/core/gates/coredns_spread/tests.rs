@@ -93,6 +93,14 @@ const ROWS: &[Row] = &[
             case.strategy = Strategy::CordonOnly;
         })
         .blocks(ONLY, "no ready DNS endpoint remains while worker2 is down: coredns-a on worker2"),
+    when("a restart of k3s leaves the accepted endpoint running")
+        .cluster(one_on_target)
+        .input(|case| {
+            handover(case);
+            case.settings.coredns.min_nodes = 1;
+            (case.strategy, case.scope.reboots) = (Strategy::CordonOnly, false);
+        })
+        .passes("ready DNS endpoints on 1 Ready node: coredns-a on worker2"),
     when("k8s-snap#2811: one node will do at hand-over")
         .cluster(|world| on(world, ["worker1", "worker1"]))
         .input(handover)

@@ -264,7 +264,7 @@ impl<'a> ClusterCheck<'a> {
         let evidence =
             Evidence::new(&self.object, "status.currentPrimary", format!("{primary} on {target}"), CANDIDATE);
         if !cluster.budget || self.input.strategy == Strategy::CordonOnly {
-            let message = format!("PostgreSQL cluster {name} is unavailable while {target} is down: {why}");
+            let message = format!("PostgreSQL cluster {name} is {}: {why}", self.outage());
             draft.warn(Reason::DatabaseGoesDown, message, evidence);
             return;
         }
@@ -275,6 +275,17 @@ impl<'a> ClusterCheck<'a> {
         // With several instances, the lack of a successor may be brief, and `maint init` must not offer to remove the budget.
         let is_single = cluster.instances == 1;
         draft.push(problem.advising(&advice, is_single.then_some(fix)).lasting_if(is_single));
+    }
+
+    /// How long a cluster without a successor is down. An evicted primary may start on another node before the target is back.
+    fn outage(&self) -> String {
+        let GateInput { facts, strategy, target, .. } = *self.input;
+        let cannot_move = self.database.primary().is_some_and(|pod| is_pinned(pod, target, facts));
+        if strategy == Strategy::CordonOnly || cannot_move {
+            format!("unavailable while {target} is down")
+        } else {
+            "down until its primary runs again".to_owned()
+        }
     }
 
     /// An evicted primary refuses new connections while it waits for the open ones, which adds to the downtime.

@@ -234,6 +234,18 @@ const UNHEALTHY: &[Row] = &[
         start,
         Warn,
         DatabaseGoesDown,
+        "PostgreSQL cluster db/pg is down until its primary runs again: it has one instance",
+    ),
+    (
+        "one pinned instance without a budget",
+        |w| {
+            *w = spread(&["worker2"]);
+            pg(w)["spec"]["enablePDB"] = json!(false);
+            pod(w, "pg-1")["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"});
+        },
+        start,
+        Warn,
+        DatabaseGoesDown,
         "PostgreSQL cluster db/pg is unavailable while worker2 is down: it has one instance",
     ),
     (

@@ -1,12 +1,12 @@
-//! Checks that the controller manager and the scheduler renew their Leases.
+//! Checks that the controller manager and the scheduler renew their Leases, and that the scheduler takes up new pods.
 //!
 //! A missing Lease is not a failure: some managed control planes hide it, and k3s on SQLite elects no leader.
 
-use crate::api::{Evidence, Reason, SourceId};
-use crate::facts::{Distribution, Node};
+use crate::api::{Evidence, Reason, SourceId, after};
+use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput};
-use crate::text::duration;
+use crate::text::{count, duration};
 
 /// The name of each Lease in `kube-system`, and the effect of losing its holder.
 const LOOPS: [(&str, &str); 2] =
@@ -15,6 +15,8 @@ const LOOPS: [(&str, &str); 2] =
 const DEFAULT_DURATION_SECONDS: i64 = 15;
 /// Seconds allowed after a Lease expires, for a standby to take over and for clock differences.
 const FAILOVER_SECONDS: i64 = 30;
+/// A scheduler that works gives a pod its `PodScheduled` condition long before this many seconds have passed.
+const UNSEEN_SECONDS: i64 = 300;
 
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
@@ -39,6 +41,38 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let evidence = Evidence::new(format!("Lease kube-system/{name}"), "spec.renewTime", state, expected);
         super::block(draft, input, Reason::ControlLoopDown, message, evidence);
     }
+}
+
+/// Blocks if the scheduler has left pods unexamined, and has placed none since. It can renew its Lease meanwhile. Only a small
+/// cluster lists these pods.
+pub(super) fn check_scheduling(draft: &mut Draft<'_>, input: &GateInput<'_>) {
+    let pods = || input.facts.other_pods.valid().chain(input.facts.target_pods.valid());
+    let has_condition = |pod: &Pod| pod.conditions.iter().any(|condition| condition.kind == "PodScheduled");
+    let is_old = |pod: &Pod| pod.metadata.created.is_some_and(|created| input.now >= after(created, UNSEEN_SECONDS));
+    let is_unseen = |pod: &&Pod| {
+        pod.is_unscheduled() && pod.is_live() && !pod.placement.has_own_scheduling && !has_condition(pod) && is_old(pod)
+    };
+
+    let unseen: Vec<&Pod> = input.facts.other_pods.valid().filter(is_unseen).collect();
+    let Some((newest, created)) =
+        unseen.iter().filter_map(|pod| Some((pod, pod.metadata.created?))).max_by_key(|one| one.1)
+    else {
+        return;
+    };
+
+    // The kubelet sets the condition of a pod that names its node, as static pods and maint's own do.
+    let is_later = |pod: &Pod| pod.is_recreated() && has_condition(pod) && pod.metadata.created > Some(created);
+    if pods().any(is_later) {
+        return;
+    }
+
+    let (name, age) = (newest.metadata.full_name(), duration(input.now.duration_since(created).as_secs()));
+    let message = format!(
+        "the scheduler has not examined {} for {age} or more, such as {name}, so new pods stay Pending",
+        count(unseen.len(), "pod")
+    );
+    let evidence = Evidence::new(format!("Pod {name}"), "status.conditions[PodScheduled]", "missing", "present");
+    super::block(draft, input, Reason::ControlLoopDown, message, evidence);
 }
 
 /// On SQLite, k3s passes `--leader-elect=false` and runs both loops in the API server's process, so a Lease is a

@@ -458,3 +458,29 @@ fn the_last_ready_pod_that_announces_addresses_warns() {
         assert_eq!(finding.status, expected, "{image} {ready} {is_ready_here}: {}", finding.message);
     }
 }
+
+#[test]
+fn a_scheduler_that_renews_its_lease_and_examines_no_pod_blocks() {
+    use crate::api::{SourceId, Status};
+    use crate::testing::{ago, pod};
+
+    let waiting = |age: i64, spec: serde_json::Value| {
+        json!({"metadata": {"name": "new", "namespace": "shop", "creationTimestamp": ago(age)}, "spec": spec,
+            "status": {"phase": "Pending"}})
+    };
+    let mut placed = pod("placed");
+    placed["metadata"]["creationTimestamp"] = json!(ago(60));
+    placed["status"]["conditions"] = json!([{"type": "PodScheduled", "status": "True"}]);
+
+    let rows = [
+        ("for four hours", vec![waiting(14_400, json!({}))], Status::Block),
+        ("for a minute", vec![waiting(60, json!({}))], Status::Pass),
+        ("it has another scheduler", vec![waiting(14_400, json!({"schedulerName": "batch"}))], Status::Pass),
+        ("a later pod was placed", vec![waiting(14_400, json!({})), placed], Status::Pass),
+    ];
+    for (row, pods, expected) in rows {
+        let mut world = World::healthy();
+        world.set(SourceId::OtherPods, &pods);
+        assert_eq!(world.case().evaluate(&super::GATE).status, expected, "{row}");
+    }
+}

@@ -16,6 +16,20 @@ use crate::working::MAX_SKEW_SECONDS;
 /// The maximum age of a healthy node's Lease, in seconds.
 const LEASE_SECONDS: i64 = 40;
 
+/// The Ready nodes whose Lease is not of the present by maint's clock. Either its clock is wrong, or it has stopped reporting.
+pub(crate) fn uncompared<'a>(input: &GateInput<'a>) -> Vec<&'a str> {
+    let is_current = |lease: &&Lease| {
+        let age = lease.renew_time.map(|renewed| input.now.duration_since(renewed).as_secs());
+        lease.metadata.namespace == Lease::NODE_NAMESPACE
+            && age.is_some_and(|age| (-MAX_SKEW_SECONDS..=MAX_SKEW_SECONDS + LEASE_SECONDS).contains(&age))
+    };
+    let current: BTreeSet<&str> =
+        input.facts.leases.valid().filter(is_current).map(|lease| lease.metadata.name.as_str()).collect();
+
+    let ready = input.facts.nodes.valid().filter(|node| node.is_ready());
+    ready.map(|node| node.metadata.name.as_str()).filter(|name| !current.contains(name)).collect()
+}
+
 /// Compares maint's clock with the clocks of the Ready nodes.
 pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(all) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };

@@ -5,6 +5,7 @@
 //! because an endpoint on a dead node stays ready for up to 50s.
 
 pub(crate) mod placement;
+pub(crate) mod replicas;
 pub(crate) mod snapshot;
 
 use std::collections::BTreeSet;

@@ -1,10 +1,17 @@
-//! Decides which Jobs of helm-controller are not worth waiting for. By default, a Job retries a broken chart 1,000 times.
+//! Decides which Jobs of helm-controller are worth waiting for. By default, a Job retries a broken chart 1,000 times.
 
-use crate::api::{Moment, SourceId};
-use crate::facts::Job;
+use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId};
+use crate::command;
+use crate::config::Settings;
+use crate::facts::{Job, Observation};
+use crate::gates::support::baseline::evidence_of;
+use crate::gates::support::listing::read_built_in;
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Draft, GateInput, Problem};
+use crate::text::quoted;
 
+/// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
+const HELM_NAMES: [&str; 2] = ["helm-install-", "helm-delete-"];
 /// A Job is stuck after this long. Helm's default timeout is five minutes.
 const STUCK_SECONDS: i64 = 3600;
 /// A Job with a timeout of its own gets that so many times: for the hooks before, the resources and the hooks after.
@@ -22,29 +29,102 @@ const COMPONENTS: &[&str] = &[
 pub(super) fn unused_at(moment: Moment) -> &'static [SourceId] {
     match moment {
         Moment::Start => &[],
+        Moment::Settle => {
+            &[SourceId::UpgradePlans, SourceId::DaemonSets, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks]
+        }
         _ => &[SourceId::DaemonSets, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks],
     }
 }
 
+pub(crate) fn resembles_helm_job(job: &Job) -> bool {
+    job.metadata.labels.contains_key(Job::LABEL_CHART)
+        || HELM_NAMES.iter().any(|name| job.metadata.name.starts_with(name))
+}
+
+/// The chart of a Helm Job.
+pub(super) fn name_of(job: &Job) -> &str {
+    let by_name = || HELM_NAMES.iter().find_map(|prefix| job.metadata.name.strip_prefix(prefix));
+    job.metadata.labels.get(Job::LABEL_CHART).map(String::as_str).or_else(by_name).unwrap_or(&job.metadata.name)
+}
+
+/// The evidence that a Job is in progress.
+pub(super) fn unfinished(job: &Job) -> Evidence {
+    let value = format!("neither Complete nor Failed, {} active", job.active);
+    Evidence::new(format!("Job {}", job.metadata.full_name()), "status.conditions", value, "Complete or Failed")
+}
+
+/// Checks the charts of the cluster's components after a boot. A failed upgrade can uninstall the ingress controller, which no
+/// other gate would miss, because a deleted workload wants no pods.
+pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
+    if matches!(input.facts.jobs, Observation::NotQueried) && input.run.is_none() {
+        return draft.not_applicable(Reason::NotAsked, "the input does not include Jobs");
+    }
+    let Some(mut jobs) = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs).map(|jobs| jobs.items) else {
+        return draft.finish("");
+    };
+
+    jobs.retain(|job| !job.metadata.is_untrusted && resembles_helm_job(job) && is_of_system(job, input.settings));
+    if jobs.is_empty() {
+        return draft.not_applicable(Reason::NotInstalled, "no Helm Job of k3s or RKE2 installs a cluster component");
+    }
+
+    draft.extend(jobs.iter().filter_map(|job| problem_after_boot(input, job)));
+    draft.finish("no chart of a cluster component is being installed or has failed")
+}
+
+fn problem_after_boot(input: &GateInput<'_>, job: &Job) -> Option<Problem> {
+    let (name, chart) = (job.metadata.full_name(), name_of(job));
+    let logs = command!("kubectl -n {} logs job/{}", quoted(&job.metadata.namespace), quoted(&job.metadata.name));
+
+    if job.is_in_progress() {
+        let evidence = unfinished(job);
+        let was_running = evidence_of(input, GateId::Upgrades).any(|then| then.object == evidence.object);
+        let message = format!("Job {name} has not finished installing chart {chart}");
+        let problem = Problem::block(Reason::HelmJobRunning, message, evidence).since(job.started);
+        return Some(
+            problem.needs(format!("the Job to succeed; if it keeps failing, see: {logs}")).accepted_if(was_running),
+        );
+    }
+    if !job.is_finished() || job.is_complete() {
+        return None;
+    }
+
+    // A Job that has given up is not retried, so one from before the run must not block for ever.
+    let started = input.run.map(|run| run.started_at);
+    let (message, evidence) = (
+        format!("Job {name} has failed to install chart {chart}"),
+        Evidence::new(format!("Job {name}"), "status.conditions", "Failed", "Complete"),
+    );
+    let problem = match started {
+        Some(started) if job.started >= started => Problem::block(Reason::HelmJobRunning, message, evidence),
+        Some(_) => return None,
+        None => Problem::warn(Reason::HelmJobRunning, message, evidence),
+    };
+    Some(problem.since(job.started).lasting().needs(format!("the chart to be repaired; see: {logs}")))
+}
+
+/// Whether the name or the namespace of a Job's chart shows that the cluster depends on it. An unknown one counts.
+fn is_of_system(job: &Job, settings: &Settings) -> bool {
+    let Some(release) = &job.release else { return true };
+    let namespace = release.namespace.as_str();
+    let is_component = name_of(job).split('-').chain(namespace.split('-')).any(|word| COMPONENTS.contains(&word));
+
+    let configured = [&settings.namespace, &settings.coredns.namespace, &settings.longhorn.namespace];
+    let is_configured = configured.into_iter().chain(&settings.trusted_namespaces).any(|name| name == namespace);
+    is_component || release.is_bootstrap || is_configured
+}
+
 /// Whether an unfinished Job is stuck, and nothing shows that the cluster depends on its chart. If that cannot be read, the
 /// draft becomes unknown.
-pub(super) fn is_stuck_application<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, chart: &str) -> bool {
+pub(super) fn is_stuck_application<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job) -> bool {
     let (Some(release), Some(started)) = (&job.release, job.started) else { return false };
     let limit = release.timeout.as_secs().saturating_mul(TIMEOUTS).max(STUCK_SECONDS);
     if input.now.duration_since(started).as_secs() <= limit {
         return false;
     }
 
-    let namespace = release.namespace.as_str();
-    let is_component = chart.split('-').chain(namespace.split('-')).any(|word| COMPONENTS.contains(&word));
-
-    let settings = input.settings;
-    let configured = [&settings.namespace, &settings.coredns.namespace, &settings.longhorn.namespace];
-    let is_configured = configured.into_iter().chain(&settings.trusted_namespaces).any(|name| name == namespace);
-    if is_component || release.is_bootstrap || is_configured {
-        return false;
-    }
-    input.moment != Moment::Start || !has_component(draft, input, namespace)
+    !is_of_system(job, input.settings)
+        && (input.moment != Moment::Start || !has_component(draft, input, &release.namespace))
 }
 
 /// Whether the namespace has a DaemonSet, or a webhook that other workloads need.

@@ -162,7 +162,7 @@ pub(super) fn of(
     (status, format!("{before}{when}: {}", sentences.join(" ")))
 }
 
-/// `Tonight 02:00-05:00 CET`, `Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.
+/// `Tonight 02:00-05:00 CET`, `Window of Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.
 fn name(window: &NightWindow, now: Timestamp) -> String {
     let NightWindow { starts_at, closes_at, time_zone, .. } = window;
     let Some(ends_at) = closes_at else {
@@ -177,7 +177,7 @@ fn name(window: &NightWindow, now: Timestamp) -> String {
     }
     let [from, to] = [starts_at, ends_at].map(|at| at.to_zoned(time_zone.rules().clone()));
     let day = SignedDuration::from_hours(24);
-    let from = from.strftime(if is_tonight(&from, now) { "Tonight %H:%M" } else { "%a %Y-%m-%d %H:%M" });
+    let from = from.strftime(if is_tonight(&from, now) { "Tonight %H:%M" } else { "Window of %a %Y-%m-%d %H:%M" });
     let to = to.strftime(if ends_at.duration_since(*starts_at) < day { "-%H:%M %Z" } else { " to %a %H:%M %Z" });
     format!("{from}{to}")
 }

@@ -40,14 +40,19 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
     }
     let gates = preconditions::require_gates(run, &findings);
-    let message = if gates.is_continue() { drain::EVICTING } else { PAUSED };
-    message.clone_into(&mut run.status.message);
+    run.status.message = match &drained {
+        _ if gates.is_break() => PAUSED.to_owned(),
+        DrainState::Postponed(why) => format!("cordoned; {why}"),
+        _ => drain::EVICTING.to_owned(),
+    };
     gates?;
 
     match drained {
         DrainState::Empty => return enter(Phase::Acting, "drained"),
         DrainState::Impossible(outcome, why) => return back_out(outcome, Phase::Failed, why),
-        DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
+        // A step that awaits nothing is followed by a full refresh, which includes the replacements.
+        DrainState::NeedsFacts => run.requeue_in(1),
+        DrainState::Unknown | DrainState::Postponed(_) => run.requeue_in(FAST_POLL_SECONDS),
         // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
         DrainState::Surging(moves) => surge::move_labels(run, moves),

@@ -1,6 +1,6 @@
 //! The Held phase. The run keeps its cordon and keeps observing the node until an operator acts or the node recovers.
 //!
-//! A `NotSettled` run has no cordon and only keeps its place in the queue. Its messages state that.
+//! A run that is `NotSettled`, or has uncordoned its node early, only keeps its place in the queue. Its messages state that.
 
 mod cancel;
 mod post_hook;
@@ -13,7 +13,7 @@ use crate::mutant;
 use crate::run::actions::pod;
 use crate::run::effect::Effect;
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{acceptance, canary, cordon, unrelated, verification, workloads};
+use crate::run::steps::{acceptance, canary, cordon, early_uncordon, unrelated, verification, workloads};
 use crate::run::transition::{Next, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -74,6 +74,12 @@ pub fn step(run: &mut Run<'_>) -> Next {
         // other gates can pass only after that.
         if was_back && has_another_cause(run, &findings) && !canary::is_holding_run(run, node) {
             return enter(Phase::Verifying, "the first cause has ended: verifying again");
+        }
+        if was_back && !unsettled && early_uncordon::has_become_due(run, node, &findings) {
+            return enter(
+                Phase::Verifying,
+                "a workload waits for the node, whose other gates now pass: verifying again",
+            );
         }
     }
     run.wait(POLL_SECONDS)

@@ -321,7 +321,10 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
 fn wait_or_time_out<T>(run: &mut Run<'_>, why: &str) -> Flow<T> {
     match run.trigger() {
         Trigger::Manual if turn::has_timed_out(run) => {
-            let text = format!("could not start within {}: {why}", crate::text::duration(turn::start_timeout(run)));
+            let text = match turn::start_timeout(run) {
+                0 => format!("could not start: {why}"),
+                seconds => format!("could not start within {}: {why}", crate::text::duration(seconds)),
+            };
             return end(Phase::Cancelled, Outcome::StartTimeout, text);
         }
         Trigger::Manual => run.requeue_in(POLL_SECONDS),

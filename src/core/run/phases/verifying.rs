@@ -1,26 +1,24 @@
-//! The Verifying phase: the checks that must pass before the node is uncordoned, unless it is the only one.
+//! The Verifying phase: the checks of the node after its return. It stays cordoned meanwhile, except as described in
+//! [`early_uncordon`].
 
-use std::ops::ControlFlow::Continue;
-
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Strategy, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Time, after};
 use crate::code;
 use crate::config::Severity;
-use crate::drain::is_only_node;
 use crate::facts::Node;
 use crate::matrix::Probe;
 use crate::matrix::WORKING_PATHS;
 use crate::mutant;
 use crate::run::record::incidents;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use crate::run::steps::{acceptance, canary, cordon, host, success, verification};
-use crate::run::transition::{Flow, Next, enter, hold, stay};
+use crate::run::steps::{acceptance, canary, cordon, early_uncordon, host, success, verification};
+use crate::run::transition::{Next, enter, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
     verification::restart_if_rebooted(run, node)?;
     run.return_to_hold_if_accepted()?;
     cordon::update_owner_term(run, node)?;
-    uncordon_only_node(run, node)?;
+    early_uncordon::of_only_node(run, node)?;
     let findings = run.findings(Moment::Verify);
     run.store_findings(&findings);
     // Findings are cleared on a phase change, so keep this one as a warning for the final report.
@@ -53,27 +51,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
             // Gate `host` changes only with an examination, which schedules its own steps.
             run.requeue_in(FAST_POLL_SECONDS);
         }
+        early_uncordon::for_waiting_workloads(run, node, &findings)?;
         return stay();
     }
-    count_passed_sweep(run, node)
-}
-
-/// Uncordons the only node before it is verified. Its cordon protects nothing, because pods have no other place, and it
-/// keeps DNS and all other evicted pods Pending. Gates, the canary and notifications can depend on those.
-fn uncordon_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
-    let is_due = is_only_node(run.input.facts) && run.strategy() == Strategy::Drain && run.may_uncordon(node);
-    if !is_due || run.is_past_deadline() || !run.halt().is_free() || !run.hold_on(node).is_free() {
-        return Continue(());
-    }
-    if !host::allows_pods(run) {
-        return Continue(());
-    }
-    if run.status.cordon_off_at.is_none() {
-        run.status.cordon_off_at = Some(Time::from(run.input.now));
-        run.note("uncordoning the only node first, so that its pods can start");
-        host::warn_of_early_uncordon(run);
-    }
-    cordon::release_node(run, node, false)
+    count_passed_sweep(run, node, &findings)
 }
 
 fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {
@@ -88,7 +69,7 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {
 }
 
 /// Counts a passed sweep. Continues after enough consecutive ones that are far enough apart.
-fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
+fn count_passed_sweep(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     let needed = run.settings().sweeps;
     if run.status.healthy_sweeps < needed {
         let matrix = run.input.facts.matrix.known();
@@ -104,8 +85,13 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node) -> Next {
             let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
             run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
         }
+        if run.status.healthy_sweeps == needed {
+            // A canary that has failed before the sweeps may have been too early for the node's network.
+            canary::resume(run);
+        }
     }
     if run.status.healthy_sweeps < needed {
+        early_uncordon::for_waiting_workloads(run, node, findings)?;
         run.requeue_in_soak();
         return stay();
     }

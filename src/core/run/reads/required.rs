@@ -10,7 +10,7 @@ use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
 use crate::run::steps::drain::storage;
-use crate::run::steps::{hooks, host, host_data};
+use crate::run::steps::{early_uncordon, hooks, host, host_data};
 use crate::{gates, mutant};
 
 /// The sources that show whether the replacement of a released pod serves.
@@ -154,6 +154,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             // The previous step may have postponed the eviction of an instance manager until the volumes are read.
             sources.extend(storage::sources(settings));
         }
+        if awaits.is_none() && maintenance.status.as_ref().is_some_and(|status| status.drain.is_some()) {
+            // The previous step may have postponed the last evictions until the replacements are read.
+            sources.extend(gates::recovery::READS);
+        }
     }
     let has_surges = maintenance.status.as_ref().is_some_and(|status| !status.surges.is_empty());
     if has_surges {
@@ -212,6 +216,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if matches!(phase, Phase::Verifying | Phase::Held) {
         // The notification about a broken path counts the volumes that cannot rebuild.
         sources.insert(SourceId::LonghornVolumes);
+        if maintenance.status.as_ref().is_some_and(early_uncordon::needs_pods) {
+            // The Maintenances supply the namespaces to list.
+            sources.extend([SourceId::WorkloadPods, SourceId::Maintenances]);
+        }
     }
     RequiredFacts { sources, node: maintenance.spec.node_name.clone() }
 }

@@ -79,6 +79,21 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
     run.wait(FAST_POLL_SECONDS)
 }
 
+/// Runs the canary ahead of the sweeps, and returns whether it has passed or is off. A failure holds nothing yet, because the
+/// attempt is repeated after the sweeps.
+pub fn passes_early(run: &mut Run<'_>, node: &Node) -> bool {
+    // The sweeps go on meanwhile, and the canary's message would outlast its attempt.
+    let message = run.status.message.clone();
+    let has_passed = !has_failed(run, node) && require_pass(run, node).is_continue();
+    run.status.message = message;
+    has_passed
+}
+
+/// Whether the attempt for this boot has failed, and is not to be repeated yet.
+pub fn has_failed(run: &Run<'_>, node: &Node) -> bool {
+    current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason != Reason::Passed)
+}
+
 /// What DNS lacks, if that is no fault of the node's network. The canary waits for it until the phase's deadline.
 fn awaited_dns(run: &Run<'_>) -> Option<String> {
     crate::mutant!(IgnoresDnsEndpoints => return None);
@@ -156,7 +171,7 @@ pub fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
         .is_some_and(|canary| canary.ended_at.is_some() && canary.reason.as_str() == run.status.outcome.as_str())
 }
 
-/// Handles `maint resume`: a failed attempt is retried.
+/// Lets a failed attempt be repeated, as after `maint resume`.
 pub fn resume(run: &mut Run<'_>) {
     if let Some(canary) = &mut run.status.canary {
         canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed;

@@ -1,6 +1,7 @@
 //! Selects the next evictions and records drain progress in the status. [`crate::drain`] decides which pods may be
 //! evicted.
 
+mod new_kernel;
 pub mod progress;
 pub mod storage;
 pub mod surge;
@@ -20,6 +21,7 @@ use crate::gates::databases;
 use crate::mutant;
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
+use new_kernel::Verdict;
 use progress::DrainState;
 
 /// The message of a run whose drain may proceed.
@@ -101,10 +103,27 @@ pub fn evaluate(run: &mut Run<'_>) -> DrainState {
     if run.status.drain.is_none() {
         note_plan(run, &view);
     }
+
+    // A drain that has not begun has no replacements.
+    let is_due = run.status.drain.is_some() && found.follows_moves(&view);
+    let kernel = if is_due { new_kernel::verify(run) } else { Verdict::Proceed };
+    let found = match &kernel {
+        Verdict::Proceed => found,
+        Verdict::Wait(why) => found.postponed(&WaitReason::NewKernel(why.clone())),
+        Verdict::NeedsFacts | Verdict::Crashes(_) => found.unsent(),
+    };
+
     store_progress(run, &found);
     if let Some(drain) = run.status.drain.as_mut().filter(|drain| drain.cutoff.is_none()) {
         drain.cutoff = cutoff(&view).map(Time::from);
     }
+    match kernel {
+        Verdict::Proceed => {}
+        Verdict::Wait(why) => return DrainState::Postponed(why),
+        Verdict::NeedsFacts => return DrainState::NeedsFacts,
+        Verdict::Crashes(why) => return DrainState::Impossible(Outcome::ReplacementCrashed, why),
+    }
+
     let dead_end = confirmed_dead_end(run, &found.dead_ends);
     if found.waiting.is_empty() {
         return DrainState::Empty;
@@ -305,7 +324,9 @@ const fn state_of(why: &WaitReason) -> PodWait {
 pub fn waiting_line(run: &Run<'_>) -> String {
     let Some(drain) = &run.status.drain else { return "cannot read the node's pods".to_owned() };
     if drain.left == 0 {
-        return "all pods are gone, but gates blocked the run".to_owned();
+        let is_waiting = drain.kernel_wait.as_ref().is_some_and(|wait| wait.since.is_some());
+        let why = if is_waiting { "a replacement on another kernel is not stable" } else { "gates blocked the run" };
+        return format!("all pods are gone, but {why}");
     }
     let shown = count(drain.waiting.len());
     let more = if drain.left > shown { format!("; and {} more", drain.left - shown) } else { String::new() };

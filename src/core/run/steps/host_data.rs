@@ -139,8 +139,7 @@ fn warn_of_replacements(run: &mut Run<'_>) {
     }
 
     let new = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.metadata.created > started);
-    let losses: Vec<String> =
-        new.filter_map(|pod| loss_by_replacement(pod, run.node_name(), &node.stays, facts)).collect();
+    let losses: Vec<String> = new.filter_map(|pod| loss_by_replacement(pod, run.node_name(), &node.stays)).collect();
     for loss in losses {
         run.warn(loss);
     }

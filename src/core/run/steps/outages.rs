@@ -108,14 +108,20 @@ fn dependencies_returned<'t, 'a: 't>(
     run: &Run<'_>,
     others: impl Iterator<Item = &'t Tracked<'a>>,
 ) -> Option<Timestamp> {
+    let needs_node = |pod: &&Pod| pod.unschedulable().is_some() || pod.node_name.as_deref() == Some(run.node_name());
+    all_returned_at(run, others.flat_map(|other| other.pods.iter().copied()).filter(needs_node))
+}
+
+/// When the API and the last of these pods have returned. `None` while one has no node or is still starting. One that has a
+/// lasting error is not waited for.
+pub(super) fn all_returned_at<'p>(run: &Run<'_>, pods: impl IntoIterator<Item = &'p Pod>) -> Option<Timestamp> {
     let outages = run.status.incidents.iter().filter_map(|incident| incident.ended_at.as_ref()?.instant());
     let mut latest = outages.max().unwrap_or(Timestamp::UNIX_EPOCH);
-    for pod in others.flat_map(|other| &other.pods) {
-        let is_here = pod.node_name.as_deref() == Some(run.node_name());
-        if pod.unschedulable().is_some() || (is_here && !pod.is_ready() && Fault::of(pod, run.input.now).is_none()) {
+    for pod in pods {
+        if pod.unschedulable().is_some() || (!pod.is_ready() && Fault::of(pod, run.input.now).is_none()) {
             return None;
         }
-        latest = latest.max(working::readiness_changed(pod).filter(|_| is_here && pod.is_ready()).unwrap_or(latest));
+        latest = latest.max(working::readiness_changed(pod).filter(|_| pod.is_ready()).unwrap_or(latest));
     }
     Some(latest)
 }

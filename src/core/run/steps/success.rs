@@ -11,7 +11,7 @@ use crate::run::effect::Effect;
 use crate::run::ownership;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::{Flow, Next, end};
-use crate::text::count;
+use crate::text::{count, duration};
 
 /// Marks the current boot as verified. The step ends while the write is pending. A boot that an operator accepted is
 /// not marked.
@@ -52,6 +52,8 @@ fn summary(run: &Run<'_>) -> String {
     parts.extend(kubelet_change(status));
 
     parts.push(format!("{} evicted", count(status.drain.as_ref().map_or(0, |drain| drain.evicted), "pod")));
+    let kernel_wait = status.drain.iter().flat_map(|drain| &drain.kernel_wait).filter(|wait| wait.seconds > 0);
+    parts.extend(kernel_wait.map(|wait| format!("waited {} for pods on the new kernel", duration(wait.seconds))));
     parts.extend(status.dns.iter().filter(|dns| dns.is_notable()).map(ToString::to_string));
     parts.extend(status.reported_downtime().and_then(DowntimeStatus::summary));
     parts.extend(workloads::failing_before(status));

@@ -107,7 +107,7 @@ fn may_need_node(run: &Run<'_>, recorded: &WorkloadStatus) -> bool {
 }
 
 /// Whether a node is known to run no newer software than the run's node did, on which the application worked.
-fn has_not_rebooted(run: &Run<'_>, node: &Node) -> bool {
+pub(super) fn has_not_rebooted(run: &Run<'_>, node: &Node) -> bool {
     let facts = run.input.facts;
     let verified = node.verified_boot().filter(|verified| verified.boot_id == node.boot_id);
     let (Some(verified), Some(target), Some(started)) = (verified, &run.status.node, started_at(&run.status)) else {

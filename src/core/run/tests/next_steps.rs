@@ -70,6 +70,15 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
             &[(|| MaintenanceSpec { boot_id: Some("boot-old".into()), ..by_kured() }, with_kured, &[], nothing)]
         }
         Outcome::RecordDeleted => &[(reboot, pods_stay, &[(Draining, 1, delete)], nothing)],
+        Outcome::ReplacementCrashed => &[(
+            reboot,
+            super::new_kernel::prepare,
+            &[
+                (Draining, 0, super::new_kernel::crash_on_worker1),
+                (Phase::BackingOut, 0, super::new_kernel::repair_application),
+            ],
+            nothing,
+        )],
         Outcome::KuredDrainFailed => &[(
             by_kured,
             |scene| {
@@ -113,6 +122,8 @@ const fn cases(outcome: Outcome) -> &'static [Case] {
 /// Does what a command does. Returns whether it starts or continues a run.
 fn execute(sim: &mut Simulation, command: &str) -> bool {
     match command.split(' ').collect::<Vec<_>>().as_slice() {
+        // This runbook ends with a new run.
+        ["maint", "explain", "ReplacementCrashed"] => sim.request_again(manual()),
         // A runbook describes the manual work, after which the run continues by itself.
         ["maint", "explain", _] => {}
         ["maint", "resume", "worker2-1"] => resume(sim),

@@ -387,7 +387,7 @@ impl Scene {
     }
 }
 
-fn pod(namespace: &str, name: &str) -> Value {
+pub(super) fn pod(namespace: &str, name: &str) -> Value {
     json!({
         "metadata": {
             "name": name, "namespace": namespace, "uid": format!("uid-{name}"),

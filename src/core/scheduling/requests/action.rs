@@ -6,6 +6,7 @@ use super::triggers::triggers_of;
 use crate::api::{Action, POWER_OFF_SCOPE, Trigger};
 use crate::command::Command;
 use crate::config::{Scope, Settings};
+use crate::drain::{DrainInput, DrainView, StayInput};
 use crate::facts::{Distribution, Facts, Node};
 use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
 use crate::text::quoted;
@@ -75,16 +76,25 @@ pub(crate) fn expected_action(
 
     let node = facts.nodes.named(node)?;
     let chosen = if trigger == Trigger::Manual {
-        // `maint reboot` prefers kured if it can create the sentinel.
-        unattended_action(facts, settings).map(|action| {
-            if settings.action.pod.enabled && !has_sentinel(facts, settings) { Action::Pod } else { action }
-        })
+        // `maint reboot` prefers kured if it can create the sentinel, and kured's drain harms no pod.
+        let needs_pod =
+            || !has_sentinel(facts, settings) || keeps_pods(facts, settings, &node.metadata.name, scope, now);
+        unattended_action(facts, settings)
+            .map(|action| if settings.action.pod.enabled && needs_pod() { Action::Pod } else { action })
     } else if triggers_of(facts, node, settings, now).is_empty() {
         unattended_action(facts, settings)
     } else {
         trigger_action(facts, settings, node)
     };
     Some(chosen.unwrap_or(Action::Kured))
+}
+
+/// Whether a reboot with action `pod` would let a pod stay that a move harms. kured evicts such a pod. If the pods are unknown,
+/// one of them may be such a pod.
+pub(crate) fn keeps_pods(facts: &Facts, settings: &Settings, node: &str, scope: &Scope, now: Timestamp) -> bool {
+    let stay = StayInput { scope: Some(scope), ..StayInput::default() };
+    let input = DrainInput { action: Some(Action::Pod), stay, ..DrainInput::new(node, settings, now) };
+    DrainView::of(facts, &input).map_or(true, |view| view.kept().next().is_some())
 }
 
 /// Whether maint can create the sentinel file of a kured.

@@ -1,21 +1,11 @@
 //! Whether the cluster's DNS needs the chart's autoscaler for a second replica.
 
-use crate::api::{Reason, names};
 use crate::facts::{Deployment, Facts, HorizontalPodAutoscaler};
+use crate::gates::dns_replicas::{deployment, has_proportional_autoscaler};
 use crate::meta::selector::Labels;
-
-/// The problems that another replica resolves.
-pub(super) const SHORTAGES: [Reason; 3] =
-    [Reason::CoreDNSReplicasInsufficient, Reason::CoreDNSReplicasColocated, Reason::CoreDNSOnlyOnTarget];
 
 fn has(labels: &Labels, key: &str, value: &str) -> bool {
     labels.get(key).is_some_and(|found| found == value)
-}
-
-/// The Deployment of the DNS pods.
-pub(super) fn deployment(facts: &Facts) -> Option<&Deployment> {
-    let (key, value) = names::LABEL_DNS;
-    facts.deployments.valid().find(|deployment| has(&deployment.pod_labels, key, value))
 }
 
 /// The Deployment that the chart's autoscaler must target: one with a single replica that nothing else scales, or the
@@ -29,10 +19,7 @@ pub(super) fn floor_target(facts: &Facts) -> Option<&Deployment> {
             has(&metadata.labels, "app.kubernetes.io/part-of", "maint")
                 && has(&metadata.labels, "app.kubernetes.io/managed-by", "Helm")
         }
-        None => {
-            let is_scaler = |other: &Deployment| other.is_proportional_autoscaler() && other.replicas > 0;
-            dns.replicas == 1 && !facts.deployments.valid().any(is_scaler)
-        }
+        None => dns.replicas == 1 && !has_proportional_autoscaler(facts),
     };
     is_needed.then_some(dns)
 }

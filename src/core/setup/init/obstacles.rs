@@ -3,152 +3,20 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use serde::Serialize;
 
-use super::dns;
 use super::kured::{NODE, all_flags};
-use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, Remediation, SelfResolving, Status, Trigger};
-use crate::command;
-use crate::command::Command;
+use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, SelfResolving, Status, Trigger};
 use crate::config::{Scope, Settings};
-use crate::drain::{DrainView, Unpinned, pin_advice};
+use crate::drain::{DESCHEDULER_RISK, DrainView, Unpinned, erased_workloads, has_descheduler, pin_advice};
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
+use crate::report::FindingReport;
+use crate::report::obstacles::{Obstacle, at_sources, distinct};
 use crate::text::list;
 
 /// The maximum number of nodes that a line names.
 const MAX_NODES: usize = 5;
-/// Stands for the advice about several objects. One as an example would mislead, because each has its own values.
-const AT_EACH_SOURCE: &str =
-    "if Flux, Argo CD, Helm or an operator applies these objects, make each change there too (-v names the fields)";
-
-/// A problem that blocks runs, and its fix.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Obstacle {
-    /// `block`, `unknown` if a gate could not be evaluated, or `warn` if a run would cause it.
-    pub status: Status,
-    /// The reason, which has a runbook.
-    pub reason: Reason,
-    /// The nodes that it blocks, or empty for all.
-    pub nodes: Vec<String>,
-    /// The problem of the first of these nodes.
-    pub message: String,
-    /// What to run or to set, or what is needed.
-    pub fix: String,
-    /// Every object that has this problem. It is empty for a problem of the whole cluster that one change removes.
-    pub objects: Vec<BlockingObject>,
-    /// Whether it is known to stay until a user changes the cluster or the configuration.
-    #[serde(skip)]
-    pub is_lasting: bool,
-    /// The nodes for which that is not known, although it is for others.
-    #[serde(skip)]
-    temporary_on: Vec<String>,
-}
-
-/// One object that blocks a node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct BlockingObject {
-    /// `Kind namespace/name`, or `Kind name`.
-    pub object: String,
-    /// Its problem, for the first node that it blocks.
-    pub message: String,
-    /// The command that removes the problem, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub command: Option<Command>,
-    /// What to change where the object is defined.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub at_source: Option<String>,
-    /// What the command achieves, or else what is needed.
-    #[serde(skip)]
-    remedy: String,
-}
-
-impl BlockingObject {
-    fn of(part: &FindingPart) -> Self {
-        let fix = part.fix.as_deref();
-        Self {
-            object: part.evidence.as_ref().map(|evidence| evidence.object.clone()).unwrap_or_default(),
-            message: part.message.clone(),
-            command: fix.map(|fix| fix.command.clone()),
-            at_source: fix.and_then(|fix| fix.at_source.clone()),
-            remedy: fix.map_or_else(|| format!("needs {}", part.outlook.needs), |fix| format!("{}, run:", fix.purpose)),
-        }
-    }
-}
-
-impl Obstacle {
-    /// A problem that blocks every node, and has one remedy.
-    const fn of_cluster(status: Status, reason: Reason, message: String, fix: String) -> Self {
-        Self {
-            status,
-            reason,
-            nodes: Vec::new(),
-            message,
-            fix,
-            objects: Vec::new(),
-            is_lasting: true,
-            temporary_on: Vec::new(),
-        }
-    }
-
-    /// The problem of each object, followed by the remedy. The commands for one kind of fix form a block that can be pasted.
-    /// With `is_brief`, one sentence says what to change where the objects are defined.
-    pub fn lines(&self, is_brief: bool) -> Vec<String> {
-        if self.objects.is_empty() {
-            return vec![self.message.clone(), self.fix.clone()];
-        }
-
-        let mut lines = Vec::new();
-        for remedy in distinct(self.objects.iter().map(|one| &one.remedy)) {
-            let objects = || self.objects.iter().filter(|one| one.remedy == *remedy);
-            lines.extend(objects().map(|one| one.message.clone()));
-            lines.push(remedy.clone());
-            lines.extend(
-                distinct(objects().filter_map(|one| one.command.as_ref())).map(|command| format!("  {command}")),
-            );
-            lines.extend(at_sources(objects().filter_map(|one| one.at_source.as_ref()), is_brief));
-        }
-        lines
-    }
-
-    /// The nodes that it blocks, for a message.
-    pub fn where_it_blocks(&self) -> String {
-        if self.nodes.is_empty() { "every node".to_owned() } else { list(&self.nodes, MAX_NODES) }
-    }
-
-    /// Adds the same problem on another node, or of another object.
-    fn merge(&mut self, other: Self) {
-        if other.is_lasting {
-            self.temporary_on.retain(|node| !other.nodes.contains(node));
-        } else {
-            self.temporary_on.extend(other.nodes.iter().filter(|node| !self.nodes.contains(node)).cloned());
-        }
-        self.is_lasting |= other.is_lasting;
-        self.nodes.extend(other.nodes);
-        self.nodes.dedup();
-
-        let is_new = |new: &BlockingObject| {
-            !self.objects.is_empty()
-                && !self.objects.iter().any(|known| (&known.object, &known.command) == (&new.object, &new.command))
-        };
-        let new: Vec<BlockingObject> = other.objects.into_iter().filter(is_new).collect();
-        self.objects.extend(new);
-    }
-}
-
-/// What to change where the objects are defined.
-fn at_sources<'a>(advice: impl Iterator<Item = &'a String>, is_brief: bool) -> Vec<String> {
-    let advice: Vec<String> = distinct(advice).cloned().collect();
-    if is_brief && advice.len() > 1 { vec![AT_EACH_SOURCE.to_owned()] } else { advice }
-}
-
-/// The items in their order, without repetitions.
-fn distinct<T: Ord + Copy>(items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
-    let mut seen = BTreeSet::new();
-    items.filter(move |item| seen.insert(*item))
-}
 
 /// What the gates say about the reboots of all nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -159,8 +27,10 @@ pub struct Review {
     pub lasting_effects: Vec<String>,
     /// Those of them that say that nodes go down without the gates.
     pub bypasses: Vec<String>,
-    /// The pods that stay for their host data, each with the advice to pin it.
+    /// The pods that depend on the host data or the address of their nodes, each with the advice to pin it.
     pub unpinned: Vec<Unpinned>,
+    /// What a reboot can cost pods although no gate warns of it, one sentence for each kind.
+    pub risks: Vec<String>,
     /// The nodes that were evaluated.
     pub nodes: Vec<String>,
 }
@@ -175,7 +45,7 @@ impl Review {
             let pods = || self.unpinned.iter().filter(|one| purpose_of(one) == purpose);
             let fixes = || pods().filter_map(|one| one.fix.as_ref());
 
-            lines.extend(pods().map(|one| format!("{} on {}: {}", one.pod, one.node, one.paths)));
+            lines.extend(pods().map(|one| format!("{} on {}: {}", one.pod, one.node, one.needs)));
             lines.push(
                 purpose.map_or_else(
                     || "no single command pins such a pod".to_owned(),
@@ -191,10 +61,7 @@ impl Review {
     /// The nodes that cannot reboot until a user removes an obstacle.
     pub fn blocked_nodes(&self) -> Vec<&String> {
         let lasting = || self.obstacles.iter().filter(|one| one.status == Status::Block && one.is_lasting);
-        let blocks = |one: &Obstacle, node| {
-            (one.nodes.is_empty() || one.nodes.contains(node)) && !one.temporary_on.contains(node)
-        };
-        self.nodes.iter().filter(|node| lasting().any(|one| blocks(one, *node))).collect()
+        self.nodes.iter().filter(|node| lasting().any(|one| one.lasts_on(node))).collect()
     }
 
     /// Whether that is true of all nodes.
@@ -237,7 +104,7 @@ pub fn review(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review 
         let fix = format!("needs every node to be Ready; for a worker that is often off, set [limits] {key}");
         let obstacle =
             Obstacle::of_cluster(Status::Block, Reason::NodeNotReady, format!("not Ready: {}", down.join(", ")), fix);
-        review.obstacles.insert(0, Obstacle { is_lasting: false, ..obstacle });
+        review.obstacles.insert(0, obstacle.temporary());
     }
     review
 }
@@ -246,13 +113,12 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let Ok(scope) = Scope::find(settings, Scope::DEFAULT) else { return Review::default() };
     let present = facts.nodes.valid().filter(|node| !node.is_ignored_and_down(settings));
     let nodes: Vec<String> = present.map(|node| node.metadata.name.clone()).collect();
-    let (findings, unpinned) = findings_of(facts, settings, &scope, &nodes, now);
+    let (findings, drains) = findings_of(facts, settings, &scope, &nodes, now);
 
     let mut found = of_kured(facts, settings, now);
     // kured's own window is closed by day, and open in the proposed one.
     let covered: BTreeSet<Reason> =
         found.iter().map(|obstacle| obstacle.reason).chain([Reason::KuredWindowTooNarrow]).collect();
-    let scale_dns = scale_dns(facts, settings);
     // A run blocks the other nodes until it ends, which says nothing about the next night.
     let is_run_in_flight = facts.maintenances.valid().any(MaintenanceSummary::in_flight);
 
@@ -264,20 +130,10 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
             }
 
             let status = if is_run_in_flight && part.status == Status::Block { Status::Unknown } else { part.status };
-            let command = scale_dns.clone().filter(|_| dns::SHORTAGES.contains(&part.reason));
-            let is_same = |known: &&mut Obstacle| known.reason == part.reason || Some(&known.fix) == command.as_ref();
-            let known = found.iter_mut().find(is_same);
-
-            let new = Obstacle { status, ..of_node(node, &part, command) };
-            match known {
-                Some(known) => known.merge(new),
-                None => found.push(new),
-            }
+            Obstacle::add(&mut found, node, &FindingPart { status, ..part });
         }
     }
-    for obstacle in found.iter_mut().filter(|obstacle| obstacle.nodes.len() == nodes.len()) {
-        obstacle.nodes.clear();
-    }
+    Obstacle::generalize(&mut found, nodes.len());
 
     // A manual run does not wait for a pod that blocks kured, but an unattended one does.
     let is_other = |part: &&FindingPart| part.reason != Reason::KuredBlockingPod && !is_predicted(part.reason);
@@ -285,18 +141,52 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let bypasses = effects.clone().filter(|part| part.reason == Reason::UpgradeNotGated);
     let bypasses = distinct(bypasses.map(|part| &part.message)).cloned().collect();
     let lasting_effects = distinct(effects.map(|part| &part.message)).cloned().collect();
-    Review { obstacles: found, lasting_effects, bypasses, unpinned, nodes }
+    let risks = risks(&drains, facts);
+    let unpinned = drains.into_iter().flat_map(|drain| drain.unpinned).collect();
+    Review { obstacles: found, lasting_effects, bypasses, unpinned, risks, nodes }
+}
+
+/// What the drain of one node means for its pods, beyond the findings.
+#[derive(Default)]
+struct DrainAdvice {
+    unpinned: Vec<Unpinned>,
+    erased: Vec<String>,
+    has_staying_pod: bool,
+}
+
+impl DrainAdvice {
+    fn of(view: &DrainView<'_>) -> Self {
+        let has_staying_pod = view.kept().next().is_some();
+        Self { unpinned: pin_advice(view), erased: erased_workloads(view), has_staying_pod }
+    }
+}
+
+fn risks(drains: &[DrainAdvice], facts: &Facts) -> Vec<String> {
+    let mut risks = Vec::new();
+
+    let erased: BTreeSet<&String> = drains.iter().flat_map(|drain| &drain.erased).collect();
+    if !erased.is_empty() {
+        risks.push(format!(
+            "a drain erases the emptyDir volumes of these workloads, which have no other storage: {}; if one has settings \
+             or data there, give it a PersistentVolumeClaim",
+            list(erased, usize::MAX)
+        ));
+    }
+
+    if drains.iter().any(|drain| drain.has_staying_pod) && has_descheduler(facts) {
+        risks.push(format!("a pod that stays for a reboot {DESCHEDULER_RISK}"));
+    }
+    risks
 }
 
 /// The findings of a manual run, which depend on no window or mode. The pods are judged as for an unattended one.
-/// Also returns [`Review::unpinned`].
 fn findings_of(
     facts: &mut Facts,
     settings: &Settings,
     scope: &Scope,
     nodes: &[String],
     now: Timestamp,
-) -> (Vec<Vec<Finding>>, Vec<Unpinned>) {
+) -> (Vec<Vec<Finding>>, Vec<DrainAdvice>) {
     let manual = BatchEvaluation { settings, scope, moment: Moment::Start, trigger: Trigger::Manual, now };
     let mut findings = manual.findings(facts, nodes);
 
@@ -305,16 +195,16 @@ fn findings_of(
     only_workloads.gates.extend(others.map(|gate| (*gate, Policy::Off)));
     let unattended = BatchEvaluation { settings: &only_workloads, trigger: Trigger::Unattended, ..manual };
 
-    let unpinned = unattended.map(facts, nodes, |facts, at, replacements| {
+    let drains = unattended.map(facts, nodes, |facts, at, replacements| {
         let old = findings[at].iter_mut().find(|finding| finding.gate == GateId::Workloads);
         if let Some((old, new)) = old.zip(replacements.into_iter().find(|finding| finding.gate == GateId::Workloads)) {
             *old = new;
         }
 
         let view = DrainView::of(facts, &drain_input(&unattended.input(facts, &nodes[at])));
-        view.map(|view| pin_advice(&view)).unwrap_or_default()
+        view.map(|view| DrainAdvice::of(&view)).unwrap_or_default()
     });
-    (findings, unpinned.concat())
+    (findings, drains)
 }
 
 /// Whether a warning with this reason says that the first run would block the later ones.
@@ -325,44 +215,10 @@ fn is_predicted(reason: Reason) -> bool {
 /// The problems of a finding that waiting is not certain to resolve. In a large cluster, only the worst is known.
 fn persistent_problems(finding: &Finding) -> Vec<FindingPart> {
     let persists = |part: &FindingPart| {
-        let status = part.status.min(finding.status);
-        (status >= Status::Unknown || (status == Status::Warn && is_predicted(part.reason)))
+        (part.status >= Status::Unknown || (part.status == Status::Warn && is_predicted(part.reason)))
             && part.outlook.heals != SelfResolving::Yes
     };
-    let worst = FindingPart {
-        status: finding.status,
-        reason: finding.reason,
-        message: finding.message.clone(),
-        evidence: finding.evidence.first().cloned(),
-        since: finding.since,
-        outlook: finding.outlook.clone().unwrap_or_else(|| Remediation::of(finding.reason)),
-        fix: None,
-    };
-
-    let lowered = |part: &FindingPart| FindingPart { status: part.status.min(finding.status), ..part.clone() };
-    let parts: Vec<FindingPart> = finding.parts.iter().filter(|part| persists(part)).map(lowered).collect();
-    let is_covered = parts.iter().any(|part| part.status == finding.status);
-    (!is_covered).then_some(worst).filter(persists).into_iter().chain(parts).collect()
-}
-
-/// The obstacle for one problem of one node. `command` replaces its remedy.
-fn of_node(node: &str, part: &FindingPart, command: Option<String>) -> Obstacle {
-    // A halt and a hold are the user's choice, and a manual entry in kured's lock can be one.
-    let is_chosen = matches!(part.reason, Reason::Halted | Reason::NodeOnHold | Reason::KuredLockHeld);
-    let is_lasting = command.is_some() || part.fix.is_some() || (part.outlook.heals == SelfResolving::No && !is_chosen);
-    let objects = command.is_none().then(|| BlockingObject::of(part)).into_iter().collect();
-    let of_fix = part.fix.as_ref().map(|fix| format!("{}, run: {}", fix.purpose, fix.command));
-
-    Obstacle {
-        status: part.status,
-        reason: part.reason,
-        nodes: vec![node.to_owned()],
-        message: part.message.clone(),
-        fix: command.or(of_fix).unwrap_or_else(|| format!("needs {}", part.outlook.needs)),
-        objects,
-        is_lasting,
-        temporary_on: if is_lasting { Vec::new() } else { vec![node.to_owned()] },
-    }
+    FindingReport::from(finding.clone()).problems(persists)
 }
 
 /// The problems of kured's flags, one by one. Its gate would report only the worst.
@@ -380,16 +236,6 @@ fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle>
         Obstacle::of_cluster(issue.status, issue.reason, message, fix)
     });
     obstacles.collect()
-}
-
-/// The command that adds DNS replicas, if the Deployment asks for too few. k3s starts with one.
-fn scale_dns(facts: &Facts, settings: &Settings) -> Option<String> {
-    let dns = dns::deployment(facts)?;
-    let (metadata, replicas) = (&dns.metadata, settings.coredns.min_replicas);
-    (dns.replicas < i64::from(replicas)).then(|| {
-        let (namespace, name) = (&metadata.namespace, &metadata.name);
-        format!("run: {}", command!("kubectl -n {namespace} scale deployment/{name} --replicas={replicas}"))
-    })
 }
 
 #[cfg(test)]

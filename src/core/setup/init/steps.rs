@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Image, Values, ValuesInput, kured_flags};
+use super::{Image, Values, ValuesInput, gitops, kured_flags};
 use crate::api::Phase;
 use crate::command::Command;
 use crate::config::Mode;
@@ -13,6 +13,7 @@ use crate::{command, text};
 
 /// The maximum number of nodes that a step names.
 const MAX_NODES: usize = 5;
+const FIRST_REBOOT: &str = "Reboot a node.";
 
 /// One thing to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -39,7 +40,8 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
     let facts = input.init.facts;
     let is_talos = |node: &Node| node.distribution == Distribution::Talos;
 
-    let mut steps: Vec<Step> = provide_image(input, image).into_iter().chain(install(input, file)).collect();
+    let mut steps: Vec<Step> =
+        provide_image(input, image).into_iter().chain(gitops::kyverno(input)).chain(install(input, file)).collect();
     if facts.nodes.valid().any(is_talos) {
         let words = "Reboot a Talos node with talosctl. Unattended reboots are not supported there.";
         steps.push(Step::new(words, [talos_reboot("NODE")]));
@@ -49,21 +51,29 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
     }
 
     if input.installed.is_none() || facts.maintenances.valid().all(|run| run.phase != Phase::Succeeded) {
-        steps.push(Step::new("Reboot a node.", [command!("maint reboot NODE")]));
+        steps.push(Step::new(FIRST_REBOOT, [command!("maint reboot NODE")]));
     }
     steps.extend(kured_flags::steps(facts, input.installed.unwrap_or(&file.config.settings)));
 
     let words = if input.installed.is_none_or(|settings| settings.mode == Mode::Observe) {
         format!(
-            "For unattended reboots, check the window in the values, set mode = \"auto\"{}, and apply the values again. \
+            "For unattended reboots, check the window in the values, set mode = \"auto\"{}, and {} the values again. \
              Then check the installation.",
-            if needs_trigger { " and [requests] max_uptime" } else { "" }
+            if needs_trigger { " and [requests] max_uptime" } else { "" },
+            if gitops::uses_flux(input) { "commit" } else { "apply" }
         )
     } else {
         "Check the installation.".to_owned()
     };
     steps.push(Step::new(&words, [command!("maint doctor")]));
     steps
+}
+
+/// Adds the step for the problems that would block the first reboot.
+pub(super) fn add_repair(steps: &mut Vec<Step>) {
+    let at = steps.iter().position(|step| step.text == FIRST_REBOOT).unwrap_or(steps.len().saturating_sub(1));
+    steps
+        .insert(at, Step::new("Fix the problems above, until no node is blocked.", [command!("maint check --manual")]));
 }
 
 /// Builds or loads the image, unless the nodes can pull it or have it.
@@ -76,6 +86,11 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
     if nodes().any(|node| node.distribution == Distribution::Talos) {
         let words = "Talos cannot load an image from a file. Push it to a registry, as deploy/image/README.md \
                      describes, and run this command again with --image NAME.";
+        return Some(Step::new(words, []));
+    }
+    if gitops::uses_flux(input) {
+        let words = "Build the image and push it to your registry, as deploy/image/README.md describes. Then run this command \
+                     again with --image NAME.";
         return Some(Step::new(words, []));
     }
     let Some(name) = image.map(Image::to_string) else {
@@ -120,6 +135,11 @@ fn install(input: &ValuesInput<'_>, file: &Values) -> Option<Step> {
         (true, false, true) => "Copy the key corednsFloor into your values, and apply them.",
         (true, false, false) => return None,
     };
+
+    if gitops::uses_flux(input) {
+        let update = || Step::new(&words.replace("apply them", "commit them"), [gitops::watch_release(input)]);
+        return Some(if input.installed.is_some() { update() } else { gitops::commit_release(input) });
+    }
 
     let chart = input.chart.map_or("deploy/chart".to_owned(), |chart| format!("{} --version {VERSION}", word(chart)));
     let namespace = word(input.init.namespace);

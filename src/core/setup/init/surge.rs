@@ -4,9 +4,10 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{InitInput, dns};
+use super::InitInput;
 use crate::config::Settings;
 use crate::drain::surging_workloads;
+use crate::gates::dns_replicas;
 use crate::text;
 
 /// The maximum number of workloads that the text names.
@@ -31,7 +32,7 @@ impl SurgeOffer {
         }
 
         // DNS needs a second replica in any case.
-        let dns = dns::deployment(input.facts).map(|deployment| deployment.metadata.full_name());
+        let dns = dns_replicas::deployment(input.facts).map(|deployment| deployment.metadata.full_name());
         let mut workloads = surging_workloads(input.facts, &with_surge(settings), input.now);
         workloads.retain(|name| Some(name) != dns.as_ref());
         (!workloads.is_empty()).then_some(Self(workloads))

@@ -2,14 +2,15 @@
 
 use std::fmt::Write as _;
 
-use super::steps::{Step, steps};
+use super::steps::{Step, add_repair, steps};
 use super::{
     Image, InitInput, Obstacle, Prometheus, Proposal, SurgeOffer, comment, dns, monitoring, propose, quoted, triggers,
 };
-use crate::api::Reason;
+use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Deployment, Distribution, Facts, Listed};
 use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
+use crate::report::obstacles::DNS_SHORTAGES;
 
 /// What the values are derived from.
 #[derive(Debug, Clone, Copy)]
@@ -112,6 +113,13 @@ impl Values {
         self.resolved.contains(&obstacle.reason)
     }
 
+    /// Adds a step for the obstacles that are left, if one of them blocks.
+    pub fn require_repair_of(&mut self, obstacles: &[Obstacle]) {
+        if obstacles.iter().any(|obstacle| obstacle.status == Status::Block) {
+            add_repair(&mut self.steps);
+        }
+    }
+
     pub(super) fn adds_dns_replica(&self) -> bool {
         self.resolved.contains(&Reason::CoreDNSReplicasInsufficient)
     }
@@ -181,7 +189,7 @@ impl Values {
             );
         }
         if target.replicas == 1 {
-            self.resolved.extend(dns::SHORTAGES);
+            self.resolved.extend(DNS_SHORTAGES);
         }
     }
 

@@ -154,12 +154,27 @@ fn a_replacement_that_is_refused_or_was_not_tried_is_a_warning() {
         (r#"pods is forbidden: User "anna" cannot create resource "pods""#, unknown),
         (r#"Pod "a" is invalid: spec.containers[2].name: Duplicate value: "proxy""#, unknown),
     ];
-    let text = |trials| admission::warnings(&plan, trials).iter().map(ToString::to_string).collect::<String>();
+    let text = |trials| {
+        let warnings = admission::Replacements::of(&plan, trials).into_warnings();
+        warnings.iter().map(ToString::to_string).collect::<String>()
+    };
     for (message, part) in rows {
         let found = text(vec![admission::rejected(admission::samples(&plan)[0], message)]);
         assert!(found.contains(part) && found.is_empty() == part.is_empty(), "{message}: {found}");
     }
     assert!(text(Vec::new()).ends_with("admits new pods of 1 workload"));
+}
+
+#[test]
+fn a_long_denial_keeps_the_name_of_its_policy() {
+    let case = world(&[pod("a")]).case();
+    let rules = "a host path is forbidden: remove it. ".repeat(20);
+    let message = format!("admission webhook \"w\" denied the request:\n\ndisallow-host-path:\n  {rules}");
+
+    let trial = admission::rejected(admission::samples(&plan(&case))[0], &message);
+    let admission::Trial::Refused(warning) = trial else { panic!("not refused") };
+    let text = warning.to_string();
+    assert!(text.contains("denied the request: disallow-host-path: a host") && text.ends_with('…'), "{text}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Warning, name_of};
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, NodeDependencies, Treatment, is_scratch, keeps_state, lost_volumes, node_selector};
+use crate::drain::{DeletionCheck, NodeDependencies, Treatment, keeps_state, lost_state, lost_volumes, node_selector};
 use crate::facts::{Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
@@ -121,15 +121,15 @@ fn of_imported_images(stopped: &[&Pod]) -> Option<Warning> {
     )
 }
 
-/// The other volumes that are deleted with their pods. The text leaves out those whose names show scratch space.
+/// The other volumes that are deleted with their pods. The text leaves out scratch space.
 fn of_other_volumes(stopped: &[&Pod]) -> Option<Warning> {
-    let described = |is_listed: fn(&str) -> bool| {
+    let described = |volumes_of: fn(&Pod) -> Vec<&str>| {
         stopped.iter().filter(|pod| !keeps_state(pod)).filter_map(move |pod| {
-            let volumes = list(lost_volumes(pod).into_iter().filter(|name| is_listed(name)), usize::MAX);
+            let volumes = list(volumes_of(pod), usize::MAX);
             (!volumes.is_empty()).then(|| format!("{} ({volumes})", name_of(pod)))
         })
     };
 
-    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(|_| true), " are lost")?;
-    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(|name| !is_scratch(name))))
+    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(lost_volumes), " are lost")?;
+    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(lost_state)))
 }

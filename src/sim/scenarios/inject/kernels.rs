@@ -12,7 +12,7 @@ use crate::clock::sleep;
 use crate::cluster::{HostFault, KERNEL_SENSITIVE, bad_kernel};
 use crate::faults::FaultKind;
 use crate::random::Random;
-use crate::scenarios::Simulation;
+use crate::scenarios::{Simulation, TARGET};
 
 /// The condition that this module injects.
 pub const KIND: FaultKind = FaultKind::BadKernel;
@@ -25,6 +25,21 @@ pub fn application(node: &str) -> Value {
     deployment["spec"]["strategy"] = json!({"type": "Recreate"});
     deployment["spec"]["template"]["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": node});
     deployment
+}
+
+/// The same on a node that reboots later. Its drain can move the pod only to the node that has rebooted first.
+pub fn movable_application(node: &str, avoided: &str) -> Value {
+    let mut deployment = on_node(KERNEL_SENSITIVE, node);
+    let field = json!({"key": "metadata.name", "operator": "NotIn", "values": [avoided]});
+    let affinity = &mut deployment["spec"]["template"]["spec"]["affinity"]["nodeAffinity"];
+    affinity["requiredDuringSchedulingIgnoredDuringExecution"] =
+        json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
+    deployment
+}
+
+/// The application of a plan with [`KIND`], by its seed.
+pub fn application_of(seed: u64) -> Value {
+    if seed.is_multiple_of(2) { application(TARGET) } else { movable_application("n2", "n3") }
 }
 
 /// Installs the kernel for the next boot of every node, or repairs all nodes.
@@ -45,7 +60,9 @@ pub async fn run(sim: &Simulation) {
     if sim.plan.conditions.contains(&KIND) && reaches(sim, &["Returning"], MAX_WAIT).await && goes_down(sim).await {
         sim.record_fault(KIND, true);
         set_installed(sim, true);
-        sleep(seconds(&mut Random::new(sim.plan.seed ^ 0x0bad_c02e), 150, 150)).await;
+        // A movable application meets the kernel only in a later drain.
+        let least = if sim.plan.seed.is_multiple_of(2) { 150 } else { 400 };
+        sleep(seconds(&mut Random::new(sim.plan.seed ^ 0x0bad_c02e), least, 150)).await;
         set_installed(sim, false);
     }
 }

@@ -1,6 +1,7 @@
 //! Where the DNS pods can run while the target is down.
 
 use super::Dns;
+use crate::api::Strategy;
 use crate::facts::{Constraints, Item, Node, Pod, Taints};
 use crate::gates::support::nodes;
 use crate::gates::{Draft, GateInput};
@@ -28,4 +29,10 @@ pub(crate) fn is_single_node(input: &GateInput<'_>) -> bool {
 /// Whether DNS may go down with the target: the user accepts DNS on one node, and no other node could use it.
 pub(crate) fn is_outage_accepted(input: &GateInput<'_>) -> bool {
     input.settings.coredns.min_nodes <= 1 && is_single_node(input)
+}
+
+/// Whether the target's DNS pod serves throughout the maintenance, and the user accepts DNS on one node. A restart of k3s
+/// leaves the containers running.
+pub(crate) fn keeps_serving(input: &GateInput<'_>) -> bool {
+    input.settings.coredns.min_nodes <= 1 && !input.scope.reboots && input.strategy == Strategy::CordonOnly
 }

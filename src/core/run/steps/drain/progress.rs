@@ -11,6 +11,10 @@ pub enum DrainState {
     Empty,
     /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
+    /// The drain waits for the replacements on another kernel, as the text says.
+    Postponed(String),
+    /// Those replacements must be read first.
+    NeedsFacts,
     /// The pods to release or restore before any other is evicted. None while the intent is stored.
     Surging(Vec<LabelMove>),
     /// The drain cannot finish, so the run backs out with this outcome and message.

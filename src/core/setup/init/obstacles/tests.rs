@@ -5,10 +5,12 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::*;
+use crate::api::Remediation;
 use crate::api::SourceId::{
     CnpgClusters, CnpgPods, LonghornEngines, LonghornReplicas, LonghornSettings, LonghornVolumes, PodDisruptionBudgets,
     ReplicaSets, TargetPods,
 };
+use crate::command;
 use crate::gates::testing::{Case, NODES, World, ago, longhorn_engine, longhorn_replica, now, valid};
 
 fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
@@ -32,21 +34,17 @@ fn a_worker_that_is_off_is_one_problem_that_its_fix_removes() {
 #[test]
 fn a_lasting_problem_of_one_node_does_not_make_that_of_another_last() {
     for lasting in NODES {
-        let of = |node: &str| {
+        let mut obstacles = Vec::new();
+        for node in NODES {
             let reason = Reason::NodeNotReady;
             let heals = if node == lasting { SelfResolving::No } else { SelfResolving::Yes };
             let (status, message, outlook) =
                 (Status::Block, String::new(), Remediation::of(reason).with_resolution(heals, None));
-            of_node(
-                node,
-                &FindingPart { status, reason, message, evidence: None, since: None, outlook, fix: None },
-                None,
-            )
-        };
-        let mut obstacle = of(NODES[0]);
-        NODES[1..].iter().for_each(|node| obstacle.merge(of(node)));
+            let part = FindingPart { status, reason, message, evidence: None, since: None, outlook, fix: None };
+            Obstacle::add(&mut obstacles, node, &part);
+        }
 
-        let review = Review { obstacles: vec![obstacle], nodes: NODES.map(str::to_owned).into(), ..Review::default() };
+        let review = Review { obstacles, nodes: NODES.map(str::to_owned).into(), ..Review::default() };
         assert_eq!(review.blocked_nodes(), [lasting]);
     }
 }

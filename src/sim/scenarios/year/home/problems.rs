@@ -165,14 +165,7 @@ impl Case {
                 "spec": {"nodeName": first, "containers": [{"name": "main", "image": HOBBY}]}})],
             Problem::RetryingChart => vec![chart_job(now)],
             Problem::BadKernel => vec![kernels::application(first)],
-            Problem::BadKernelAfterMove => {
-                let mut deployment = readiness::on_node(KERNEL_SENSITIVE, second);
-                let field = json!({"key": "metadata.name", "operator": "NotIn", "values": [third]});
-                let affinity = &mut deployment["spec"]["template"]["spec"]["affinity"]["nodeAffinity"];
-                affinity["requiredDuringSchedulingIgnoredDuringExecution"] =
-                    json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
-                vec![deployment]
-            }
+            Problem::BadKernelAfterMove => vec![kernels::movable_application(second, third)],
         }
     }
 

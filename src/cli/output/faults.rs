@@ -1,0 +1,126 @@
+//! The findings of `maint check` for a terminal without `-v`: each fault once, with the nodes that it blocks and its fix.
+
+use std::fmt::Write as _;
+
+use jiff::Timestamp;
+use maint_core::api::{Reason, Status};
+use maint_core::command::Command;
+use maint_core::report::FindingReport;
+use maint_core::report::obstacles::{DNS_SHORTAGES, Obstacle};
+use maint_core::text::{list, sanitize};
+
+use super::check::NodeReport;
+use super::closed_window;
+use super::text::{format_age, push};
+use crate::cli::terminal::Style;
+
+/// The most objects that a fault describes, and the most warnings with one reason.
+const MAX_OBJECTS: usize = 8;
+/// The most nodes that a warning names.
+const MAX_NODES: usize = 3;
+
+/// Prints what blocks, what is unknown, the warnings, and a closed window.
+pub(super) fn push_faults(text: &mut String, nodes: &[NodeReport], style: Style, now: Timestamp) {
+    let mut faults = group(nodes, Status::Block);
+    faults.extend(group(nodes, Status::Unknown));
+    for fault in &faults {
+        push_fault(text, fault, nodes.len() > 1, style, now);
+    }
+
+    // The fix for the shortage says what the warning would.
+    let lacks_dns = faults.iter().any(|fault| fault.objects.is_empty() && DNS_SHORTAGES.contains(&fault.reason));
+    let warnings = warnings(nodes).into_iter().filter(|one| !(lacks_dns && one.reason == Reason::CoreDNSFloorMissing));
+    push_warnings(text, &warnings.collect::<Vec<_>>(), nodes.len(), style);
+
+    let mut windows: Vec<String> =
+        findings(nodes).filter_map(|(_, finding)| closed_window::line(finding, now)).collect();
+    windows.sort();
+    windows.dedup();
+    for line in windows {
+        push(text, &format!("  {} {line}", style.mark(closed_window::STATUS)));
+    }
+
+    if let Some(first) = faults.first() {
+        push(text, &format!("  {}", style.dim(&format!("runbook: {}", Command::explain(first.reason)))));
+    }
+}
+
+fn findings(nodes: &[NodeReport]) -> impl Iterator<Item = (&str, &FindingReport)> {
+    nodes.iter().flat_map(|node| node.findings.iter().map(|finding| (node.name.as_str(), finding)))
+}
+
+fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
+    let mut faults = Vec::new();
+    let stopping = findings(nodes).filter(|(_, one)| one.status >= status && closed_window::opens_at(one).is_none());
+    for (node, finding) in stopping {
+        for problem in finding.problems(|problem| problem.status == status) {
+            Obstacle::add(&mut faults, node, &problem);
+        }
+    }
+    Obstacle::generalize(&mut faults, nodes.len());
+    faults
+}
+
+fn push_fault(text: &mut String, fault: &Obstacle, names_nodes: bool, style: Style, now: Timestamp) {
+    let mut title = fault.reason.to_string();
+    if names_nodes {
+        let _ = write!(title, " ({})", fault.where_it_blocks());
+    }
+    if let Some(since) = fault.since {
+        let _ = write!(title, ", for {}", format_age(since, now));
+    }
+    if let Some(resolution) = &fault.resolution {
+        let _ = write!(title, ", {resolution}");
+    }
+    push(text, &format!("  {} {}", style.mark(fault.status), sanitize(&title)));
+
+    let mut shown = fault.clone();
+    shown.objects.truncate(MAX_OBJECTS);
+    let more = fault.objects.len() - shown.objects.len();
+    let more = (more > 0).then(|| format!("and {more} more (-v shows all)"));
+
+    let indent = " ".repeat(2 + style.mark_width() + 1);
+    for line in shown.lines(true).into_iter().chain(more) {
+        push(text, &format!("{indent}{}", sanitize(&line)));
+    }
+}
+
+/// A warning, and the nodes that have it.
+struct Warning<'a> {
+    reason: Reason,
+    message: &'a str,
+    nodes: Vec<&'a str>,
+}
+
+fn warnings(nodes: &[NodeReport]) -> Vec<Warning<'_>> {
+    let mut all: Vec<Warning<'_>> = Vec::new();
+    for (node, finding) in findings(nodes) {
+        // The finding's message only counts its lasting effects, and one can be about data.
+        let own = (finding.status == Status::Warn).then_some((finding.reason, finding.message.as_str()));
+        let effects = finding.other_effects.iter().map(|effect| (effect.reason, effect.message.as_str()));
+
+        for (reason, message) in own.into_iter().chain(effects) {
+            match all.iter_mut().find(|known| known.reason == reason && known.message == message) {
+                Some(known) => known.nodes.push(node),
+                None => all.push(Warning { reason, message, nodes: vec![node] }),
+            }
+        }
+    }
+    all
+}
+
+fn push_warnings(text: &mut String, warnings: &[Warning<'_>], nodes: usize, style: Style) {
+    let mark = style.mark(Status::Warn);
+    for (index, Warning { reason, message, nodes: own }) in warnings.iter().enumerate() {
+        let earlier = warnings[..index].iter().filter(|other| other.reason == *reason).count();
+        let place = if own.len() < nodes { format!(" ({})", list(own, MAX_NODES)) } else { String::new() };
+
+        // One node's warnings are all shown.
+        if earlier < MAX_OBJECTS || nodes == 1 {
+            push(text, &format!("  {mark} {}", sanitize(&format!("{reason}{place}: {message}"))));
+        } else if earlier == MAX_OBJECTS {
+            let more = warnings[index..].iter().filter(|other| other.reason == *reason).count();
+            push(text, &format!("  {mark} {reason}: and {more} more (-v shows all)"));
+        }
+    }
+}

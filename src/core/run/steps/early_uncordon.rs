@@ -1,0 +1,96 @@
+//! Uncordons a node ahead of its verification, for the applications that can run nowhere else.
+//!
+//! The run stays in Verifying. The post-hooks, the mark of the boot and the next node still wait for all sweeps.
+
+use std::ops::ControlFlow::Continue;
+
+use super::{canary, cordon, host};
+use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
+use crate::api::{Finding, GateId, Strategy, Time};
+use crate::drain::is_only_node;
+use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
+use crate::gates::recovery;
+use crate::mutant;
+use crate::run::state::Run;
+use crate::run::transition::Flow;
+use crate::text::list;
+
+/// The most workloads that the timeline names.
+const MAX_NAMED: usize = 5;
+
+/// Uncordons the only node before any gate has passed. Its cordon protects nothing, because pods have no other place, and it
+/// keeps DNS and all other evicted pods Pending. Gates, the canary and notifications can depend on those.
+pub fn of_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
+    if !is_only_node(run.input.facts) || !is_allowed(run, node) || run.is_past_deadline() || !host::allows_pods(run) {
+        return Continue(());
+    }
+
+    if run.status.cordon_off_at.is_none() {
+        host::warn_of_early_uncordon(run);
+    }
+    uncordon(run, node, "uncordoning the only node first, so that its pods can start")
+}
+
+/// Uncordons the node for the workloads that wait for it, once only the paths to the kubelets are left to verify. Pods need
+/// none of those paths to start and to serve.
+pub fn for_waiting_workloads(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Flow {
+    let waiting = workloads_to_release(run, node, findings);
+    if waiting.is_empty() || run.is_past_deadline() || !host::allows_pods(run) || !canary::passes_early(run, node) {
+        return Continue(());
+    }
+
+    let names = list(waiting, MAX_NAMED);
+    uncordon(run, node, &format!("uncordoning before all paths are verified, because only this node admits {names}"))
+}
+
+/// Whether a held run would uncordon its node if it were Verifying, and has not tried that yet.
+pub fn has_become_due(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool {
+    run.status.cordon_off_at.is_none()
+        && !canary::has_failed(run, node)
+        && !workloads_to_release(run, node, findings).is_empty()
+}
+
+/// Whether a workload may be waiting for the run's cordon, so that the pods must be read.
+pub fn needs_pods(status: &MaintenanceStatus) -> bool {
+    status.drain.is_some() && status.workloads.iter().any(|workload| workload.ready > 0)
+}
+
+fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
+    run.strategy() == Strategy::Drain && run.may_uncordon(node) && run.halt().is_free() && run.hold_on(node).is_free()
+}
+
+/// The names of the waiting workloads. There are none while a stop, or any gate but that of the paths, keeps the cordon.
+fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
+    mutant!(KeepsPinnedPodsWaiting => return Vec::new());
+    let is_blocked = findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::KubeletReachability);
+    let pods = &run.input.facts.workload_pods;
+    if is_blocked || !is_allowed(run, node) || !pods.is_current(run.input.now, Pod::SPEC.max_age_seconds) {
+        return Vec::new();
+    }
+
+    let waiting = run.status.workloads.iter().filter(|workload| waits_for_node(run, workload, node));
+    waiting.map(|workload| format!("{}/{}", workload.namespace, workload.name)).collect()
+}
+
+/// Whether a workload that worked before the run is down, and has a pod that the scheduler can place on no other node. That
+/// covers every cause, such as a local volume, a device or a lack of room.
+fn waits_for_node(run: &Run<'_>, workload: &WorkloadStatus, node: &Node) -> bool {
+    let facts = run.input.facts;
+    let pods = recovery::live_pods(workload, facts);
+
+    // A database is down without its primary, and is up without a standby.
+    let is_standby = |pod: &Pod| cnpg::instance_of(pod).is_some() && !cnpg::has_primary_role(pod);
+    let is_up = pods.iter().any(|pod| pod.is_ready() && !is_standby(pod));
+    let needs_node =
+        |pod: &&Pod| pod.unschedulable().is_some() && Constraints::of(pod, facts).allow(node, Taints::Lasting);
+
+    workload.ready > 0 && !is_up && pods.iter().any(needs_node)
+}
+
+fn uncordon(run: &mut Run<'_>, node: &Node, why: &str) -> Flow {
+    if run.status.cordon_off_at.is_none() {
+        run.status.cordon_off_at = Some(Time::from(run.input.now));
+        run.note(why);
+    }
+    cordon::release_node(run, node, false)
+}
