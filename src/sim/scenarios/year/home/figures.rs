@@ -131,9 +131,8 @@ impl Year {
         let is_into_fault = match case.episode.problem {
             Problem::DeletedTag | Problem::HungApt | Problem::BarePod => node == case.nodes[0],
             Problem::BrokenDaemonSet => case.acceptances < 2 && case.boots > case.acceptances + 1,
-            Problem::BadKernel => case.boots > 1,
-            // Nothing has crashed when the second run starts.
-            Problem::BadKernelAfterMove => case.boots > 2,
+            // Whichever node the application began on, it has met the kernel before a second node can reboot.
+            Problem::BadKernel | Problem::BadKernelAfterMove => case.boots > 1,
             _ => false,
         };
         if is_into_fault {
