@@ -1,5 +1,5 @@
 # kured's drain lets no pod stay, so each node waits until the commands of `maint init` have pinned its application. Then
-# all nodes reboot, and no application loses a host path or an image.
+# all nodes reboot, and no application loses a host path, an image or its address. `maint reboot` needs no pins.
 is_blocked_by() { run_has "$1" ".phase == \"Pending\" and any(.findings[]?; .reason == \"$2\")"; }
 app_pods() { placed_pods | jq -r '.[] | select(.app).uid' | sort; }
 
@@ -8,6 +8,11 @@ install_stock_kured
 prepare_home_night home-night-kured
 install_for_night
 as_user "$(printed_commands "Connect kured" kubectl <"$CHECKOUT/screen")"
+
+log "a manual reboot before the pins"
+as_user "maint reboot worker2 --yes"
+assert_equal "$(latest_run worker2 | jq -r .spec.action)" pod
+(wait_until 60 have_no_faults "${!APP_ADDRESSES[@]}") || mapfile -t EARLIER_FAULTS < <(app_faults "${!APP_ADDRESSES[@]}")
 
 log "every node is blocked"
 pods=$(app_pods)
@@ -25,12 +30,12 @@ log "the commands of maint init"
 as_user "maint init --values > /dev/null" | tee "$CHECKOUT/screen"
 patches=$(grep -E '^ *kubectl -n home patch (deployment|statefulset)' "$CHECKOUT/screen") || fail "maint init printed no patch"
 as_user "$patches"
-judge_night home-night.kured ledger notes imported surged
+judge_night home-night.kured ledger notes imported gateway pinned surged
 check_limits
 
-# The applications with an emptyDir and a host port move, which `maint init` must have said.
+# kured's drain erases the emptyDir, which `maint init` must have said.
 wait_for_night_pods
-for name in history gateway; do expect 0 "home/$name" cat "$CHECKOUT/screen"; done
+expect 0 home/history cat "$CHECKOUT/screen"
 
 remove_home_night
 kubectl -n kube-system delete daemonset kured --cascade=foreground

@@ -5,7 +5,8 @@ declare -rA VERSUS_LIMITS=([versus.single.down_seconds]=0 [versus.budgeted.down_
   [versus.volume.moves]=1 [versus.volume.first_node.moves]=2)
 # These depend on the machine's speed, so a miss is only printed.
 declare -rA TARGETS=([versus.broken.write.down_seconds]=5 [versus.pinned.ratio]=1.1 [versus.idle.seconds_per_node]=5
-  [applications.cold.ratio]=1.2 [database.gap.ratio]=1.5 [home-night.staying.ratio]=1.1)
+  [applications.cold.ratio]=1.2 [database.gap.ratio]=1.5 [home-night.staying.ratio]=1.1
+  [home-night.pinned.ratio]=1.5)
 # The limits that this case has exceeded.
 MISSED=()
 # The values of each figure, one for each night, and its unit.

@@ -2,10 +2,12 @@
 
 # Each has one reason to stay on its node, and none is pinned.
 readonly STAYING_APPS=(ledger notes history imported gateway)
-readonly APPS_WITH_DATA=(ledger notes history)
+readonly APPS_WITH_DATA=(ledger notes history pinned)
 readonly HOME_NIGHT_SECONDS=900 HOME_DOWN_SECONDS=15
 # Where clients reach each application.
 declare -A APP_ADDRESSES=()
+# What a case has found broken before its night.
+EARLIER_FAULTS=()
 
 # The CPU requests keep running pods from starving while the nodes, which share their cores, start and stop other pods.
 create_night_apps() {
@@ -21,6 +23,8 @@ create_night_apps() {
   place_app worker2 history "$stateful"' | pod.volumes = [{name: "data", emptyDir: {}}]'
   place_app worker3 imported "$stateless | container += {image: \"$REGISTRY/imported:1\", imagePullPolicy: \"Never\"}"
   place_app worker3 gateway "$stateless | container.ports = [{containerPort: 8080, hostPort: 80}]"
+  kubectl create -f "$HERE/manifests/home-local-volume.yaml"
+  place_app worker3 pinned "$app"' | pod.volumes = [{name: "data", persistentVolumeClaim: {claimName: "pinned"}}]'
   place_app worker2 surged "$stateless"' | del(.spec.strategy) | container.resources.requests.cpu = "500m" |
     container.command[2] |= sub("trap exit TERM"; "trap \"sleep 5; exit\" TERM; sleep 10 & wait")'
   kubectl uncordon "${NODES[@]}"
@@ -80,7 +84,7 @@ prepare_home_night() {
   for node in "${NODES[@]}"; do keep_pretending_systemd "$node"; done
   create_night_apps
 
-  for name in "${STAYING_APPS[@]}"; do targets+=("$name=get:${APP_ADDRESSES[$name]}"); done
+  for name in "${STAYING_APPS[@]}" pinned; do targets+=("$name=get:${APP_ADDRESSES[$name]}"); done
   probe_services "${targets[@]}" "surged=load:${APP_ADDRESSES[surged]}"
   for node in "${NODES[@]}"; do wait_until 30 grep -qs " surged 1 " "$RECORDING/$node.probes"; done
 }
@@ -104,7 +108,8 @@ staying_seconds() {
   for name in "${STAYING_APPS[@]}"; do down_seconds "$name" "$1" "$2"; done | jq -s 'add / length'
 }
 
-# Installs the values of `maint init` with a user's choices: mode auto, an open window for all nodes, and the surge.
+# Installs the values of `maint init` with a user's choices: mode auto, an open window for all nodes, and the surge. The sweeps
+# keep their defaults.
 install_for_night() {
   make_nodes_old
   as_user "maint init --values --image registry.example/maint:home > values.yaml" | tee "$CHECKOUT/screen"
@@ -117,6 +122,7 @@ install_for_night() {
 END
   sed -i '/^surge:/{n; s/false/true/}' "$CHECKOUT/values.yaml"
   shorten_waits
+  sed -i '/^  sweeps = /d; s/^  sweep_interval_seconds = .*/  verify_timeout_seconds = 120/' "$CHECKOUT/values.yaml"
   as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
 }
 
@@ -133,13 +139,14 @@ home_night_is_over() {
     assert_equal "$(cordoned_nodes)" ""
 }
 
-# judge_night PREFIX APP...: waits for the end of the night, after which these applications must work.
+# judge_night PREFIX APP...: waits for the end of the night, after which these applications must work. EARLIER_FAULTS count too.
 judge_night() {
   local -a faults
   (wait_until "$HOME_NIGHT_SECONDS" home_night_is_over) || MISSED+=("the night did not end")
   (wait_until 30 have_no_faults "${@:2}") || true
   NIGHT_END=$EPOCHSECONDS
   mapfile -t faults < <(app_faults "${@:2}")
+  faults+=("${EARLIER_FAULTS[@]}")
   # The last probes may take a second.
   sleep 2
   stop_recording
@@ -151,10 +158,36 @@ judge_night() {
   limited_figure "$1.surged.down_seconds" "$(down_seconds surged "$NIGHT_START" "$NIGHT_END")" s 0
 }
 
+# The API server loses its path to worker3 with that node's reboot. The run is held, and the pinned application serves meanwhile.
+hold_for_broken_path() {
+  local -a rule=(OUTPUT -p tcp -d "$(address_of worker3)" --dport 10250 --syn -j REJECT)
+  local before
+  before=$(boot_id worker3)
+  as_user "maint reboot worker3 --yes --detach"
+  wait_until 180 run_has worker3 '.phase == "Returning"'
+  on worker1 iptables -I "${rule[@]}"
+
+  wait_for_phase worker3 Held
+  has_rebooted worker3 "$before"
+  run_has worker3 '.outcome == "KubeletUnreachable"'
+  have_no_faults pinned
+  assert_equal "$(cordoned_nodes)" ""
+  expect 1 '' is_verified worker3
+
+  on worker1 iptables -D "${rule[@]}"
+  wait_for_phase worker3 Succeeded
+  is_verified worker3
+}
+
+is_verified() {
+  kubectl get node "$1" -o json | jq -e '.status.nodeInfo.bootID == (.metadata.annotations["maint.dev/proven"] | fromjson).bootID'
+}
+
 remove_home_night() {
   local node
   kubectl delete namespace home --wait=false
   remove_readme_installation
   wait_until 120 expect 1 NotFound kubectl get namespace home
+  kubectl delete persistentvolume pinned
   for node in "${NODES[@]}"; do on "$node" rm -rf /var/lib/home; done
 } >/dev/null
