@@ -54,6 +54,12 @@ fn a_setting_that_is_changed_after_the_first_night_takes_effect() {
 }
 
 #[test]
+fn the_settings_of_the_first_night_are_valid_alone() {
+    let values: Value = serde_saphyr::from_str(&block(FIRST_NIGHT, "configToml:")).expect("YAML");
+    Settings::parse(values["configToml"].as_str().expect("TOML"), FIRST_NIGHT).expect("valid");
+}
+
+#[test]
 fn no_example_has_the_settings_as_yaml() {
     let examples = [files("runbooks", ".md"), files("deploy", ".md"), files("deploy/flux", ".yaml")].concat();
     let with_yaml = examples.iter().filter(|path| read_text(path).lines().any(|line| line.trim() == "config:"));
