@@ -25,7 +25,7 @@ use super::{Cli, Common, Exit, Failure, Output, terminal};
 #[derive(Debug, Args)]
 pub struct Explain {
     /// A reason, outcome, phase, gate or operation, such as NodeNotBack, Held or longhorn-volumes; other words
-    /// print the section of the manual that fits best
+    /// search the manual
     name: Vec<String>,
 }
 
@@ -51,7 +51,11 @@ impl Explain {
                 custom::explain(name, &common.installation_if_reachable().await?.settings)?
             }
             Some(name) => match find(name) {
-                None => return print_answer(name, common),
+                None => {
+                    let Some(text) = answer::section_named(name) else { return print_answer(name, common) };
+                    let document = json!({"kind": "Topic", "group": "Guides", "name": name, "runbook": text});
+                    (terminal::refill(&text), document)
+                }
                 Some(Subject::Gate(gate)) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Some(Subject::Reason(reason)) => {
                     let gates = gates_of(reason);

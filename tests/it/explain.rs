@@ -93,7 +93,6 @@ fn an_everyday_word_leads_to_its_guide() {
         ("slack", "notifications"),
         ("pre-pull", "drain"),
         ("hostPath", "drain"),
-        ("emptyDir", "drain"),
         ("vacation", "symptoms"),
         ("power off", "power-off"),
         ("power off cluster", "power-off"),
@@ -116,6 +115,29 @@ fn an_everyday_word_leads_to_its_guide() {
     assert!(search("upgrade").starts_with("# Upgrade\n"));
     assert!(search("uninstall").starts_with("# Uninstall\n"));
     assert_eq!(maint(&["explain", "upgrade", "k3s"]).stdout, search("upgrade k3s"));
+}
+
+#[test]
+fn without_a_fitting_heading_a_search_lists_three_with_their_commands() {
+    for words in ["hold", "only on weekends", "emptyDir", "why didn't my node reboot last night"] {
+        let text = search(words);
+        assert!(text.starts_with("No heading has all of these words.") && !text.contains("\nFrom "), "{text}");
+
+        let lines: Vec<&str> = text.lines().skip(1).take_while(|line| !line.is_empty()).collect();
+        assert_eq!(lines.len(), 6, "{text}");
+        for pair in lines.chunks(2) {
+            let heading = pair[0].strip_prefix("- ").expect("a heading");
+            let name = pair[1].trim_start().strip_prefix("maint explain ").expect("a command");
+            let run = maint(&["explain", name]);
+            assert!(run.code == 0 && run.stdout.starts_with(&format!("# {heading}\n")), "{run}");
+        }
+    }
+}
+
+#[test]
+fn a_contraction_counts_as_its_words() {
+    assert!(search("why didn't my node reboot").starts_with("# Why did my node not reboot?\n"));
+    assert!(search("why didn't my node reboot last night").contains(":\n- Why did my node not reboot?\n"));
 }
 
 #[test]

@@ -1,12 +1,15 @@
-//! The answer to words that are no name: the best section of the guides, and otherwise the symptoms.
+//! The answer to words that are no name: the section whose heading has them, or else the nearest headings, or else the
+//! symptoms.
 
 use maint_core::api::UnknownName;
+use maint_core::command::Command;
 use maint_core::text::sanitize;
 
+use super::search::Hit;
 use super::sections::{self, Section};
 use super::{search, subcommand_help};
 
-/// The most sections that are suggested after the best one.
+/// The most sections that are suggested.
 const MAX_SECTIONS: usize = 3;
 /// The most names that are suggested.
 const MAX_NAMES: usize = 5;
@@ -27,7 +30,7 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
         && let Some(nearest) = UnknownName::new("name", phrase, known).nearest
     {
         let is_cut_short = nearest.strip_prefix(phrase).is_some_and(|rest| rest.len() <= MAX_MISSING_LETTERS);
-        let is_heading = found.first().is_some_and(|best| best.heading.eq_ignore_ascii_case(phrase));
+        let is_heading = found.first().is_some_and(|best| best.section.heading.eq_ignore_ascii_case(phrase));
         if (is_cut_short && !is_heading) || !has_hit {
             return Err(nearest);
         }
@@ -39,23 +42,61 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
     }
 
     let (mut parts, mut others) = (Vec::new(), Vec::new());
-    if let Some((best, rest)) = found.split_first() {
-        parts.extend([format!("# {}", best.heading), text_of(best, &sections), format!("From {}.", best.path)]);
-        // The text below a title only introduces its guide.
-        if best.is_title {
-            others.extend(headings_of(best.path, &sections));
-        } else {
-            others.extend(rest.iter().take(MAX_SECTIONS).map(|section| section.heading));
+    match found.as_slice() {
+        [] => {}
+        [Hit { section: best, is_sure: true }, rest @ ..] => {
+            parts.extend(in_full(best, &sections));
+            others = related(best, rest, &sections);
         }
+        nearest => parts.push(suggestions(nearest)),
     }
     others.extend(names);
 
-    if !others.is_empty() {
-        parts.push(format!("`maint explain` has more on:\n{}", bullets(others.into_iter())));
-    }
+    parts.extend(more_on(others));
     parts.extend(help.map(|help| format!("For the subcommand, see {help}.")));
+    Ok(paragraphs(parts))
+}
+
+/// The section with this [name](Section::name) as Markdown, if there is one.
+pub(super) fn section_named(name: &str) -> Option<String> {
+    let sections = sections::all();
+    let section = sections.iter().find(|section| section.name().eq_ignore_ascii_case(name))?;
+
+    let mut parts = Vec::from(in_full(section, &sections));
+    parts.extend(more_on(related(section, &[], &sections)));
+    Some(paragraphs(parts))
+}
+
+/// The heading, the text and the source of a section.
+fn in_full(section: &Section, sections: &[Section]) -> [String; 3] {
+    [format!("# {}", section.heading), text_of(section, sections), format!("From {}.", section.path)]
+}
+
+/// The headings to read after a section. The text below a title only introduces its guide.
+fn related(section: &Section, other_hits: &[Hit<'_>], sections: &[Section]) -> Vec<&'static str> {
+    if section.is_title {
+        headings_of(section.path, sections).collect()
+    } else {
+        other_hits.iter().take(MAX_SECTIONS).map(|hit| hit.section.heading).collect()
+    }
+}
+
+/// The best headings, each with the command that prints its section.
+fn suggestions(found: &[Hit<'_>]) -> String {
+    let mut lines = vec!["No heading has all of these words. The nearest are:".to_owned()];
+    for Hit { section, .. } in found.iter().take(MAX_SECTIONS) {
+        lines.push(format!("- {}\n    {}", section.heading, Command::explain(section.name())));
+    }
+    lines.join("\n")
+}
+
+fn more_on(subjects: Vec<&str>) -> Option<String> {
+    (!subjects.is_empty()).then(|| format!("`maint explain` has more on:\n{}", bullets(subjects.into_iter())))
+}
+
+fn paragraphs(mut parts: Vec<String>) -> String {
     parts.retain(|part| !part.is_empty());
-    Ok(parts.join("\n\n") + "\n")
+    parts.join("\n\n") + "\n"
 }
 
 /// The text below the heading. If another heading follows at once, it is the first section below that has text.
@@ -87,7 +128,8 @@ mod tests {
         let sections = sections::all();
         assert!(headings_of(SYMPTOMS, &sections).count() > 5);
         for symptom in headings_of(SYMPTOMS, &sections) {
-            assert_eq!(search::sections_with(symptom, &sections)[0].heading, symptom);
+            let found = search::sections_with(symptom, &sections);
+            assert_eq!((found[0].section.heading, found[0].is_sure), (symptom, true));
         }
     }
 }

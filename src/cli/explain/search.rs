@@ -76,14 +76,36 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
     names
 }
 
-/// The sections about the phrase, best first. Each has all of its words, or most of them with one in its heading.
-pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<&'a Section> {
-    let found = sections_with_words(&words(&phrase.to_lowercase()), sections);
-    // The guides spell out the name of a field, such as `hostPath`.
-    if found.is_empty() { sections_with_words(&words(phrase), sections) } else { found }
+/// A section that a search has found.
+pub(super) struct Hit<'a> {
+    pub section: &'a Section,
+    /// Whether its heading has all words but the fillers. Words in its text can be about something else.
+    pub is_sure: bool,
 }
 
-fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<&'a Section> {
+/// The sections about the phrase, best first. Each has all of its words, or most of them with one in its heading.
+pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<Hit<'a>> {
+    let phrase = without_contractions(phrase);
+    let as_written = sections_with_words(&words(&phrase.to_lowercase()), sections);
+    if is_sure(&as_written) {
+        return as_written;
+    }
+
+    // The guides spell out the name of a field, such as `hostPath`.
+    let spelled_out = sections_with_words(&words(&phrase), sections);
+    if as_written.is_empty() || is_sure(&spelled_out) { spelled_out } else { as_written }
+}
+
+fn is_sure(found: &[Hit<'_>]) -> bool {
+    found.first().is_some_and(|best| best.is_sure)
+}
+
+/// The manual writes `did not`, and never `didn't`.
+fn without_contractions(phrase: &str) -> String {
+    phrase.replace("can't", "cannot").replace("won't", "does not").replace("n't", " not")
+}
+
+fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<Hit<'a>> {
     let fillers = words(FILLERS);
     let subject: Vec<&String> = phrase.iter().filter(|word| !fillers.contains(word)).collect();
     let both_ways = |text: &str| [words(text), words(&text.to_lowercase())].concat();
@@ -112,9 +134,9 @@ fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<&'
         let by_heading =
             (words(section.heading) == phrase, names_file, in_heading + anywhere, is_exact, is_whole_guide);
         let rank = (by_heading, count(phrase, &text), uses);
-        found.push((Reverse(rank), section));
+        found.push((Reverse(rank), Hit { section, is_sure: in_heading == subject.len() }));
     }
 
     found.sort_by_key(|(rank, _)| *rank);
-    found.into_iter().map(|(_, section)| section).collect()
+    found.into_iter().map(|(_, hit)| hit).collect()
 }

@@ -17,6 +17,17 @@ pub(super) struct Section {
     pub body: String,
 }
 
+impl Section {
+    /// The name by which `maint explain` prints it, such as `nodes/add-a-node`. Two guides can have the same heading.
+    pub fn name(&self) -> String {
+        let guide = self.path.trim_end_matches(".md").trim_end_matches("/README").rsplit('/').next();
+        let heading = self.heading.to_lowercase().replace('\'', "");
+        let words: Vec<&str> =
+            heading.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+        format!("{}/{}", guide.unwrap_or_default(), words.join("-"))
+    }
+}
+
 /// The sections of all guides, in order.
 pub(super) fn all() -> Vec<Section> {
     GUIDES.iter().filter(|(path, _)| *path != NAMES).flat_map(|&(path, text)| of(path, text)).collect()
@@ -84,5 +95,14 @@ mod tests {
             found,
             [("A", "```sh\n# no heading\n```"), ("B", "- You see: smoke\n  - Do: run (`maint explain R`)")]
         );
+    }
+
+    #[test]
+    fn each_section_has_a_name_of_its_own() {
+        let mut names = std::collections::BTreeSet::new();
+        for section in super::all() {
+            assert!(names.insert(section.name()), "two sections are named {}", section.name());
+        }
+        assert!(names.contains("deploy/slack") && names.contains("notifications/slack"), "{names:?}");
     }
 }
