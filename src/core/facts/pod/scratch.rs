@@ -11,8 +11,16 @@ const SCRATCH_WORDS: [&str; 15] = [
     "transcodes",
 ];
 
+/// Words in the name of a volume that show state, wherever it is mounted. Kafka's data is in a directory `log`.
+const STATE_WORDS: [&str; 5] = ["data", "datadir", "storage", "db", "database"];
+
 /// Whether the content of a pod's volume need not last. Without a mount path, as in a reduced dump, its name decides.
 pub(super) fn is_scratch(volume: &str, spec: &Fields<'_>) -> Result<bool, Malformed> {
+    let is_named = |words: &[&str]| volume.split(['-', '_']).any(|word| words.contains(&word));
+    if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
+        return Ok(false);
+    }
+
     let mut paths = Vec::new();
     for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
         for mount in container.objects("volumeMounts")? {
@@ -23,7 +31,7 @@ pub(super) fn is_scratch(volume: &str, spec: &Fields<'_>) -> Result<bool, Malfor
     }
 
     Ok(match paths.is_empty() {
-        true => volume.split(['-', '_']).any(|word| SCRATCH_WORDS.contains(&word)),
+        true => is_named(&SCRATCH_WORDS),
         false => paths.into_iter().all(is_scratch_path),
     })
 }
@@ -42,7 +50,7 @@ mod tests {
 
     #[test]
     fn the_mount_path_decides_and_else_the_name() {
-        let rows: [(&str, &[&str], bool); 13] = [
+        let rows: [(&str, &[&str], bool); 16] = [
             ("argocd-application-controller-tmp", &["/tmp"], true),
             ("argocd-home", &["/home/argocd"], true),
             ("socket-dir", &["/var/lib/csi/sockets/pluginproxy/"], true),
@@ -54,6 +62,9 @@ mod tests {
             ("data", &["/var/lib/tempo"], false),
             ("both", &["/tmp", "/data"], false),
             ("root", &["/"], false),
+            ("data", &["/var/lib/kafka/log"], false),
+            ("storage", &["/tmp/loki"], false),
+            ("tmp-data", &["/tmp"], true),
             ("nginx-cache", &[], true),
             ("storage", &[], false),
         ];
