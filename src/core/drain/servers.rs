@@ -136,8 +136,10 @@ pub fn clients_of_node<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
 
 /// Whether one of the node's pods is such a client. The host could not unmount the share after its server has stopped.
 pub(super) fn mounts_share_of_node(view: &DrainView<'_>, pod: &Pod) -> bool {
-    is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
-        || view.facts.volumes_in_use(pod).any(|volume| is_share_of_node(view, volume))
+    let has_loopback = |servers: &[VolumeServer]| servers.iter().any(|server| server.host.is_loopback());
+    has_loopback(&pod.volume_servers)
+        || is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
+        || view.facts.volumes_in_use(pod).any(|volume| has_loopback(&volume.servers) || is_share_of_node(view, volume))
 }
 
 fn is_share_of_node(view: &DrainView<'_>, volume: &PersistentVolume) -> bool {

@@ -368,7 +368,7 @@ impl Source for Pod {
             priority_class: spec.optional_str("priorityClassName")?.map(str::to_owned),
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.map_or(DEFAULT_GRACE_SECONDS, limited),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?.map(limited),
-            placement: Placement::of(&spec)?,
+            placement: Placement::of(&spec, &own.namespace)?,
             spreading: Spreading::of(&spec)?,
             violations: Violations::of(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,

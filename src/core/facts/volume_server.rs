@@ -31,6 +31,14 @@ impl Host {
         own == other || extends(own, other) || extends(other, own)
     }
 
+    /// Whether this is the machine that uses the address.
+    pub fn is_loopback(&self) -> bool {
+        match self {
+            Self::Ip(address) => address.is_loopback(),
+            Self::Name(name) => name == "localhost",
+        }
+    }
+
     /// Whether this is one of the addresses.
     pub fn is_among(&self, addresses: &[String]) -> bool {
         addresses.iter().any(|address| Self::of(address) == *self)

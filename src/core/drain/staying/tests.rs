@@ -306,6 +306,7 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
             &[host_path, kured],
             &[host_path, attached],
             &[host_path, own_share],
+            &[host_path, |w| claim(w, json!({"nfs": {"server": "localhost", "path": "/x"}}))],
             &[host_path, member, kured, |w| apart(w, &["worker1"])],
             &[host_path, second_replica],
             &[host_path, member, second_replica],

@@ -83,7 +83,7 @@ pub const HOST_NAME: &str = "kubernetes.io/hostname";
 impl Placement {
     /// Reads a pod's `spec`.
     /// Fails if a field has the wrong type.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn of(spec: &Fields<'_>, namespace: &str) -> Result<Self, Malformed> {
         let (mut empty_dirs, mut claims, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
         let (mut drivers, mut scratch) = (Vec::new(), Vec::new());
         for volume in spec.objects("volumes")? {
@@ -111,8 +111,8 @@ impl Placement {
         let node_selector = Labels::from(spec.string_map("nodeSelector")?);
         let pinned_to = pins(&node_selector, &terms)?;
         let (ephemeral, tolerations) = (ephemeral.into(), tolerations(spec)?.into());
-        let companions = pod_terms(spec, "podAffinity")?.into_iter().flatten().collect();
-        let (inline_drivers, avoided) = (drivers.into(), pod_terms(spec, "podAntiAffinity")?.into());
+        let companions = pod_terms(spec, "podAffinity", namespace)?.into_iter().flatten().collect();
+        let (inline_drivers, avoided) = (drivers.into(), pod_terms(spec, "podAntiAffinity", namespace)?.into());
         let has_own_scheduling = !spec.objects("schedulingGates")?.is_empty()
             || spec.optional_str("schedulerName")?.is_some_and(|name| name != "default-scheduler");
         Ok(Self {
@@ -186,13 +186,18 @@ fn required_terms<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
     required.objects("nodeSelectorTerms")
 }
 
-/// The selectors of the required terms of a pod affinity or anti-affinity. `None` for one that is not on the host name.
-fn pod_terms(spec: &Fields<'_>, kind: &str) -> Result<Vec<Option<LabelSelector>>, Malformed> {
+/// The selectors of the required terms of a pod affinity or anti-affinity. `None` for one that is not on the host name, or
+/// that selects only pods of other namespaces than `own`.
+fn pod_terms(spec: &Fields<'_>, kind: &str, own: &str) -> Result<Vec<Option<LabelSelector>>, Malformed> {
     let Some(affinity) = spec.optional_object("affinity")? else { return Ok(Vec::new()) };
     let Some(pods) = affinity.optional_object(kind)? else { return Ok(Vec::new()) };
     let mut found = Vec::new();
     for term in pods.objects("requiredDuringSchedulingIgnoredDuringExecution")? {
-        if term.optional_str("topologyKey")? != Some(HOST_NAME) {
+        let named = term.strings("namespaces")?;
+        let is_foreign = !named.is_empty()
+            && named.iter().all(|name| name != own)
+            && term.optional_object("namespaceSelector")?.is_none();
+        if is_foreign || term.optional_str("topologyKey")? != Some(HOST_NAME) {
             found.push(None);
         } else if let Some(selector) = term.optional_object("labelSelector")? {
             found.push(Some(LabelSelector::of(&selector)?));
@@ -260,7 +265,18 @@ mod tests {
     fn placement(spec: Value) -> Placement {
         let document = json!({"spec": spec});
         let root = Fields::root("Pod", &document).expect("an object");
-        Placement::of(&root.object("spec").expect("a spec")).expect("a valid spec")
+        Placement::of(&root.object("spec").expect("a spec"), "shop").expect("a valid spec")
+    }
+
+    #[test]
+    fn an_anti_affinity_applies_only_in_its_namespaces() {
+        let labels = Labels::from(std::collections::BTreeMap::from([("app".to_owned(), "web".to_owned())]));
+        for (namespaces, expected) in [(json!([]), true), (json!(["shop", "other"]), true), (json!(["other"]), false)] {
+            let selector = json!({"matchLabels": {"app": "web"}});
+            let term = json!({"topologyKey": HOST_NAME, "labelSelector": selector, "namespaces": namespaces});
+            let affinity = json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+            assert_eq!(placement(json!({"affinity": affinity})).avoids(&labels), expected, "{namespaces}");
+        }
     }
 
     #[test]
