@@ -7,8 +7,8 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{
-    Finding, FindingPart, GateId, Moment, Reason, Remediation, SelfResolving, SourceId, Status, Strategy, Trigger,
-    Verdict, check_command, names,
+    Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict,
+    check_command, names,
 };
 use maint_core::command::Command;
 use maint_core::config::Mode;
@@ -138,7 +138,7 @@ pub struct PlanReport {
 impl PlanReport {
     /// Whether a gate blocks for a cause that waiting does not end.
     pub fn is_blocked_for_good(&self) -> bool {
-        let is_lasting = |part: &FindingPart| part.status == Status::Block && part.outlook.heals == SelfResolving::No;
+        let is_lasting = |part: &FindingPart| part.status == Status::Block && !part.may_resolve();
         self.gates.stopping.iter().any(|finding| !finding.problems(is_lasting).is_empty())
     }
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::gate::names;
 use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
-use super::{Fix, GateId, Property, Reason, Remediation, Time};
+use super::{Fix, GateId, Property, Reason, Remediation, SelfResolving, Time};
 use crate::command::Command;
 use crate::mutant;
 
@@ -98,6 +98,11 @@ impl From<&Finding> for FindingStatus {
 }
 
 impl FindingPart {
+    /// Whether waiting can end it. One that has a fix needs that change.
+    pub fn may_resolve(&self) -> bool {
+        self.fix.is_none() && self.outlook.heals != SelfResolving::No
+    }
+
     /// The objects that only cause a warning, if another one blocks.
     pub(crate) fn warned_beside_blocks(parts: &[Self]) -> Vec<String> {
         let objects = |is_blocking: bool| {

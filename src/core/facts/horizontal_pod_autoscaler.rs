@@ -19,6 +19,8 @@ pub struct HorizontalPodAutoscaler {
     pub observed_generation: Option<i64>,
     /// `status.currentReplicas`. The API omits zero.
     pub current_replicas: i64,
+    /// `status.desiredReplicas`
+    pub desired_replicas: i64,
     /// `status.conditions`
     pub conditions: Vec<Condition>,
 }
@@ -48,6 +50,7 @@ impl Source for HorizontalPodAutoscaler {
             max_replicas: spec.i64("maxReplicas")?,
             observed_generation: status.map_or(Ok(None), |status| status.optional_i64("observedGeneration"))?,
             current_replicas: status.map_or(Ok(None), |status| status.optional_i64("currentReplicas"))?.unwrap_or(0),
+            desired_replicas: status.map_or(Ok(None), |status| status.optional_i64("desiredReplicas"))?.unwrap_or(0),
             conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
         })
     }

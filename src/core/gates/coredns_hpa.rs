@@ -270,7 +270,8 @@ fn without_autoscaler<'a>(
             );
         }
     }
-    format!("no HorizontalPodAutoscaler; {}", summary.join("; "))
+    summary.insert(0, "no HorizontalPodAutoscaler".to_owned());
+    summary.join("; ")
 }
 
 #[cfg(test)]

@@ -99,7 +99,7 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
     };
     let Some(problem) = problem else { return };
     draft.push(if wanted > 1 && placement::is_single_node(input) {
-        problem.needs_more_nodes("a second node, or `min_nodes = 1` under [coredns]")
+        problem.needs_more_nodes(replicas::ON_ONE_NODE)
     } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
         problem.with_outlook(remedy::move_a_pod(input, &pods, wanted))
     } else {
@@ -166,8 +166,7 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
         draft.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());
     } else {
         let problem = dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
-        let has_other_node = !placement::is_single_node(input);
-        draft.extend(problem.map(|problem| if has_other_node { replicas::with_fix(input, problem) } else { problem }));
+        draft.extend(problem.map(|problem| replicas::with_fix(input, problem)));
     }
 }
 

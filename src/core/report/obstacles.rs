@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{FindingPart, Reason, SelfResolving, Status};
+use crate::api::{FindingPart, Reason, Status};
 use crate::command::Command;
 use crate::text::list;
 
@@ -100,7 +100,7 @@ impl Obstacle {
     fn of_node(node: &str, part: &FindingPart) -> Self {
         // A halt and a hold are the user's choice, and a manual entry in kured's lock can be one.
         let is_chosen = matches!(part.reason, Reason::Halted | Reason::NodeOnHold | Reason::KuredLockHeld);
-        let can_wait = part.fix.is_none() && part.outlook.heals != SelfResolving::No;
+        let can_wait = part.may_resolve();
         let is_lasting = !can_wait && (part.fix.is_some() || !is_chosen);
 
         let (fix, objects) = match part.fix.as_deref() {
@@ -126,8 +126,8 @@ impl Obstacle {
     /// Adds a problem of a node to the obstacle with the same reason, or with the same change of the whole cluster as its fix.
     pub fn add(all: &mut Vec<Self>, node: &str, part: &FindingPart) {
         let new = Self::of_node(node, part);
-        let is_same =
-            |known: &&mut Self| known.reason == new.reason || (new.objects.is_empty() && known.fix == new.fix);
+        let is_of_dns = DNS_SHORTAGES.contains(&new.reason);
+        let is_same = |known: &&mut Self| known.reason == new.reason || (is_of_dns && known.fix == new.fix);
         match all.iter_mut().find(is_same) {
             Some(known) => known.merge(new),
             None => all.push(new),

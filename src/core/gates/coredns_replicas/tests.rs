@@ -397,3 +397,23 @@ pub(in crate::gates) fn tables() -> Vec<Table> {
     let rows = [COUNTING, ENDPOINT_DISCOVERY, ROLLOUTS, HANDING_OVER, UNREADABLE_SOURCES].concat();
     vec![Table::new(World::healthy, &rows).matching(|finding, message| finding.message == message)]
 }
+
+#[test]
+fn the_fix_for_one_replica_changes_what_sets_the_count() {
+    // The minimum of the autoscaler, if there is one, and the end of the command.
+    let patch = r#"patch hpa coredns -p '{"spec":{"maxReplicas":2,"minReplicas":2}}'"#;
+    for (minimum, expected) in
+        [(None, Some("scale deployment/coredns --replicas=2")), (Some(1), Some(patch)), (Some(2), None)]
+    {
+        let mut world = World::healthy();
+        only_one(&mut world);
+        world.set(Deployments, &[dns_deployment(1)]);
+        let limits = json!({"spec": {"minReplicas": minimum, "maxReplicas": minimum}});
+        json_patch::merge(&mut world.of(HorizontalPodAutoscalers)[0], &limits);
+        world.of(HorizontalPodAutoscalers).retain(|_| minimum.is_some());
+
+        let part = &world.case().evaluate(&GATE).parts[0];
+        let command = part.fix.as_ref().and_then(|fix| fix.command.line().strip_prefix("kubectl -n kube-system "));
+        assert_eq!((command, part.may_resolve()), (expected, expected.is_none()), "{part:?}");
+    }
+}

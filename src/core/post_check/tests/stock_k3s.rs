@@ -33,6 +33,16 @@ fn one_dns_replica_only_warns_if_nothing_asks_for_more() {
 }
 
 #[test]
+fn an_autoscaler_can_ask_for_more_than_its_minimum() {
+    for (desired, expected) in [(1, Status::Warn), (3, Status::Block)] {
+        let mut world = one_dns_pod(1);
+        let change = json!({"spec": {"minReplicas": 1}, "status": {"desiredReplicas": desired}});
+        json_patch::merge(&mut world.of(SourceId::HorizontalPodAutoscalers)[0], &change);
+        assert_eq!(line(&check(&world.case(), &[], false), "coredns-replicas").status, expected);
+    }
+}
+
+#[test]
 fn the_only_dns_replica_must_work() {
     let mut world = one_dns_pod(1);
     world.of(SourceId::HorizontalPodAutoscalers).clear();

@@ -1,7 +1,7 @@
 //! Whether the cluster's DNS needs the chart's autoscaler for a second replica.
 
 use crate::facts::{Deployment, Facts, HorizontalPodAutoscaler};
-use crate::gates::dns_replicas::{deployment, has_proportional_autoscaler};
+use crate::gates::dns_replicas::{autoscaler, deployment, has_proportional_autoscaler};
 use crate::meta::selector::Labels;
 
 fn has(labels: &Labels, key: &str, value: &str) -> bool {
@@ -13,8 +13,7 @@ fn has(labels: &Labels, key: &str, value: &str) -> bool {
 pub(super) fn floor_target(facts: &Facts) -> Option<&Deployment> {
     let dns = deployment(facts)?;
     facts.horizontal_pod_autoscalers.known()?;
-    let is_of_dns = |autoscaler: &&HorizontalPodAutoscaler| autoscaler.target.1 == dns.metadata.name;
-    let is_needed = match facts.horizontal_pod_autoscalers.valid().find(is_of_dns) {
+    let is_needed = match autoscaler(facts, dns) {
         Some(HorizontalPodAutoscaler { metadata, .. }) => {
             has(&metadata.labels, "app.kubernetes.io/part-of", "maint")
                 && has(&metadata.labels, "app.kubernetes.io/managed-by", "Helm")
