@@ -191,6 +191,8 @@ pub struct RunContext {
     pub committed_at: Option<Timestamp>,
     /// When the node came back, once it has.
     pub returned_at: Option<Timestamp>,
+    /// Whether the node has come back with another version of the kubelet.
+    pub has_new_kubelet: bool,
     /// Whether the leader's pod is on the target and no other replica can take over. `None` if this was not checked.
     /// The reconciler sets it, because no fact covers its own pod and the standbys.
     pub leader_on_target: Option<bool>,

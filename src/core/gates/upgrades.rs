@@ -6,7 +6,7 @@
 //! the upgrade of an ignored node that is down: the controller selects nodes whether or not they are Ready.
 //! A Plan with `cordon` or `drain` warns even when it is complete, because its next version can start during a run. Its
 //! completed Job blocks that Job's node until it is gone. The Job of an application's chart only warns once it is stuck,
-//! see [`charts`]. At settle, only the Jobs of the cluster's own charts count: a new k3s upgrades those when it starts.
+//! see [`charts`]. At settle, only the Jobs of the cluster's own charts count, and only after a new k3s, which upgrades those.
 //!
 //! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
 //! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). It does so again whenever it handles the completed

@@ -53,9 +53,12 @@ pub(super) fn unfinished(job: &Job) -> Evidence {
     Evidence::new(format!("Job {}", job.metadata.full_name()), "status.conditions", value, "Complete or Failed")
 }
 
-/// Checks the charts of the cluster's components after a boot. A failed upgrade can uninstall the ingress controller, which no
+/// Checks the charts of the cluster's components after an upgrade or a power-on. A failed upgrade can uninstall the ingress controller, which no
 /// other gate would miss, because a deleted workload wants no pods.
 pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
+    if input.run.is_some_and(|run| !run.has_new_kubelet) {
+        return draft.not_applicable(Reason::NotAsked, "the node runs the same version of Kubernetes as before");
+    }
     if matches!(input.facts.jobs, Observation::NotQueried) && input.run.is_none() {
         return draft.not_applicable(Reason::NotAsked, "the input does not include Jobs");
     }

@@ -2,7 +2,7 @@
 
 use crate::api::{Moment, Outcome, Phase, Reason};
 use crate::run::actions::kured::commit;
-use crate::run::state::{FAST_POLL_SECONDS, Run};
+use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::run::steps::drain::progress::DrainState;
 use crate::run::steps::drain::storage::{self, Recheck};
 use crate::run::steps::drain::{self, surge};
@@ -52,7 +52,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
         DrainState::Impossible(outcome, why) => return back_out(outcome, Phase::Failed, why),
         // A step that awaits nothing is followed by a full refresh, which includes the replacements.
         DrainState::NeedsFacts => run.requeue_in(1),
-        DrainState::Unknown | DrainState::Postponed(_) => run.requeue_in(FAST_POLL_SECONDS),
+        DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
+        // No pod is down for this wait, and each step reads all sources.
+        DrainState::Postponed(_) => run.requeue_in(POLL_SECONDS),
         // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
         DrainState::Surging(moves) => surge::move_labels(run, moves),

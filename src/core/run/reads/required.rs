@@ -6,6 +6,7 @@ use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, GateId, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
 use crate::drain::{DATABASE_READS, DrainTriggers, SURGE_READS};
+use crate::notification::kubelet_change;
 use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
@@ -154,7 +155,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             // The previous step may have postponed the eviction of an instance manager until the volumes are read.
             sources.extend(storage::sources(settings));
         }
-        if awaits.is_none() && maintenance.status.as_ref().is_some_and(|status| status.drain.is_some()) {
+        let drain = maintenance.status.as_ref().and_then(|status| status.drain.as_ref());
+        if awaits.is_none() && drain.is_some_and(|drain| drain.kernel_wait.is_some()) {
             // The previous step may have postponed the last evictions until the replacements are read.
             sources.extend(gates::recovery::READS);
         }
@@ -191,6 +193,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     let unsettled = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled);
     if phase == Phase::Held && unsettled {
         sources.extend(gates::sources_of(Moment::Settle, settings));
+    }
+    if matches!(phase, Phase::Settling | Phase::Held) && maintenance.status.as_ref().and_then(kubelet_change).is_none()
+    {
+        // The list can be long, and only a new k3s upgrades its charts.
+        sources.remove(&SourceId::Jobs);
     }
     let checks_recovery = maintenance.status.as_ref().is_some_and(|status| {
         let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);

@@ -65,6 +65,7 @@ impl Run<'_> {
             stays: self.status.node.as_ref().map(|node| node.stays.clone()),
             committed_at: self.status.committed_at.as_ref().and_then(Time::instant),
             returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
+            has_new_kubelet: crate::notification::kubelet_change(&self.status).is_some(),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),
             static_pods: self.status.node.as_ref().map(|node| node.static_pods.clone()).unwrap_or_default(),
             host: self.status.host.clone(),

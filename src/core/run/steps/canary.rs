@@ -89,8 +89,14 @@ pub fn passes_early(run: &mut Run<'_>, node: &Node) -> bool {
     has_passed
 }
 
+/// Whether [`passes_early`] can get anywhere: no attempt has failed, and one has started or could start.
+pub fn can_pass_early(run: &Run<'_>, node: &Node) -> bool {
+    let needs_start = run.input.settings.canary.enabled && current_attempt(run, node).is_none();
+    if needs_start { awaited_dns(run).is_none() } else { !has_failed(run, node) }
+}
+
 /// Whether the attempt for this boot has failed, and is not to be repeated yet.
-pub fn has_failed(run: &Run<'_>, node: &Node) -> bool {
+fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason != Reason::Passed)
 }
 

@@ -6,7 +6,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::{canary, cordon, host};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
-use crate::api::{Finding, GateId, Strategy, Time};
+use crate::api::{Finding, GateId, Phase, Strategy, Time};
 use crate::drain::is_only_node;
 use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
 use crate::gates::recovery;
@@ -46,13 +46,16 @@ pub fn for_waiting_workloads(run: &mut Run<'_>, node: &Node, findings: &[Finding
 /// Whether a held run would uncordon its node if it were Verifying, and has not tried that yet.
 pub fn has_become_due(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool {
     run.status.cordon_off_at.is_none()
-        && !canary::has_failed(run, node)
+        && canary::can_pass_early(run, node)
         && !workloads_to_release(run, node, findings).is_empty()
 }
 
-/// Whether a workload may be waiting for the run's cordon, so that the pods must be read.
+/// Whether a workload may be waiting for the run's cordon, so that the pods must be read. One with a Ready replica elsewhere
+/// rarely loses that during the sweeps, so it counts only once the run has been held.
 pub fn needs_pods(status: &MaintenanceStatus) -> bool {
-    status.drain.is_some() && status.workloads.iter().any(|workload| workload.ready > 0)
+    let was_held = status.held_at.is_some() || status.phase == Phase::Held;
+    let may_wait = |workload: &WorkloadStatus| workload.ready > 0 && (was_held || workload.ready <= workload.on_node);
+    status.drain.is_some() && status.workloads.iter().any(may_wait)
 }
 
 fn is_allowed(run: &Run<'_>, node: &Node) -> bool {

@@ -1,5 +1,7 @@
 //! Successful runs for each strategy, action and scope.
 
+use serde_json::json;
+
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Pods, Scene, later};
@@ -202,5 +204,29 @@ fn a_kubelet_that_changes_while_the_run_is_held_is_recorded() {
 
         let change = crate::notification::kubelet_change(&sim.status());
         assert_eq!((sim.phase(), change.as_deref()), (Phase::Cancelled, Some("kubelet v1.34.3 -> v1.34.4")));
+    }
+}
+
+#[test]
+fn only_a_new_kubelet_waits_for_the_charts_of_the_system() {
+    for is_upgrade in [true, false] {
+        let mut sim = Simulation::new(reboot());
+        report_kubelet(&mut sim.scene, "v1.34.3");
+        sim.run_until(Phase::Returning, 0);
+
+        if is_upgrade {
+            new_kubelet(&mut sim);
+        }
+        let metadata = json!({"name": "helm-install-traefik", "namespace": "kube-system"});
+        sim.scene.world.set(SourceId::Jobs, &[json!({"metadata": metadata, "spec": {}, "status": {"active": 1}})]);
+        sim.run();
+        assert_eq!(sim.phase(), if is_upgrade { Phase::Held } else { Phase::Succeeded }, "{}", sim.describe());
+        assert_eq!(sim.status().message.contains("helm-install-traefik"), is_upgrade, "{}", sim.describe());
+
+        sim.scene.world.of(SourceId::Jobs)[0]["status"] =
+            json!({"conditions": [{"type": "Complete", "status": "True"}]});
+        sim.advance();
+        sim.run();
+        assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
     }
 }

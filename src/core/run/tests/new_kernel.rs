@@ -7,6 +7,7 @@ use super::simulation::Simulation;
 use super::world::{Scene, later};
 use crate::api::Phase::{Acting, BackingOut, Draining, Failed, Succeeded};
 use crate::api::SourceId;
+use crate::api::v1alpha1::KernelWait;
 
 const NEW_KERNEL: &str = "6.99.1";
 
@@ -81,11 +82,11 @@ pub(super) fn repair_application(sim: &mut Simulation) {
 fn the_drain_waits_only_for_what_can_show_a_bad_kernel() {
     type Replace = fn(&Simulation, &Value) -> Option<Value>;
     let rows: [(&str, Replace, std::ops::RangeInclusive<i64>); 6] = [
-        ("it works on the new kernel", |sim, old| Some(started(sim, old, "worker1")), 30..=34),
+        ("it works on the new kernel", |sim, old| Some(started(sim, old, "worker1")), 30..=42),
         ("it works on the old kernel", |sim, old| Some(started(sim, old, "worker3")), 0..=4),
         ("it lacks its image", |sim, old| Some(waiting(sim, old, "ImagePullBackOff", None)), 0..=4),
-        ("its volume does not attach", |sim, old| Some(waiting(sim, old, "ContainerCreating", None)), 120..=124),
-        ("its controller creates none", |_, _| None, 20..=24),
+        ("its volume does not attach", |sim, old| Some(waiting(sim, old, "ContainerCreating", None)), 120..=132),
+        ("its controller creates none", |_, _| None, 20..=32),
         (
             "it cannot be scheduled",
             |sim, old| {
@@ -115,6 +116,18 @@ fn the_result_reports_the_added_time() {
     set_pods(&mut sim, &pods);
     sim.run_until(Succeeded, 0);
     assert!(sim.status().message.contains("s for pods on the new kernel"), "{}", sim.status().message);
+}
+
+#[test]
+fn the_limits_count_the_waits_before_earlier_waves() {
+    let (mut sim, _) = beside_new_kernel();
+    set_pods(&mut sim, &[]);
+    let status = sim.scene.maintenance.as_mut().and_then(|run| run.status.as_mut()).expect("a status");
+    status.drain.get_or_insert_default().kernel_wait = Some(KernelWait { since: None, seconds: 20 });
+
+    let began = sim.scene.now;
+    sim.run_until(Acting, 0);
+    assert!(sim.scene.now.duration_since(began).as_secs() <= 4, "{}", sim.describe());
 }
 
 #[test]

@@ -46,7 +46,8 @@ pub fn verify(run: &mut Run<'_>) -> Verdict {
     let since = stored.since.as_ref().and_then(Time::instant).filter(|since| *since <= now);
     let waited = since.map_or(0, |since| now.duration_since(since).as_secs());
 
-    let verdict = judge(run, waited);
+    // Each late wave asks again, and the limits are for all of them together.
+    let verdict = judge(run, stored.seconds.saturating_add(waited));
     let wait = match (&verdict, since) {
         (Verdict::Wait(why), None) => {
             run.note(format!("waiting for the replacements on another kernel: {why}"));
@@ -56,6 +57,8 @@ pub fn verify(run: &mut Run<'_>) -> Verdict {
             run.note(format!("waited {} for the replacements on another kernel", duration(waited)));
             KernelWait { since: None, seconds: stored.seconds.saturating_add(waited) }
         }
+        // Its presence makes the next steps read the replacements.
+        (Verdict::NeedsFacts, _) => stored,
         _ => return verdict,
     };
 
@@ -131,13 +134,14 @@ impl<'a> Check<'_, 'a> {
         let has_crashed = Crash::of(pod).is_some() && !working::is_stable(pod, now);
         let fault = Fault::of(pod, now);
 
-        // What it lacks may be a pod that waits for this node, its image or a Secret. Waiting would change none of them.
+        // What it lacks may be a pod that waits for this node, its image or a Secret. Waiting would change none of them, and
+        // would keep that pod down for longer.
         let may_need_node = others.iter().any(|other| other.unschedulable().is_some());
         let cannot_start = match fault {
             Some(fault) => fault != Fault::Crash,
             None => pod.phase == PodPhase::Pending && !has_crashed && age >= PENDING_SECONDS,
         };
-        if cannot_start || (may_need_node && !pod.is_ready()) {
+        if cannot_start || may_need_node {
             return Verdict::Proceed;
         }
 
