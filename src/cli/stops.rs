@@ -59,6 +59,8 @@ pub fn describe_all(runs: &[Stopped]) -> String {
 pub fn describe(stopped: &Stopped) -> String {
     let (run, phase) = (&stopped.run, stopped.run.phase());
     let cancel = code!("maint cancel {}", run.name());
+    let is_uncordoned = run.status.as_ref().is_some_and(|status| status.cordon_off_at.is_some());
+
     let text = match (stopped.effect(), stopped.stop) {
         (StopEffect::Unknown, _) => {
             let why = match &stopped.unordered {
@@ -68,6 +70,13 @@ pub fn describe(stopped: &Stopped) -> String {
             return format!(
                 "NOT confirmed: {why}, so the reboot may still happen; see: {}",
                 command!("maint show {}", run.name())
+            );
+        }
+        (StopEffect::TooLate, Stop::Halt | Stop::Hold) if is_uncordoned => {
+            return format!(
+                "already committed, so the run continues, and maint's cordon is already removed; to keep new pods off the \
+                 node: {}",
+                command!("kubectl cordon {}", quoted(&run.spec.node_name))
             );
         }
         (StopEffect::TooLate, Stop::Halt) => {
@@ -142,6 +151,18 @@ mod tests {
             run.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let text = describe_all(&[Stopped::new(stop, run)]);
             assert!(text.starts_with(&format!("  r ({phase}): {expected}")), "{stop:?}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_stop_after_an_early_uncordon_promises_no_cordon() {
+        let mut run = Maintenance::new("r", MaintenanceSpec { node_name: "n1".into(), ..MaintenanceSpec::default() });
+        let cordon_off_at = Some(jiff::Timestamp::UNIX_EPOCH.into());
+        run.status = Some(MaintenanceStatus { phase: "Verifying".into(), cordon_off_at, ..Default::default() });
+
+        for stop in [Stop::Halt, Stop::Hold] {
+            let text = describe(&Stopped::new(stop, run.clone()));
+            assert!(text.contains("cordon is already removed") && text.contains("kubectl cordon n1"), "{text}");
         }
     }
 }

@@ -396,7 +396,7 @@ fn operator_commands_depend_on_the_phase() {
             "Held",
             &["cancel", "worker2-x7k2m"],
             6,
-            "error: the run is Held: cancelling uncordons the node without verification",
+            "error: the run is Held: cancelling leaves the node uncordoned without verification",
         ),
         ("Succeeded", &["cancel", "worker2-x7k2m"], 6, "error: the run has finished: Succeeded\n"),
         ("Returning", &["done", "worker2-x7k2m"], 6, "error: action `pod` completes by itself"),

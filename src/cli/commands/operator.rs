@@ -372,7 +372,7 @@ mod tests {
         check(
             "held, without --accept",
             cancel_effect(&maintenance("Held"), false),
-            Err("the run is Held: cancelling uncordons"),
+            Err("the run is Held: cancelling leaves the node uncordoned"),
         );
         check(
             "committed",

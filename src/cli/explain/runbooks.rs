@@ -69,7 +69,7 @@ fn while_blocked(gates: &[GateId]) -> String {
                     "- Just before the reboot, the run waits. It rolls back after `handover_timeout_seconds`."
                 }
                 Moment::Verify => {
-                    "- After the reboot, the node stays cordoned. The run is held after `verify_timeout_seconds`."
+                    "- After the reboot, no other node starts. The run is held after `verify_timeout_seconds`."
                 }
                 Moment::Settle => {
                     "- After the uncordon, no other node starts. The run is held after `settle_timeout_seconds`\n  \

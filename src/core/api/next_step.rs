@@ -244,7 +244,11 @@ impl Subject<'_> {
         let if_still_held = NextStep::optional("If the run is still held after that", resume.clone());
         let mut steps = match status.outcome.get() {
             Ok(Outcome::NodeOnHold) => {
-                return vec![NextStep::required("When the node may be used again", command!("maint release {node}"))];
+                let advice = match status.cordon_off_at {
+                    Some(_) => "The node is already uncordoned. To let the run finish",
+                    None => "When the node may be used again",
+                };
+                return vec![NextStep::required(advice, command!("maint release {node}"))];
             }
             Ok(Outcome::PostHookFailed) => {
                 return vec![

@@ -25,7 +25,7 @@ use crate::cli::confirmation::{Unconfirmed, confirm_stops};
 use crate::cli::{Common, Exit, Failure, stops};
 
 /// What follows a cancel that came after the commit.
-const CONTINUES: &str = "the action can no longer be prevented, and maint will verify and uncordon the node";
+const CONTINUES: &str = "the action can no longer be prevented, and maint will verify the node";
 /// The effect on a user's request that waits to be repeated.
 const DOES_NOT_RETURN: &str = "cancelled: the request does not return";
 
@@ -359,8 +359,8 @@ pub(super) fn cancel_effect(maintenance: &Maintenance, accept: bool) -> Result<&
         }
         Phase::Held if is_retry_requested(maintenance) => Ok(NOT_RETRIED),
         Phase::Held => Err(format!(
-            "the run is Held: cancelling uncordons the node without verification; use --accept to confirm, or {} to \
-             verify again",
+            "the run is Held: cancelling leaves the node uncordoned without verification; use --accept to confirm, or \
+             {} to verify again",
             code!("maint resume {}", maintenance.name())
         )),
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
