@@ -1,5 +1,5 @@
 # maint with Flux. Copy this file into your cluster's repository, and set the URL, the commit and the values.
-# This has not run with Flux's helm-controller. See ../../runbooks/guide/platforms.md.
+# See ../../runbooks/guide/platforms.md for the steps, and for what has been tested.
 apiVersion: v1
 kind: Namespace
 metadata:
