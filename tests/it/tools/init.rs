@@ -109,7 +109,9 @@ fn the_printed_patch_has_the_effect_of_the_shipped_flags() {
             set["spec"]["template"]["spec"]["containers"][0]["args"] = args;
         }
         let report = init_with("daemonsets.yaml", json!([set]));
-        let command = report["steps"][3]["lines"][0].as_str().expect("a command");
+        let mut commands =
+            report["steps"].as_array().expect("steps").iter().filter_map(|step| step["lines"][0].as_str());
+        let command = commands.find(|line| line.contains(" daemonset kured ")).expect("a patch for kured");
         let (_folder, path) = folder(&[("kured.json", &set.to_string())]);
         let local = command.replace(" daemonset kured ", &format!(" --local -o yaml -f '{path}/kured.json' "));
         let mut expected = container(&set);
