@@ -212,7 +212,9 @@ impl Run<'_> {
         let mut keys: Vec<_> = found.map(|one| ProblemKey::new(&one.reason, &one.object)).collect();
 
         let is_cordoned = matches!(self.target(), Target::Found(node) if node.unschedulable);
-        if phase != Phase::Succeeded || is_cordoned || !self.status.newly_failing().is_empty() {
+        // The crash is the whole cause of such a rollback, so the user who was told of it has nothing new to do.
+        let is_for_crash = self.status.outcome == Outcome::ReplacementCrashed && !keys.is_empty();
+        if (phase != Phase::Succeeded && !is_for_crash) || is_cordoned || !self.status.newly_failing().is_empty() {
             keys.push(ProblemKey::new(phase.as_str(), self.name()));
         }
         keys

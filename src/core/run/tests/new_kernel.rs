@@ -6,8 +6,8 @@ use super::recovery::{advance_for, draining, set_pods};
 use super::simulation::Simulation;
 use super::world::{Scene, later};
 use crate::api::Phase::{Acting, BackingOut, Draining, Failed, Succeeded};
-use crate::api::SourceId;
 use crate::api::v1alpha1::KernelWait;
+use crate::api::{MessageKind, SourceId};
 
 const NEW_KERNEL: &str = "6.99.1";
 
@@ -146,6 +146,19 @@ fn a_crash_keeps_the_node_on_its_kernel_and_the_alert_has_the_way_back() {
     for part in [&format!("worker1 has kernel {NEW_KERNEL}; it worked on {old}"), commands] {
         assert!(alerts.contains(part), "{part}: {alerts}");
     }
+}
+
+#[test]
+fn the_rollback_needs_the_user_only_for_the_crash() {
+    let (mut sim, _) = beside_new_kernel();
+    crash_on_worker1(&mut sim);
+    sim.run_until(Failed, 0);
+
+    let problems = |kind: MessageKind| {
+        let entry = sim.status().outbox.iter().find(|entry| entry.kind == kind.as_str()).cloned();
+        entry.and_then(|entry| entry.content).expect("a notification").problems
+    };
+    assert_eq!(problems(MessageKind::BackedOut), problems(MessageKind::Incident));
 }
 
 #[test]
