@@ -130,8 +130,10 @@ impl Year {
 
     /// Checks that maint's objects stay few and small, and that it does not write to a run again that was done.
     pub(super) fn check_growth(&mut self, history: &History, objects: &Objects) {
+        // A run that has left a workload down still records its recovery.
         let was_done = |name: &str| {
-            history.initial.get(&ObjectKey::new("maint.dev", "maintenances", "", name)).is_some_and(|run| is_done(run))
+            let run = history.initial.get(&ObjectKey::new("maint.dev", "maintenances", "", name));
+            run.is_some_and(|run| is_done(run) && run["status"]["unrecovered"][0].is_null())
         };
         let mut writes = history.steps.iter().filter(|step| step.resource == "maintenances" && step.verb != "delete");
         if let Some(step) = writes.find(|step| !step.changes.is_empty() && was_done(&step.name)) {
