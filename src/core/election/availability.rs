@@ -33,11 +33,23 @@ pub struct Availability {
     pub outage: Option<Outage>,
     /// When the holder last renewed the Lease, by its own clock.
     renewed: Option<Timestamp>,
+    /// By when the next result must arrive. A later one shows that the replica itself was stalled.
+    next_due: Option<Timestamp>,
+    /// Whether the latest result came in time.
+    was_timely: bool,
 }
 
 impl Availability {
+    /// Whether requests are failing now. What a replica saw before or across a stall says nothing about the API.
+    pub fn is_failing(&self, now: Timestamp) -> bool {
+        self.failing_since.is_some() && self.was_timely && self.next_due.is_some_and(|due| now <= due)
+    }
+
     /// Records the result of a Lease request.
     pub fn observe(&mut self, response: &LeaseResponse, limits: &LeaseTiming, now: Timestamp) {
+        self.was_timely = self.next_due.is_none_or(|due| now <= due);
+        self.next_due = now.checked_add(limits.renew_deadline).ok();
+
         if matches!(response, LeaseResponse::Failed(_)) {
             self.failing_since.get_or_insert(now);
             return;
@@ -91,6 +103,22 @@ mod tests {
             }
             let expected = expected.map(|(kind, from, until)| Outage { kind, from: at(from), until: at(until) });
             assert_eq!(availability.outage, expected, "{row}");
+        }
+    }
+
+    #[test]
+    fn a_stalled_replica_does_not_blame_the_api() {
+        // The seconds of the failures, and that of the question.
+        let rows: [(&[i64], i64, bool); 4] =
+            [(&[0, 9], 12, true), (&[0], 80, false), (&[0, 80], 80, false), (&[0, 80, 85], 85, true)];
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let limits = LeaseTiming::try_from(&Election::default()).unwrap();
+        for (failures, now, expected) in rows {
+            let mut availability = Availability::default();
+            for second in failures {
+                availability.observe(&LeaseResponse::Failed("timeout".into()), &limits, at(*second));
+            }
+            assert_eq!(availability.is_failing(at(now)), expected, "{failures:?}");
         }
     }
 }

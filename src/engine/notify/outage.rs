@@ -43,7 +43,8 @@ impl OutageNotifier {
                     Err(_) => return,
                 },
             };
-            let (failing_since, now) = (availability.borrow_and_update().failing_since, self.env.clock.now());
+            let (known, now) = (*availability.borrow_and_update(), self.env.clock.now());
+            let failing_since = known.failing_since;
             if std::mem::replace(&mut current, failing_since) != failing_since {
                 has_lost_lease = false;
                 for said in notices.values_mut() {
@@ -52,6 +53,8 @@ impl OutageNotifier {
             }
             has_lost_lease |= has_just_lost;
             if let Some(since) = failing_since {
+                // A stall of this replica also costs it the Lease.
+                let has_lost_lease = has_lost_lease && known.is_failing(now);
                 self.queue_due(&mut notices, &OngoingOutage { replica: &self.pod, since, has_lost_lease }, now);
             }
             self.deliver(&mut notices);
