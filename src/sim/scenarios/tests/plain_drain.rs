@@ -91,7 +91,7 @@ fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<S
         Loss::NodeContent | Loss::SharedDisk => workload.accepts_move,
         Loss::EmptyDir | Loss::Address => workload.accepts_move || !site.can_stay(workload),
     };
-    if let Some(loss) = night.loss(index, workload).filter(|loss| !is_accepted(loss)) {
+    if let Some(loss) = night.loss(site, index).filter(|loss| !is_accepted(loss)) {
         return Some(format!("{name} has lost its {loss:?}"));
     }
     if night.has_stayed(index) && !site.keeps(workload) {
@@ -109,8 +109,8 @@ fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<S
 /// Whether the reboot disrupts no workload too much, if those stay that should, and a plain drain moves the others.
 fn is_safe_without_maint(site: &Site) -> bool {
     let (reboot, drain) = (Side::plain_reboot(site), Side::plain_drain(site));
-    for (index, workload) in site.workloads.iter().enumerate() {
-        assert_eq!(reboot.night.loss(index, workload), None, "a plain reboot costs nothing: {site:?}");
+    for index in 0..site.workloads.len() {
+        assert_eq!(reboot.night.loss(site, index), None, "a plain reboot costs nothing: {site:?}");
     }
 
     site.workloads.iter().enumerate().all(|(index, workload)| {
@@ -196,7 +196,7 @@ fn applications_keep_what_a_plain_drain_takes() {
 
     let drain = Side::plain_drain(&site);
     for (index, (workload, loss)) in rows.iter().enumerate() {
-        assert_eq!(drain.night.loss(index, workload), *loss, "{workload:?}");
+        assert_eq!(drain.night.loss(&site, index), *loss, "{workload:?}");
     }
     assert_eq!(checked(&site).phase.as_str(), "Succeeded");
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::site::{Site, name_of};
-use super::workload::Workload;
 use crate::apiserver::{Context, ObjectKey, object};
 use crate::clock::sleep;
 use crate::invariants::recovery::is_serving;
@@ -71,14 +70,15 @@ impl Night {
         !self.before.on_target(index).is_disjoint(&self.after.on_target(index))
     }
 
-    pub(super) fn loss(&self, index: usize, workload: &Workload) -> Option<Loss> {
+    pub(super) fn loss(&self, site: &Site, index: usize) -> Option<Loss> {
+        let workload = &site.workloads[index];
         let (before, after) = (self.before.serving_nodes(index), self.after.serving_nodes(index));
         let is_replaced = self.before.on_target(index) != self.after.on_target(index);
         let losses = [
             (Loss::Readiness, after.len() < before.len()),
             (Loss::NodeContent, workload.bound_by().is_some() && before != after),
             (Loss::SharedDisk, workload.shares_disk() && after.first() != after.last()),
-            (Loss::EmptyDir, workload.has_state_in_pod() && is_replaced),
+            (Loss::EmptyDir, workload.has_state_in_pod(site.can_move(workload)) && is_replaced),
             (Loss::Address, workload.has_node_address() && before != after),
         ];
         losses.into_iter().find_map(|(loss, applies)| applies.then_some(loss))

@@ -73,7 +73,7 @@ impl Site {
     /// Whether the workload's pods are to go down with the target, as in a plain reboot.
     pub(super) fn keeps(&self, workload: &Workload) -> bool {
         let needs_node = workload.bound_by().is_some() || workload.has_node_address();
-        let is_harmed = workload.has_state_in_pod() || (needs_node && self.can_move(workload));
+        let is_harmed = workload.has_state_in_pod(self.can_move(workload)) || (needs_node && self.can_move(workload));
         is_harmed && self.can_stay(workload) && !workload.accepts_move
     }
 

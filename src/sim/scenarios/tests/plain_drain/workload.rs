@@ -100,9 +100,10 @@ impl Workload {
         matches!(self.disk, Disk::Shared | Disk::SharedWithAffinity)
     }
 
-    /// Whether its only copy of some state is in an `emptyDir`.
-    pub(super) fn has_state_in_pod(&self) -> bool {
-        self.need == Need::EmptyDir && self.kind == "StatefulSet" && self.replicas == 1 && self.disk == Disk::None
+    /// Whether its only copy of some state is in an `emptyDir`. That of a Deployment is given up for a move.
+    pub(super) fn has_state_in_pod(&self, can_move: bool) -> bool {
+        let counts = self.kind == "StatefulSet" || (self.kind == "Deployment" && !can_move);
+        self.need == Need::EmptyDir && counts && self.replicas == 1 && self.disk == Disk::None
     }
 
     /// Whether its clients know it by the address of one node.
