@@ -142,8 +142,11 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
 
 #[test]
 fn a_node_leads_an_alert_and_hides_nothing() {
-    let others =
-        [("", "volume data may lack its last writes"), ("", "API server worker3 is down"), ("", "web has crashed")];
+    let others = [
+        ("", "volume data may lack its last writes"),
+        ("", "API server worker3 does not respond"),
+        ("", "web has crashed"),
+    ];
     let lines = told(|world| world.switch_off_worker("worker3"), &others);
 
     assert_eq!(lines[0], "worker3 is down, so reboots wait");

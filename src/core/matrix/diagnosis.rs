@@ -184,7 +184,8 @@ impl<'a> Analyzer<'a> {
             let advice = format!("restore the API server; {NOT_BY_MAINT}");
             let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
             let remedy = format!("check that {server} is up and that its API server runs");
-            let explanation = Some(explain::parts(format!("API server {server} is down"), what.clone(), remedy));
+            let explanation =
+                Some(explain::parts(format!("API server {server} does not respond"), what.clone(), remedy));
             Problem {
                 explanation,
                 ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
