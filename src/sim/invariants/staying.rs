@@ -88,7 +88,8 @@ pub(super) fn may_stay(objects: &Objects, run: &Value, pod: &Value) -> bool {
     }
 
     let is_single = controller(objects, pod).is_some_and(|found| found["spec"]["replicas"] == 1);
-    let has_state = object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet"
+    let waits_anyway = is_pinned(objects, pod) || is_only_node(objects);
+    let has_state = (object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet" || waits_anyway)
         && volumes(pod).any(|volume| volume.get("emptyDir").is_some());
     let has_address = has_node_address(objects, pod) && !is_pinned(objects, pod);
     left_behind(objects, pod).is_some() || (is_single && (has_state || has_address))
