@@ -135,9 +135,14 @@ const REMAINING_FAULTS: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] =
     ("network-agent", |_, inner, _| stuck(inner, "cilium")),
     ("daemon-sets", |_, inner, _| stuck(inner, "exporter")),
     ("cordons", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| node["spec"]["unschedulable"] = json!(true))),
+    // The Deployment still wants two replicas, but the second one does not start.
     ("coredns-replicas", |_, inner, _| {
-        inner.store.remove(&ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns"));
-        edit(inner, &ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| dns["spec"]["replicas"] = json!(1));
+        let pod = inner.store.all("", "pods").find(|pod| pod["metadata"]["labels"]["k8s-app"] == "kube-dns");
+        let name = object::name(pod.expect("a DNS pod")).to_owned();
+        edit(inner, &ObjectKey::new("", "pods", "kube-system", &name), |pod| {
+            pod["metadata"]["annotations"][START_ANNOTATION] = json!("9000");
+            pod["status"] = json!({"phase": "Pending"});
+        });
     }),
     ("longhorn-volumes", |world, _, _| world.longhorn().expect("Longhorn").settings.rebuild_step = 0),
     ("longhorn-system", |_, inner, _| seed(inner, json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
