@@ -9,7 +9,7 @@ use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::cordon::{Cordon, CordonRemedy};
 use crate::drain::{DeletionCheck, Treatment, node_selector, pin_to_node};
-use crate::facts::{Constraints, Facts, HOST_NAME, Pod};
+use crate::facts::{Constraints, Facts, HOST_NAME, Occupancy, Pod};
 use crate::kured::NodeLocks;
 use crate::notification::Notification;
 use crate::text::{list, lowercase_first, plural, quoted};
@@ -43,18 +43,11 @@ pub(crate) struct Comparison<'a> {
 impl<'a> Comparison<'a> {
     /// `pods` are the live pods of the workload.
     pub fn of(workload: WorkloadName, places: &[Place<'a>], pods: &[&'a Pod]) -> Self {
-        let mut others: Vec<&Pod> = pods.iter().copied().filter(|pod| pod.node_name.is_some()).collect();
-        // Of two replicas on one node, the newer one has moved.
+        let Occupancy { vacant, mut others } =
+            Occupancy::of(places.iter().copied(), pods.iter().copied(), |pod, place| {
+                pod.node_name.as_deref() == Some(place.node) && workload.may_replace(place.pod, &pod.metadata.name)
+            });
         others.sort_by_key(|pod| pod.metadata.created);
-
-        let mut vacant = Vec::new();
-        for place in places {
-            let occupies = |pod: &&Pod| pod.node_name.as_deref() == Some(place.node) && succeeds(pod, place, &workload);
-            match others.iter().position(occupies) {
-                Some(at) => drop(others.remove(at)),
-                None => vacant.push(*place),
-            }
-        }
 
         let had_one_node = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one.node == next.node);
         // A later drain could not stop several pinned members of a StatefulSet.
@@ -77,7 +70,7 @@ impl<'a> Comparison<'a> {
         let (mut others, mut found) = (self.others.clone(), Vec::new());
         for place in &self.vacant {
             let has_left = |pod: &&Pod| {
-                succeeds(pod, place, &self.workload)
+                self.workload.may_replace(place.pod, &pod.metadata.name)
                     && !paths(place, pod).is_empty()
                     && !was_moved_by_user(pod, place.node, facts, settings)
             };
@@ -94,11 +87,6 @@ impl<'a> Comparison<'a> {
         }
         found
     }
-}
-
-/// Whether a pod of the workload is the one of this place, or can be its replacement.
-fn succeeds(pod: &Pod, place: &Place<'_>, workload: &WorkloadName) -> bool {
-    !workload.keeps_name(place.pod) || pod.metadata.name == place.pod
 }
 
 /// A user who has pinned the pod elsewhere, or evicts it by a rule, has made a choice. A taint of its former node,

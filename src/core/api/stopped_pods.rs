@@ -55,6 +55,11 @@ impl WorkloadName {
         let is_numbered = pod.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
         is_numbered && !is_generated.contains(&self.kind.as_str())
     }
+
+    /// Whether, by their names, its pod `candidate` is its pod `former` or can be the replacement.
+    pub fn may_replace(&self, former: &str, candidate: &str) -> bool {
+        !self.keeps_name(former) || candidate == former
+    }
 }
 
 /// As in `Deployment shop/web`.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::view::DrainView;
 use crate::api::SourceId;
 use crate::config::Settings;
-use crate::facts::{Constraints, Facts, Node, Pod, Resources, Taints};
+use crate::facts::{Constraints, Facts, Node, Pod, Resources, Room, Taints};
 
 /// The sources of measured memory. They decide nothing, so only the commands that show warnings to a user read them,
 /// and a failing metrics server cannot delay a run.
@@ -41,28 +41,6 @@ pub fn memory_in_use<'p>(view: &DrainView<'_>, pods: &[&'p Pod]) -> Vec<(&'p Pod
         Some((pod, Resources { millicores: 0, bytes }))
     };
     pods.iter().copied().filter_map(with_memory).collect()
-}
-
-/// What is left of a node.
-#[derive(Debug, Clone, Copy)]
-struct Room {
-    resources: Resources,
-    pods: u64,
-}
-
-impl Room {
-    fn of(node: &Node) -> Option<Self> {
-        Some(Self { resources: node.allocatable?, pods: node.max_pods.unwrap_or(u64::MAX) })
-    }
-
-    const fn can_fit(self, requests: Resources) -> bool {
-        self.pods > 0 && self.resources.can_fit(requests)
-    }
-
-    fn take(&mut self, requests: Resources) {
-        self.resources = self.resources.combine(requests, u64::saturating_sub);
-        self.pods = self.pods.saturating_sub(1);
-    }
 }
 
 /// The other Ready, schedulable nodes with their unrequested resources.

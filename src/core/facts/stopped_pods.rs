@@ -1,21 +1,12 @@
 //! Compares the pods that a shutdown has recorded with those that exist now.
 
-use super::{Facts, Pod};
+use super::{Facts, Occupancy, Pod};
 use crate::api::{Document as _, Shutdown, StoppedPod, StoppedPods, WorkingRecord, WorkloadName, names};
 use crate::config::Settings;
 use crate::text::hash;
 
 /// The labels with which controllers name the revision of a pod's template.
 const REVISION_LABELS: [&str; 2] = [names::LABEL_TEMPLATE_HASH, "controller-revision-hash"];
-
-/// Which of the recorded pods have a pod in their place.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Occupancy<'r, 'p> {
-    /// The recorded pods without one, in the order of the record.
-    pub vacant: Vec<&'r StoppedPod>,
-    /// The pods that are in the place of no recorded pod.
-    pub others: Vec<&'p Pod>,
-}
 
 impl Facts {
     /// The record of the last shutdown. There is none if it was made by release 0.4.0, or if the record cannot be parsed.
@@ -68,7 +59,7 @@ impl Pod {
 impl StoppedPod {
     /// Whether the pod is this one or can be its replacement, on any node or none.
     pub fn is_succeeded_by(&self, pod: &Pod) -> bool {
-        pod.belongs_to(&self.workload) && (!self.keeps_name() || pod.metadata.name == self.name)
+        pod.belongs_to(&self.workload) && self.workload.may_replace(&self.name, &pod.metadata.name)
     }
 
     /// Whether it also is on the recorded node.
@@ -79,15 +70,7 @@ impl StoppedPod {
 
 impl StoppedPods {
     /// Assigns each of the pods that have a node to at most one recorded pod.
-    pub fn occupancy<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> Occupancy<'_, 'p> {
-        let mut others: Vec<&Pod> = pods.filter(|pod| pod.node_name.is_some() && !pod.is_finished()).collect();
-        let mut vacant = Vec::new();
-        for stopped in &self.pods {
-            match others.iter().position(|pod| stopped.is_occupied_by(pod)) {
-                Some(at) => drop(others.remove(at)),
-                None => vacant.push(stopped),
-            }
-        }
-        Occupancy { vacant, others }
+    pub fn occupancy<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> Occupancy<'p, &StoppedPod> {
+        Occupancy::of(&self.pods, pods, |pod, stopped| stopped.is_occupied_by(pod))
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::api::{StoppedPod, StoppedPods};
-use crate::facts::{Facts, Node, Pod, Taint, TaintEffect, Taints};
+use crate::facts::{Facts, Node, Pod, Room, Taint, TaintEffect, Taints};
 use crate::shutdown::waiting::Obstacle;
 
 /// What only the scheduler can arrange for the pod, if anything.
@@ -18,7 +18,7 @@ pub(in crate::shutdown) fn needs_scheduler(pod: &Pod) -> Option<&'static str> {
     }
 }
 
-/// What keeps the replacement from a node that runs, apart from its [`Room`].
+/// What keeps the replacement from a node that runs, apart from that node's [`Occupants`].
 pub(super) fn obstacle(
     stopped: &StoppedPod,
     pod: &Pod,
@@ -52,17 +52,17 @@ pub(super) fn obstacle(
 
 /// By node, the pods that are there or have a place there.
 #[derive(Clone)]
-pub(super) struct Room<'a>(BTreeMap<&'a str, Vec<&'a Pod>>);
+pub(super) struct Occupants<'a>(BTreeMap<&'a str, Vec<&'a Pod>>);
 
-impl<'a> Room<'a> {
+impl<'a> Occupants<'a> {
     pub(super) fn of(facts: &'a Facts) -> Self {
-        let mut room = Self(BTreeMap::new());
+        let mut occupants = Self(BTreeMap::new());
         for pod in facts.target_pods.valid().filter(|pod| !pod.is_finished()) {
             if let Some(node) = &pod.node_name {
-                room.take(pod, node);
+                occupants.take(pod, node);
             }
         }
-        room
+        occupants
     }
 
     pub(super) fn take(&mut self, pod: &'a Pod, node: &'a str) {
@@ -76,12 +76,11 @@ impl<'a> Room<'a> {
             return Some(Obstacle::Conflict(other.metadata.full_name()));
         }
 
-        let mut left = node.allocatable?;
+        let mut room = Room::of(node)?;
         for other in others {
-            left = left.combine(other.requests?, u64::saturating_sub);
+            room.take(other.requests?);
         }
-        let is_full = node.max_pods.is_some_and(|most| u64::try_from(others.len()).is_ok_and(|pods| pods >= most));
-        (is_full || !left.can_fit(pod.requests?)).then_some(Obstacle::NoRoom)
+        (!room.can_fit(pod.requests?)).then_some(Obstacle::NoRoom)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Decides for each pod that has not returned whether it is bound now, waits, or is left to the scheduler.
 
 use super::Start;
-use super::placement::{self, Room};
+use super::placement::{self, Occupants};
 use super::successors::Pair;
 use crate::api::{StoppedPod, StoppedPods};
 use crate::config::Settings;
@@ -32,8 +32,8 @@ struct Sorter<'a, 's> {
     settings: &'s Settings,
     disks: Disks,
     /// The pods on the nodes and the admitted ones. `reserved` also has those that return later.
-    taken: Room<'a>,
-    reserved: Room<'a>,
+    taken: Occupants<'a>,
+    reserved: Occupants<'a>,
     sorted: Sorted<'a>,
 }
 
@@ -44,7 +44,7 @@ pub(super) fn sort<'a>(
     facts: &'a Facts,
     settings: &Settings,
 ) -> Sorted<'a> {
-    let (disks, taken) = (Disks::of(facts, settings), Room::of(facts));
+    let (disks, taken) = (Disks::of(facts, settings), Occupants::of(facts));
     let mut sorter =
         Sorter { start, record, facts, settings, disks, reserved: taken.clone(), taken, sorted: Sorted::default() };
 
