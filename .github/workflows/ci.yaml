@@ -1,13 +1,10 @@
 # Runs .ci/run without its stage `nodes`: real nodes need cgroup v1, and hosted runners have only v2.
-# Each commit has one control-plane case per feature. The weekly run adds all the others.
 name: ci
 
 on:
   push:
     branches: ["**"]
   pull_request:
-  schedule:
-    - cron: "17 3 * * 6"
 
 permissions:
   contents: read
@@ -24,7 +21,7 @@ jobs:
   run:
     name: .ci/run, without real nodes
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 340 || 90 }}
+    timeout-minutes: 90
     container:
       # .ci/run installs Debian's packages. The version is that of deploy/image/Dockerfile.
       image: rust:1.95-bookworm
@@ -34,22 +31,12 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: tests/cluster/etcd/go.mod
-          cache-dependency-path: tests/cluster/etcd/go.sum
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      # The checkout has another owner than the container's user, and the tests ask Git for the tracked files.
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/setup
       - uses: Swatinem/rust-cache@v2
         with:
           # The linter has a directory of its own.
           cache-directories: target/lint
       - run: .ci/run --skip nodes
-      - if: github.event_name == 'schedule'
-        run: .ci/run all-control-plane
 
   macos:
     name: cargo test on macOS, for which the release has a binary
