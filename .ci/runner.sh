@@ -7,6 +7,12 @@ SKIPPED=()
 STOPS_AT_FAILURE=true
 # The directory that remembers which stages have passed, if the run resumes.
 PASSES=
+# The stages that get only the processor time that others leave.
+LOW_PRIORITY=()
+# The name under which a run prints its time if every stage has passed in it.
+FIGURE_OF_WHOLE_RUN=
+
+is_skipped() { [[ " ${SKIPPED[*]} " == *" $1 "* ]]; }
 
 # Prints the variables that select the programs under test, and the hashes of the files at their paths.
 describe_programs() {
@@ -17,13 +23,17 @@ describe_programs() {
   done
 }
 
-# Prints a hash of what a result depends on: the files, and the programs under test.
+# Prints a hash of what a result depends on: the files, and the programs under test. The pages with figures are left out,
+# so that publishing a run's figures does not void its passes. Of the README, only the commands count, which the cases paste.
 tree_hash() {
   local files
-  files=$(git ls-files --cached --others --exclude-standard) || return
+  files=$(git ls-files --cached --others --exclude-standard -- . \
+    ':!README.md' ':!runbooks/development' ':!runbooks/guide/performance.md') || return
   {
     echo "$files"
     while IFS= read -r file; do [[ ! -f $file ]] || printf '%s\0' "$file"; done <<<"$files" | xargs -0 sha256sum
+    # shellcheck disable=SC2016
+    [[ ! -f README.md ]] || sed -n '/^ *```/,/^ *```/p' README.md
     describe_programs
   } | sha256sum | cut -c1-16
 }
@@ -68,7 +78,11 @@ run_stage() {
   stage_started=$SECONDS
 
   set +e
-  (set -e && "stage_${name//-/_}")
+  (
+    set -e
+    [[ " ${LOW_PRIORITY[*]} " != *" $name "* ]] || renice --priority 19 --pid "$BASHPID" >/dev/null
+    "stage_${name//-/_}"
+  )
   status=$?
   set -e
 
@@ -102,7 +116,7 @@ run_stages() {
 
   SECONDS=0
   for name in "$@"; do
-    if [[ " ${SKIPPED[*]} " == *" $name "* ]]; then
+    if is_skipped "$name"; then
       record "$name" skipped
     elif has_passed "$name"; then
       record "$name" "passed earlier"
@@ -117,8 +131,28 @@ run_stages() {
 
   if $is_outermost; then
     (($# == 1)) || echo "figure ci.seconds $SECONDS s"
+    if [[ -n $FIGURE_OF_WHOLE_RUN ]] && ! grep -qv $'\tpassed\t' "$MAINT_CI_RESULTS"; then
+      echo "figure $FIGURE_OF_WHOLE_RUN $SECONDS s"
+    fi
     print_table
     rm "$MAINT_CI_RESULTS"
   fi
   if $is_interrupted; then exit 130; elif $has_failed; then exit 1; fi
+}
+
+# run_in_parallel LIST...: for a stage that consists of others. Each list has the names of stages that run one after another.
+run_in_parallel() {
+  local list pid status=0
+  local -a names pids=()
+  for list in "$@"; do
+    read -ra names <<<"$list"
+    run_stages "${names[@]}" &
+    pids+=($!)
+  done
+
+  # After an interruption, the stages still have to stop their clusters.
+  trap : INT TERM
+  for pid in "${pids[@]}"; do wait "$pid" || status=$?; done
+  wait
+  return "$status"
 }

@@ -1,7 +1,7 @@
 # The chart of 161f51e8, with kured in a namespace of its own, is upgraded with a run in flight and the same values.
 # kured finishes that run, its lock still blocks, and its requests are still accepted.
 readonly RELEASE=161f51e8
-[[ -x ${MAINT_TEST_CHART_BINARY:-} ]] || fail "set MAINT_TEST_CHART_BINARY to a build of $RELEASE, as .ci/run other-upgrades does"
+[[ -x ${MAINT_TEST_CHART_BINARY:-} ]] || fail "set MAINT_TEST_CHART_BINARY to a build of $RELEASE, as .ci/run older-upgrades does"
 user=$STATE/user
 strip -o "$STATE/bin/maint-released" "$MAINT_TEST_CHART_BINARY"
 load_maint_image "$STATE/bin/maint-released" 0.1.0

@@ -1,5 +1,5 @@
-# Release 0.5.0, with the values that its `maint init` wrote, is upgraded with a run in flight.
-install_release bc86ff32 0.5.0 "${MAINT_TEST_LAST_BINARY:-}"
+# Release 0.6.0, with the values that its `maint init` wrote, is upgraded with a run in flight.
+install_release 5da8b331 0.6.0 "${MAINT_TEST_LAST_BINARY:-}"
 before=$(boot_id worker2)
 start_slow_run kured previous_maint
 records=$(record_ids)

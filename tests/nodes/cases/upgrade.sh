@@ -1,7 +1,7 @@
 # Release 0.1.0, installed by kustomize, is upgraded with a run in flight. The run finishes, and every record stays.
 # The installation then moves to Helm. The last part follows the removal steps for kustomize.
 readonly RELEASE=c024445
-[[ -x ${MAINT_TEST_RELEASED_BINARY:-} ]] || fail "set MAINT_TEST_RELEASED_BINARY to a build of $RELEASE, as .ci/run upgrade does"
+[[ -x ${MAINT_TEST_RELEASED_BINARY:-} ]] || fail "set MAINT_TEST_RELEASED_BINARY to a build of $RELEASE, as .ci/run older-upgrades does"
 user=$STATE/user
 strip -o "$STATE/bin/maint-released" "$MAINT_TEST_RELEASED_BINARY"
 load_maint_image "$STATE/bin/maint-released" released

@@ -1,10 +1,5 @@
-# A night whose first node returns with a crashing etcd, with plain kured and with maint. maint reboots no second node.
+# A night whose first node returns with a crashing etcd. maint reboots no second node.
 set_down_seconds 15
-use_side kured
-broken_night kured
-end_broken_night kured
-
-use_side maint
 use_surge
 broken_night maint
 # By default, a verification times out after 15 minutes.

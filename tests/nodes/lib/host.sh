@@ -14,12 +14,19 @@ missing_packages() {
   done
 }
 
+# What no package can provide.
+check_kernel() {
+  [[ $(uname -sm) == "Linux x86_64" ]] || fail "real nodes need Linux on x86_64; this host is $(uname -sm)"
+  # A newer distribution may ignore the option: systemd does from version 256.
+  [[ -e /sys/fs/cgroup/memory/cgroup.procs ]] ||
+    fail "real nodes need cgroup v1, which this host lacks. A virtual machine with Debian 12 has it if its kernel's" \
+      "command line has systemd.unified_cgroup_hierarchy=0: see tests/nodes/README.md"
+}
+
 check_host() {
   local missing
-  [[ $(uname -sm) == "Linux x86_64" ]] || fail "real nodes need Linux on x86_64; this host is $(uname -sm)"
+  check_kernel
   ((EUID == 0)) || fail "real nodes need root, to create namespaces and cgroups"
-  [[ -e /sys/fs/cgroup/memory/cgroup.procs ]] ||
-    fail "real nodes need cgroup v1: use a virtual machine booted with systemd.unified_cgroup_hierarchy=0"
   [[ /bin -ef /usr/bin ]] || fail "real nodes need /bin to be a link to /usr/bin, so that systemctl can be masked"
   [[ $(stat -f -c %T "${STATE%/*}") != overlayfs ]] || fail "${STATE%/*} is an overlay file system, which containerd cannot use"
   missing=$(missing_packages | xargs)
