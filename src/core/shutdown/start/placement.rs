@@ -80,7 +80,7 @@ impl<'a> Occupants<'a> {
         for other in others {
             room.take(other.requests?);
         }
-        (!room.can_fit(pod.requests?)).then_some(Obstacle::NoRoom)
+        (!room.can_fit(pod.requests.unwrap_or_default())).then_some(Obstacle::NoRoom)
     }
 }
 

@@ -60,6 +60,12 @@ fn make_large(world: &mut World, at: usize) {
     world.of(TargetPods)[at]["spec"]["containers"] = json!([{"resources": {"requests": {"memory": "600Mi"}}}]);
 }
 
+/// Lets `worker2` admit no pod, whatever its requests. Those of the replacement cannot be read.
+fn exhaust_pod_limit(world: &mut World) {
+    node(world)["status"]["allocatable"] = json!({"cpu": "2", "memory": "1Gi", "pods": "0"});
+    world.of(TargetPods)[0]["spec"]["containers"] = json!([{"resources": {"requests": {"memory": "much"}}}]);
+}
+
 fn listen(world: &mut World, at: usize) {
     world.of(TargetPods)[at]["spec"]["containers"] = json!([{"ports": [{"hostPort": 53}]}]);
 }
@@ -152,12 +158,13 @@ fn a_pod_returns_where_the_kubelet_admits_it_unless_a_user_has_moved_it() {
 
 #[test]
 fn a_pod_with_host_data_waits_whatever_the_obstacle_until_a_user_releases_it() {
-    let rows: [(fn(&mut World), &str, i64); 8] = [
+    let rows: [(fn(&mut World), &str, i64); 9] = [
         (|w| drop(w.of(Nodes).remove(1)), "node worker2 no longer exists", 0),
         (|w| w.switch_off_worker("worker2"), "not Ready: worker2", 180),
         (|w| taint(w, "node.kubernetes.io/disk-pressure"), "has the taint node.kubernetes.io/disk-pressure", 180),
         (|w| w.of(TargetPods)[0]["spec"]["schedulingGates"] = json!([{"name": "a"}]), "a scheduling gate", 0),
         (|w| add_rival(w, make_large), "worker2 has no room", 0),
+        (exhaust_pod_limit, "worker2 has no room", 0),
         (|w| add_rival(w, listen), "conflicts with pod shop/rival", 0),
         (|_| {}, "does not accept the Binding", 50),
         (
