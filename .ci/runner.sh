@@ -80,6 +80,8 @@ run_stage() {
   set +e
   (
     set -e
+    # With a trap, Bash waits until the stage's command has cleaned up.
+    trap 'exit 143' TERM
     [[ " ${LOW_PRIORITY[*]} " != *" $name "* ]] || renice --priority 19 --pid "$BASHPID" >/dev/null
     "stage_${name//-/_}"
   )
@@ -97,9 +99,11 @@ run_stage() {
   record "$name" "$result" $((SECONDS - stage_started))
 }
 
+is_tree_unchanged() { [[ -n $PASSES && $(tree_hash) == "${PASSES##*/}" ]]; }
+
 # remember NAME SKIPPED_BEFORE: a pass does not count for a tree that was edited meanwhile, nor for a stage that skipped a part.
 remember() {
-  if [[ -n $PASSES && $(tree_hash) == "${PASSES##*/}" && $(skipped_so_far) == "$2" ]]; then touch "$PASSES/$1"; fi
+  if is_tree_unchanged && [[ $(skipped_so_far) == "$2" ]]; then touch "$PASSES/$1"; fi
 }
 has_passed() { [[ -n $PASSES && -f $PASSES/$1 ]]; }
 
@@ -131,7 +135,10 @@ run_stages() {
 
   if $is_outermost; then
     (($# == 1)) || echo "figure ci.seconds $SECONDS s"
-    if [[ -n $FIGURE_OF_WHOLE_RUN ]] && ! grep -qv $'\tpassed\t' "$MAINT_CI_RESULTS"; then
+    if [[ -n $PASSES ]] && ! is_tree_unchanged; then
+      echo "files have changed during this run, so its results do not hold for them" >&2
+      has_failed=true
+    elif [[ -n $FIGURE_OF_WHOLE_RUN ]] && ! grep -qv $'\tpassed\t' "$MAINT_CI_RESULTS"; then
       echo "figure $FIGURE_OF_WHOLE_RUN $SECONDS s"
     fi
     print_table

@@ -99,7 +99,7 @@ fn a_release_resumes_only_for_the_same_files() {
 #[test]
 fn a_pass_does_not_count_for_files_that_changed_during_it() {
     let repository = Repository::new();
-    assert_eq!(repository.run("release", "", "editing good"), "0: editing passed, good passed");
+    assert_eq!(repository.run("release", "", "editing good"), "1: editing passed, good passed");
 
     fs::write(format!("{}/source", repository.path), "first").expect("written");
     assert_eq!(repository.run("release", "", "good"), "0: good passed");
@@ -144,6 +144,7 @@ fn only_a_run_in_which_every_stage_passes_prints_its_time() {
         String::from_utf8_lossy(&repository.output("release", skipped, stages).stdout).contains("figure whole ")
     };
     assert!(!prints(&Repository::new(), "", "good bad"));
+    assert!(!prints(&Repository::new(), "", "good editing"));
     assert!(!prints(&Repository::new(), "some", "good some"));
 
     let repository = Repository::new();
@@ -207,7 +208,7 @@ fn the_testing_page_says_when_to_run_each_long_stage() {
     let cells = table.filter_map(|row| row.split('|').nth(2));
     let named: BTreeSet<&str> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
 
-    let mut expected = stages(&["RELEASE_ON_NODES", "RELEASE_WITHOUT_NODES"]);
+    let mut expected = stages(&["RELEASE_ON_NODES", "RELEASE_WITHOUT_NODES", "RELEASE_ALONE"]);
     expected.extend(stages(&["ON_CHANGE_ON_NODES", "ON_CHANGE_WITHOUT_NODES"]));
     expected.extend(stages(&["BENCHMARKS_ON_NODES", "BENCHMARKS_WITHOUT_NODES"]));
     assert_eq!(named, expected);
