@@ -196,6 +196,7 @@ impl Failures {
 
     /// Whether a message may say that no action is needed: nothing is broken that no user has accepted, and unattended reboots go on.
     pub(crate) fn allow_no_action(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
+        crate::mutant!(ReassuresAlways => return true);
         self.iter().all(|failure| failure.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user))
             && settings.mode != Mode::Observe
             && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set())

@@ -123,6 +123,7 @@ mutants! {
     MovesHostData, "moves-host-data", "every pod is drained as if its rule accepted the move";
     StaysPastBudget, "stays-past-budget", "no budget applies to a pod that stays for the reboot";
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
+    ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";
     TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
     KeepsPinnedPodsWaiting, "keeps-pinned-pods-waiting", "an application that only its node admits waits for the matrix";
     ReleasesAnyApplication, "releases-any-application", "after a day, reboots continue although one may have broken an application";

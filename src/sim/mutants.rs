@@ -25,7 +25,7 @@ use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::scenarios::kured::{self, Chaos};
 use crate::scenarios::round::{RequestMethod, Shape};
-use crate::scenarios::year::{self, Episode, Period, Problem, Site, YEAR};
+use crate::scenarios::year::{self, Episode, Period, Problem, Site, State, YEAR};
 use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
 use searches::SEARCHES;
@@ -62,6 +62,8 @@ enum Source {
     Year(Site, i8, i8),
     /// The days of one problem in the home cluster.
     Home(Problem),
+    /// The same, in a state of trouble.
+    Pair(State, Problem),
 }
 
 /// The search for one mutant.
@@ -112,6 +114,7 @@ impl Source {
             | Self::SurvivingFile
             | Self::Year(..)
             | Self::Home(_)
+            | Self::Pair(..)
             | Self::Round(_) => MAX_SCENARIO_SEEDS,
             Self::Crash(_) => MAX_WRITES,
             Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
@@ -167,6 +170,9 @@ impl Source {
             Self::Home(problem) => {
                 let episode = Episode::new(problem, 5);
                 crate::sample::block_on(year::simulate_episode(episode, &plain)).violations
+            }
+            Self::Pair(state, problem) => {
+                crate::sample::block_on(year::simulate_episode(Episode::pair(state, problem), &plain)).violations
             }
             Self::Sweep(family) => {
                 let drawn = SimulationCase::of(seed);

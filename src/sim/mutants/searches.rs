@@ -5,8 +5,8 @@ use maint_core::mutants::Mutant;
 use super::Search;
 use super::Source::{self, Crash, Kured, KuredRandom, Plain, Slow, Sweep, Year};
 use crate::faults::{Family, FaultKind};
-use crate::scenarios::year::Problem;
 use crate::scenarios::year::Site::{NineNodes, ThreeNodes};
+use crate::scenarios::year::{Problem, State};
 
 const fn search(bug: Mutant, source: Source, first: u64) -> Search {
     Search { bug, source, first }
@@ -82,6 +82,7 @@ pub(super) const SEARCHES: &[Search] = &[
     // After commit.
     search(Mutant::AcceptsAnyObject, Source::Round(FaultKind::CrashingDaemons), 1),
     search(Mutant::ReleasesAnyApplication, Source::Home(Problem::BadKernel), 1),
+    search(Mutant::ReassuresAlways, Source::Pair(State::Halted, Problem::BadRollout), 1),
     search(Mutant::TrustsNewKernel, Source::Home(Problem::BadKernelAfterMove), 1),
     search(Mutant::KeepsPinnedPodsWaiting, Plain("held-while-serving"), 1),
     search(Mutant::RedTunnelPasses, Plain("held"), 1),
