@@ -26,7 +26,7 @@
 //! - *Deadlines.* Cordoning and Acting use the hand-over timeout. A cordon that cannot be written or a command that is
 //!   not claimed leads to BackingOut. After commit, a halt pauses no deadline, but a shutdown does.
 //! - *Verification.* An empty boot ID verifies nothing. Uncordoning evaluates the gates of Verifying again, and returns
-//!   to Verifying if the node reboots or a gate fails. A reboot during Settling restarts the settle period.
+//!   to Verifying if the node reboots or a gate fails. So does Settling if the node reboots.
 //! - *Acceptance.* A boot accepted with `resume --accept` ends as `AcceptedUnproven` and is not marked as verified. A
 //!   `NotSettled` run has no cordon, so accepting it ends it. The post-check that follows verifies the boot, unless it
 //!   finds more than the accepted faults.

@@ -4,23 +4,14 @@ use crate::api::{Finding, GateId, Moment, Outcome, Reason, Time, after};
 use crate::config::Severity;
 use crate::run::actions::kured::request;
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{hooks, host, success, verification};
+use crate::run::steps::{hooks, success, verification};
 use crate::run::transition::{Next, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
     run.return_to_hold_if_accepted()?;
-    // The results of a canary and of the host's examination are valid for one boot, and only Verifying gets them.
-    if run.status.canary.is_some() || host::is_enabled(&run.status) {
-        verification::restart_if_rebooted(run, node)?;
-    }
-    if run.has_another_boot(node) {
-        // The gates of Settling include those of Verifying, so restarting this phase is enough.
-        run.warn("the node rebooted again while the cluster was settling");
-        verification::record_return(run, node);
-        run.status.healthy_since = None;
-        run.status.accepted_by.clear();
-    }
+    // Only Verifying checks the node's DaemonSets, its canary and its host, and its results are valid for one boot.
+    verification::restart_if_rebooted(run, node)?;
     // The gates of this phase may wait for what only a post-hook undoes.
     if hooks::must_revert(run, Some(node)) {
         return if run.waits_for_unhalt("uncordoned") { stay() } else { hooks::revert(run, Some(node)) };

@@ -34,6 +34,16 @@ pub(super) fn not_ready(sim: &mut Simulation) {
     sim.scene.set_ready(super::world::TARGET, false);
 }
 
+fn boot_without_daemon_pod(sim: &mut Simulation) {
+    sim.scene.world.of(SourceId::DaemonSets).push(json!({
+        "metadata": {"name": "web", "namespace": "kube-system"},
+        "spec": {"template": {"spec": {}}},
+        "status": {"desiredNumberScheduled": 3, "numberReady": 2},
+    }));
+    sim.scene.world.of(SourceId::TargetPods).clear();
+    power_loss(sim);
+}
+
 fn ready(sim: &mut Simulation) {
     sim.scene.set_ready(super::world::TARGET, true);
 }
@@ -314,7 +324,13 @@ const SETTLE: &[Row] = &[
         .events(&[(Settling, 1, power_loss)])
         .succeeds()
         .messages(WARNED)
-        .says("the node rebooted again while the cluster was settling"),
+        .says("the node rebooted again during verification"),
+    case("another reboot while settling breaks a DaemonSet")
+        .events(&[(Settling, 1, boot_without_daemon_pod)])
+        .is_held("DaemonSetPodNotReady")
+        .effects(UNCORDONED)
+        .node("schedulable")
+        .says("DaemonSet kube-system/web had a Ready pod on worker2"),
     case("unreadable for a while")
         .events(&[(Settling, 0, reads_fail), (Settling, 4, reads_recover)])
         .succeeds()
