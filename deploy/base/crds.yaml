@@ -1930,6 +1930,12 @@ spec:
                   kubeletBefore:
                     description: Kubelet version at the start.
                     type: string
+                  laterBoots:
+                    description: >-
+                      How often the node has rebooted again since it returned, or since the run was
+                      held for such reboots.
+                    format: int64
+                    type: integer
                   members:
                     additionalProperties:
                       format: int64

@@ -438,6 +438,9 @@ pub struct NodeStatus {
     /// Boot ID after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub boot_id_after: String,
+    /// How often the node has rebooted again since it returned, or since the run was held for such reboots.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub later_boots: i64,
     /// Kernel version at the start.
     pub kernel_before: String,
     /// Kernel version after the node returned.

@@ -1,6 +1,6 @@
 //! The Held phase. The run keeps its cordon and keeps observing the node until an operator acts or the node recovers.
 //!
-//! A run that is `NotSettled`, or has uncordoned its node early, only keeps its place in the queue. Its messages state that.
+//! A run that is `NotSettled`, or has uncordoned its node, only keeps its place in the queue. Its messages state that.
 
 mod cancel;
 mod post_hook;

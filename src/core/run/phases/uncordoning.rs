@@ -7,6 +7,10 @@ use crate::run::transition::{Next, enter, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
+    // This comes first, so that no later phase takes maint's own uncordon for that of another client.
+    if !run.was_unschedulable() && !run.owns_node(node) {
+        run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
+    }
     verification::restart_if_rebooted(run, node)?;
     cordon::update_owner_term(run, node)?;
     if run.was_unschedulable() {
@@ -15,7 +19,6 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     if !run.owns_node(node) {
         // Settling starts in the next step, which reads the facts that it needs.
-        run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
         if node.unschedulable {
             run.warn("the node stays cordoned because another client cordoned it");
         }

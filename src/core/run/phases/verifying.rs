@@ -1,5 +1,5 @@
-//! The Verifying phase: the checks of the node after its return. It stays cordoned meanwhile, except as described in
-//! [`early_uncordon`].
+//! The Verifying phase: the checks of the node after its return. maint keeps its cordon meanwhile, except as described in
+//! [`early_uncordon`]. A run that comes back from a later phase does not cordon the node again.
 
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Time, after};
 use crate::code;

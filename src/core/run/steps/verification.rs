@@ -2,17 +2,21 @@
 
 use std::ops::ControlFlow::Continue;
 
+use super::cordon;
 use crate::api::v1alpha1::MatrixStatus;
-use crate::api::{Action, Author, Finding, GateId, Phase, Status, Time, after};
+use crate::api::{Action, Author, Finding, GateId, Outcome, Phase, Status, Time, after};
+use crate::config::Severity;
 use crate::facts::{Node, PodPhase};
 use crate::mutant;
 use crate::run::state::{OwnPod, Run};
-use crate::run::transition::{Flow, Next, enter};
+use crate::run::transition::{Flow, Next, enter, hold};
 
 /// How long after the deadline a check without a result is repeated.
 const RETRY_SECONDS: i64 = 30;
 /// A path that has failed for longer before the deadline is not just a lost probe.
 const LOST_PROBE_SECONDS: i64 = 10;
+/// This many boots after the return hold the run. Each renews the deadline, so a boot loop would never reach that.
+const MAX_LATER_BOOTS: i64 = 3;
 
 /// Records the node's return.
 pub fn record_return(run: &mut Run<'_>, node: &Node) {
@@ -50,7 +54,7 @@ fn has_succeeded(run: &Run<'_>) -> bool {
     }
 }
 
-/// Restarts verification if the node rebooted again.
+/// Restarts verification if the node rebooted again, or holds the run if it keeps rebooting.
 pub fn restart_if_rebooted(run: &mut Run<'_>, node: &Node) -> Flow {
     if !run.has_another_boot(node) {
         return Continue(());
@@ -59,7 +63,24 @@ pub fn restart_if_rebooted(run: &mut Run<'_>, node: &Node) -> Flow {
     record_return(run, node);
     // An acceptance applies only to the previous boot.
     run.status.accepted_by.clear();
+
+    if let Some(stored) = &mut run.status.node {
+        stored.later_boots = stored.later_boots.saturating_add(1);
+        if stored.later_boots >= MAX_LATER_BOOTS {
+            stored.later_boots = 0;
+            return hold_for_reboots(run, node);
+        }
+    }
     enter(Phase::Verifying, "rebooted again; restarting verification")
+}
+
+fn hold_for_reboots(run: &mut Run<'_>, node: &Node) -> Flow {
+    // They are those of an earlier boot.
+    run.status.findings.clear();
+    cordon::note_loss(run, node);
+
+    let why = format!("{} keeps rebooting: it has booted {MAX_LATER_BOOTS} more times", run.node_name());
+    hold(Outcome::NotVerified, Severity::Critical, why)
 }
 
 pub fn note_matrix(run: &mut Run<'_>) {

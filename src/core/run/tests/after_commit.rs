@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::simulation::Simulation;
+use super::simulation::{Simulation, operator_command};
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Held, Returning, Settling, Uncordoning, Verifying};
@@ -325,6 +325,17 @@ const SETTLE: &[Row] = &[
         .succeeds()
         .messages(WARNED)
         .says("the node rebooted again during verification"),
+    case("two more reboots")
+        .events(&[(Settling, 1, power_loss), (Verifying, 1, power_loss)])
+        .succeeds()
+        .messages(WARNED)
+        .says("the node rebooted again during verification"),
+    case("another reboot before maint has seen its uncordon")
+        .events(&[(Uncordoning, 1, boot_without_daemon_pod)])
+        .is_held("DaemonSetPodNotReady")
+        .effects(UNCORDONED)
+        .node("schedulable")
+        .says("worker2 is not cordoned by maint"),
     case("another reboot while settling breaks a DaemonSet")
         .events(&[(Settling, 1, boot_without_daemon_pod)])
         .is_held("DaemonSetPodNotReady")
@@ -449,4 +460,31 @@ fn a_failed_read_at_the_deadline_of_verification_is_repeated() {
     sim.advance();
     assert_eq!(sim.phase(), Verifying, "{}", sim.describe());
     sim.run_until(Held, 0);
+}
+
+#[test]
+fn a_node_that_keeps_rebooting_holds_its_run() {
+    for (phase, is_cordoned) in [(Verifying, true), (Settling, false)] {
+        let mut sim = Simulation::new(reboot());
+        for _ in 0..3 {
+            sim.run_until(phase, 1);
+            power_loss(&mut sim);
+            sim.advance();
+        }
+
+        let status = sim.status();
+        assert_eq!((sim.phase(), status.outcome.as_str()), (Held, "NotVerified"), "{}", sim.describe());
+        assert_eq!(sim.messages(), "started:info held:critical");
+        let alert = &status.outbox.last().unwrap().text;
+        assert!(alert.contains("worker2 keeps rebooting"), "{alert}");
+        assert_eq!(alert.contains("worker2 is not cordoned by maint"), !is_cordoned, "{alert}");
+
+        // A reboot for the repair starts a new count.
+        power_loss(&mut sim);
+        sim.edit_spec(|spec| spec.resume = operator_command(false));
+        sim.run();
+        assert_eq!(sim.status().outcome.as_str(), "Proven", "{}", sim.describe());
+        assert_eq!(sim.messages().matches("held").count(), 1);
+        assert!(!sim.status().warnings.iter().any(|warning| warning.contains("another client")));
+    }
 }
