@@ -150,7 +150,7 @@ catalog! {
     AutoscalerInert, "autoscaler-inert", Event, [Plain, Drains], "the CoreDNS autoscaler is temporarily unable to scale";
     NeverBack, "never-back", Event, [Rounds, OneServer], "a node stays down after its reboot until an operator intervenes";
     SameBoot, "same-boot", Event, [Rounds], "the reboot command succeeds, but the node does not reboot";
-    BootsTwice, "boots-twice", Event, [Rounds], "a node reboots again after it returns";
+    BootsTwice, "boots-twice", Event, [Rounds], "a node reboots again after it returns, once or until its run is held";
     PowerCut, "power-cut", Event, [Rounds], "all nodes and maint lose power at once";
     K3sRestarts, "k3s-restarts", Event, [Rounds], "k3s restarts on a node: the kubelet and API server stop, but containers keep running";
     NodeReplaced, "node-replaced", Event, [Rounds], "the Node object of a run is deleted, and its kubelet registers again";

@@ -23,6 +23,9 @@ use crate::scenarios::{Person, Simulation};
 const MAX_POLLS: usize = 60;
 /// The deadline of a shutdown.
 const SHUTDOWN_SECONDS: u32 = 240;
+/// How long a node in a boot loop is up, and enough of its boots to outlast any round.
+const LOOP_UPTIME: Duration = Duration::from_secs(12);
+const MAX_LOOP_BOOTS: usize = 250;
 
 /// Injects one fault after another for as long as the plan says, then disables request faults.
 pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
@@ -69,11 +72,7 @@ impl Event<'_> {
             FaultKind::K3sRestarts => sim.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
             FaultKind::PowerCut => power_cycle(sim, self.duration).await,
             FaultKind::ShutsDown => self.shut_down().await,
-            FaultKind::BootsTwice => {
-                let when = random.one_of(["Verifying", "Settling"]);
-                let maintenance = self.wait_for_maintenance(|maintenance| phase(maintenance) == when).await?;
-                sim.with(|world, inner, now| world.reboot(inner, node_of(&maintenance), self.duration, now));
-            }
+            FaultKind::BootsTwice => self.boot_again(random.one_of(["Verifying", "Settling"])).await?,
             FaultKind::ReceiverDown => {
                 let before = sim.mail.refused();
                 sim.mail.set_down(true);
@@ -132,6 +131,27 @@ impl Event<'_> {
 
     fn is_cordoned(&self, node: &str) -> bool {
         self.sim.object(&ObjectKey::node(node)).is_some_and(|node| is_cordoned(&node))
+    }
+
+    /// Reboots the node of a run in this phase. One in three keeps rebooting until the run is held, so a run that never
+    /// tells the user fails its round.
+    async fn boot_again(&self, when: &str) -> Option<()> {
+        let run = self.wait_for_maintenance(|maintenance| phase(maintenance) == when).await?;
+        let reboot = || self.sim.with(|world, inner, now| world.reboot(inner, node_of(&run), self.duration, now));
+        let is_checking = |maintenance: &Value| {
+            object::uid(maintenance) == object::uid(&run) && in_flight(maintenance) && phase(maintenance) != "Held"
+        };
+
+        reboot();
+        let later_boots = if self.duration.as_secs().is_multiple_of(3) { MAX_LOOP_BOOTS } else { 0 };
+        for _ in 0..later_boots {
+            sleep(self.duration + LOOP_UPTIME).await;
+            if self.maintenance(is_checking).is_none() {
+                break;
+            }
+            reboot();
+        }
+        Some(())
     }
 
     async fn keep_powered_off(&self) -> Option<()> {
