@@ -73,7 +73,7 @@ fn follow<'a>(
         return Vec::new();
     };
     if views::starts_run(change) {
-        runs.insert(object::uid(maintenance).to_owned(), Run::new(pods, step));
+        runs.insert(object::uid(maintenance).to_owned(), Run::new(pods, objects, step));
         let is_cordoned = views::node(objects, node_of(maintenance)).is_some_and(views::is_cordoned);
         if is_cordoned || views::overrides_gate(maintenance, "workloads") {
             return Vec::new();
@@ -168,10 +168,12 @@ struct Run<'a> {
     evicted: BTreeSet<Workload<'a>>,
     /// The workloads with a pod on the node at its action or reboot. Such a pod appears Ready while it is down.
     stayed: Option<BTreeSet<Workload<'a>>>,
+    /// The workloads that were deleted or scaled to zero before the run. A pod that is left of one causes no downtime.
+    unwanted: BTreeSet<Workload<'a>>,
 }
 
 impl<'a> Run<'a> {
-    fn new(pods: &'a Availability<'a>, step: &Step) -> Self {
+    fn new(pods: &'a Availability<'a>, objects: &Objects, step: &Step) -> Self {
         Self {
             pods,
             first_step: step.number,
@@ -185,6 +187,7 @@ impl<'a> Run<'a> {
             unrelated: Unrelated::default(),
             evicted: BTreeSet::new(),
             stayed: None,
+            unwanted: pods.workloads().filter(|workload| workload.desired(objects) == 0).collect(),
         }
     }
 
@@ -294,7 +297,8 @@ impl<'a> Run<'a> {
             let all = self.pods.outages(*workload, self.started, step.at);
             let seen = self.pods.outages(*workload, self.cordoned?, step.sent - LIST_AGE);
             let error = ROUNDING * i64::try_from(all.len() + self.terms.len()).ok()?;
-            let is_too_low = seconds(&seen) > most + if listed.is_some() { error } else { 1 };
+            let is_too_low =
+                !self.unwanted.contains(workload) && seconds(&seen) > most + if listed.is_some() { error } else { 1 };
             let is_too_high = least > seconds(&all) + without_power + error && !stayed.contains(workload);
             (is_too_low || is_too_high)
                 .then(|| format!("reports {least}s to {most}s for {workload}, which was down for {}s", seconds(&all)))

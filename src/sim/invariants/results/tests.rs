@@ -58,6 +58,23 @@ fn report(history: &mut HistoryBuilder, seconds: i64, unknown: i64) {
     });
 }
 
+/// A run evicts the only pod, and reports no downtime. The StatefulSet is gone at the end, and maybe at the start.
+fn evict_last_pod(history: &mut HistoryBuilder, is_deleted_before: bool) {
+    let key = ObjectKey::new("apps", "statefulsets", "default", "db");
+    history.seed("world", vec![stateful_set(), pod("db-0", "n1", "True")]);
+    if is_deleted_before {
+        history.remove("user", &key);
+    }
+    start_drain(history);
+    history.evict("db-0", None);
+    history.wait(60);
+
+    if !is_deleted_before {
+        history.remove("user", &key);
+    }
+    history.record("n1", |status| *status = json!({"phase": "Succeeded", "downtime": {"complete": true}}));
+}
+
 /// The replacement is Ready for one step, 20 seconds before the run ends.
 fn flicker(history: &mut HistoryBuilder, ready_again: bool) {
     evict(history, "True");
@@ -129,6 +146,8 @@ pub const RESULT_IS_TRUE: &[Row] = &[
     ("not in the notification", true, |history| leave_down(history, [NAMED, "", NAMED])),
     ("not in the health verdict", true, |history| leave_down(history, [NAMED, NAMED, ""])),
     ("not in the headline", true, |history| leave_down(history, [NAMED, &format!("done\n{NAMED}"), NAMED])),
+    ("no downtime of what was deleted before the run", false, |history| evict_last_pod(history, true)),
+    ("no downtime of what was deleted at its end", true, |history| evict_last_pod(history, false)),
     ("Ready for one step", true, |history| flicker(history, false)),
     ("Ready again at the end", false, |history| flicker(history, true)),
     ("Ready between two crashes", true, |history| end_after_crash(history, true)),
