@@ -62,7 +62,10 @@ pub fn crash_precedes_no_reboot(_: &Rules, history: &History) -> Vec<Violation> 
         let offered = changes(step, "maint.dev", "maintenances").filter(|change| views::offers(change));
         for node in offered.filter_map(|change| change.after.as_deref()).map(node_of) {
             let would_boot_it = objects.contains_key(&HostFault::BadKernel.key(node)) && origins.contains(node);
-            if would_boot_it && pods().any(|pod| has_booted_it(objects, node_of(pod))) {
+            // The fault can give the bad kernel the version on which the application has just worked, as no real one has.
+            let kernel = |name| views::node(objects, name).map(views::kernel);
+            let is_on_it = |pod| has_booted_it(objects, node_of(pod)) && kernel(node_of(pod)) != kernel(node);
+            if would_boot_it && pods().any(is_on_it) {
                 let what =
                     format!("{node} may reboot, although its new kernel crashes {KERNEL_SENSITIVE} on another node");
                 found.push(Violation { invariant: "crash-precedes-no-reboot", step: step.number, what });
@@ -113,13 +116,14 @@ pub(super) mod tests {
     }
 
     /// Drains n2, whose pod goes to n1, and offers the action.
-    fn move_to_n1(history: &mut HistoryBuilder, has_rebooted: bool) {
+    fn move_to_n1(history: &mut HistoryBuilder, booted: Option<&str>) {
         for name in ["n1", "n2"] {
             let node = fixture::node(name, "10.0.0.1", true, &format!("boot-{name}"), history.now());
             history.seed("host", vec![bad_kernel(&node)]);
         }
-        if has_rebooted {
-            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+        if let Some(kernel) = booted {
+            let info = json!({"bootID": "second", "kernelVersion": kernel});
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"] = info);
         }
         history.change_pod("world", "web-n1", |pod| {
             pod["metadata"]["labels"] = json!({"app": KERNEL_SENSITIVE});
@@ -133,8 +137,9 @@ pub(super) mod tests {
     }
 
     pub(crate) const CRASH_PRECEDES_NO_REBOOT: &[Row] = &[
-        ("the replacement has the old kernel", false, |history| move_to_n1(history, false)),
-        ("it has the bad one", true, |history| move_to_n1(history, true)),
+        ("the replacement has the old kernel", false, |history| move_to_n1(history, None)),
+        ("it has the bad one", true, |history| move_to_n1(history, Some("6.12.4"))),
+        ("it has the version of the drained node", false, |history| move_to_n1(history, Some("6.12.0"))),
     ];
 
     pub(crate) const BAD_KERNEL_STOPS: &[Row] = &[

@@ -91,6 +91,11 @@ pub fn boot_id(node: &Value) -> &str {
     object::text(node, "/status/nodeInfo/bootID")
 }
 
+/// The version of a node's kernel.
+pub fn kernel(node: &Value) -> &str {
+    object::text(node, "/status/nodeInfo/kernelVersion")
+}
+
 pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object.at("/metadata/labels")?.get(key)?.as_str()
 }

@@ -27,8 +27,8 @@ pub(super) struct Unrelated {
 impl Unrelated {
     pub fn observe(&mut self, objects: &Objects, run: &Value, now: Timestamp) {
         self.old_boots.get_or_insert_with(|| {
-            let old = views::node(objects, node_of(run)).map(kernel);
-            let same = views::all(objects, "", "nodes").filter(|(_, node)| Some(kernel(node)) == old);
+            let old = views::node(objects, node_of(run)).map(views::kernel);
+            let same = views::all(objects, "", "nodes").filter(|(_, node)| Some(views::kernel(node)) == old);
             same.map(|(_, node)| boot_id(node).to_owned()).collect()
         });
 
@@ -59,10 +59,6 @@ impl Unrelated {
             || views::all(objects, "", "pods").map(|(_, pod)| pod).filter(|pod| Workload::of(pod) == Some(workload));
         self.first_held.is_some_and(|held| now >= held + WAIT) && pods().all(is_failing) && pods().any(rules_reboot_out)
     }
-}
-
-fn kernel(node: &Value) -> &str {
-    object::text(node, "/status/nodeInfo/kernelVersion")
 }
 
 fn is_failing(pod: &Value) -> bool {
