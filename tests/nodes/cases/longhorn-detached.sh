@@ -18,7 +18,8 @@ assert_equal "$(replica_nodes reports)" "worker1 worker3"
 warning="shop/reports.*offline-replica-rebuilding"
 expect 0 "$warning" cat "$output"
 expect 0 "$warning" echo "$(maint status)"
-wait_until 30 notified "worker2 is rebooted.*$warning"
+wait_until 30 event_has "worker2 is rebooted.*$warning"
+wait_until 30 notified "reports lacks a replica.*$warning"
 expect 1 "" notified "no action needed: worker2 is rebooted"
 
 # The remedy works, and ends the warning.

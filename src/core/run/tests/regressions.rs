@@ -43,6 +43,8 @@ fn a_detached_volume_that_lost_a_replica_needs_action() {
     assert_eq!((severity.as_str(), content.needs_action), ("warning", true));
     assert!(content.lines.contains(&warning), "{content:?}");
     assert_eq!(content.command, "maint explain LonghornDetachedIncomplete");
+    let short = content.short.expect("a short form");
+    assert!(short.lines.iter().any(|line| line.contains("offline-replica-rebuilding")), "{short:?}");
 }
 
 #[test]
