@@ -263,8 +263,9 @@ impl<'a> Run<'a> {
         };
         let is_broken = |workload: &Workload<'a>| {
             let desired = workload.desired(objects);
+            let was_complete = |step| self.pods.most_working(*workload, (step, step), Timestamp::MIN) >= desired;
             desired > 0
-                && [self.first_step, drain_step].iter().all(|step| self.pods.ready(*workload, *step) >= desired)
+                && [self.first_step, drain_step].into_iter().all(was_complete)
                 && self.pods.most_working(*workload, (drain_step, step.number), step.sent - LIST_AGE) == 0
                 && has_old_pod(*workload)
         };

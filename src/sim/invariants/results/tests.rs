@@ -91,16 +91,17 @@ fn set_ready(history: &mut HistoryBuilder, pod: &str, status: &str) {
     history.change_pod("world", pod, |pod| pod["status"]["conditions"][0]["status"] = json!(status));
 }
 
+fn crash(history: &mut HistoryBuilder) {
+    let exit = json!([{"lastState": {"terminated": {"finishedAt": history.now()}}}]);
+    history.change_pod("world", "db-1", |pod| {
+        pod["status"]["conditions"][0]["status"] = json!("False");
+        pod["status"]["containerStatuses"] = exit;
+    });
+    history.wait(20);
+}
+
 /// The run ends while the replacement is Ready after a crash, which may repeat.
 fn end_after_crash(history: &mut HistoryBuilder, crashes_again: bool) {
-    let crash = |history: &mut HistoryBuilder| {
-        let exit = json!([{"lastState": {"terminated": {"finishedAt": history.now()}}}]);
-        history.change_pod("world", "db-1", |pod| {
-            pod["status"]["conditions"][0]["status"] = json!("False");
-            pod["status"]["containerStatuses"] = exit;
-        });
-        history.wait(20);
-    };
     evict(history, "True");
     history.seed("world", vec![pod("db-1", "n2", "True")]);
     crash(history);
@@ -120,6 +121,21 @@ fn break_elsewhere(history: &mut HistoryBuilder, notification: &str) {
     set_ready(history, "db-0", "False");
     history.wait(60);
     end(history, ["", notification, ""]);
+}
+
+/// The same pod crashes, maybe not for the first time. The run does not name it.
+fn crash_elsewhere(history: &mut HistoryBuilder, has_crashed_before: bool) {
+    history.seed("world", vec![stateful_set(), pod("db-1", "n2", "True")]);
+    history.wait(60);
+    if has_crashed_before {
+        crash(history);
+        set_ready(history, "db-1", "True");
+    }
+
+    start_drain(history);
+    crash(history);
+    history.wait(40);
+    end(history, [""; 3]);
 }
 
 /// A run succeeds with this result, after a reboot from kubelet v1.34.3 to `version`.
@@ -154,6 +170,8 @@ pub const RESULT_IS_TRUE: &[Row] = &[
     ("Ready after its last crash", false, |history| end_after_crash(history, false)),
     ("broken elsewhere, and in the headline", false, |history| break_elsewhere(history, NAMED)),
     ("broken elsewhere, and in a later line", true, |history| break_elsewhere(history, &format!("done\n{NAMED}"))),
+    ("its first crash elsewhere is not named", true, |history| crash_elsewhere(history, false)),
+    ("the run starts between two crashes elsewhere", false, |history| crash_elsewhere(history, true)),
     ("forgotten later", true, |history| {
         leave_down(history, [NAMED; 3]);
         end(history, [NAMED, NAMED, ""]);
