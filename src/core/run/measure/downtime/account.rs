@@ -94,7 +94,7 @@ pub(super) struct Account {
     is_down: bool,
     /// The latest step showed the state of the workload.
     is_current: bool,
-    /// The UIDs of the pods that could still become Ready in the latest complete list.
+    /// The UIDs of the pods that could still become Ready in the latest complete list, or are so on a node that reboots.
     starting: Vec<String>,
     /// By the pod's UID and the time at which it became Ready.
     periods: BTreeMap<(String, Timestamp), Period>,
@@ -246,7 +246,8 @@ impl Account {
             self.count_gap(at, pods);
             self.is_down = true;
         }
-        let starting = pods.iter().filter(|pod| !pod.is_ready() && !pod.is_terminating());
+        let is_uncounted = self.is_down && self.until < at;
+        let starting = pods.iter().filter(|pod| (is_uncounted || !pod.is_ready()) && !pod.is_terminating());
         self.starting = starting.map(|pod| pod.metadata.uid.clone()).collect();
         let counted = self.until.min(at);
         self.periods.retain(|_, period| period.until >= counted);

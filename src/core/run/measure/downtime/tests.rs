@@ -193,6 +193,18 @@ fn time_is_counted_as_ready_down_or_unknown() {
         ("the evicted pod is never seen terminating", vec![start(), Evicted(2, "a"), back()], "shop/web 12s"),
         ("the pod vanishes", vec![start(), back()], "shop/web unknown (at most 13s)"),
         (
+            "a pod is Ready on the node that reboots, and is then deleted",
+            vec![
+                start(),
+                Read(4, vec![deleted(old("a"), 2), pod("a2", false, 2)]),
+                Commit,
+                Read(10, vec![pod("a2", false, 2)]),
+                Read(18, vec![ready("a2", 12)]),
+                Read(21, vec![deleted(ready("a2", 12), 20)]),
+            ],
+            "shop/web 8s to 19s and still down when last observed",
+        ),
+        (
             "the pod fails before its eviction",
             vec![start(), Read(9, vec![deleted(pod("a", false, 3), 8)]), back()],
             "shop/web 11s",
