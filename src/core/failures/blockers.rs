@@ -105,6 +105,14 @@ pub(crate) fn of_regression(problem: &Regression, node: &str) -> ShortForm {
         .step(&step.advice, &step.command)
 }
 
+/// In a long headline, the cause after the colon is a clause, which is left out if it does not fit.
+fn of_run_headline(headline: &str) -> ShortForm {
+    match headline.split_once(": ").filter(|_| headline.chars().count() > SUBJECT_CHARACTERS) {
+        Some((result, cause)) => ShortForm::new(result).clause(format!(": {cause}")),
+        None => ShortForm::new(headline),
+    }
+}
+
 /// The short form for a run that is held or has failed.
 pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[FindingStatus]) -> ShortForm {
     let (node, is_held) = (&run.spec.node_name, status.phase == Phase::Held);
@@ -116,7 +124,7 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
         Some(finding) => of_finding(finding, node).clause(format!(", so {node} was not maintained")),
         None => {
             let cause = status.held_because().unwrap_or(&explanation.cause);
-            ShortForm::new(&explanation.headline).line(cause)
+            of_run_headline(&explanation.headline).line(cause)
         }
     };
     // The reason's page adds little to its remedy, which the lines have.
@@ -126,4 +134,23 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
         short = short.step(&step.advice, &step.command);
     }
     short.step("Details", &command!("maint show {}", quoted(run.name())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::v1alpha1::MaintenanceSpec;
+
+    #[test]
+    fn the_subject_of_a_failed_run_fits_whatever_its_reason() {
+        let run = Maintenance::new("run", MaintenanceSpec { node_name: "worker2".into(), ..Default::default() });
+        for reason in Reason::ALL {
+            let status =
+                MaintenanceStatus { phase: Phase::Failed.into(), outcome: (*reason).into(), ..Default::default() };
+            let subject = of_run(&run, &status, &[]).subject;
+
+            assert!(subject.starts_with("worker2 was not maintained"), "{subject}");
+            assert!(subject.chars().count() <= SUBJECT_CHARACTERS, "{subject}");
+        }
+    }
 }
