@@ -249,6 +249,7 @@ impl Run<'_> {
         if phase != Phase::Succeeded {
             ended.content.headline.push_str(&self.harm());
         }
+        ended = ended.lines(workloads::beyond_headline(&self.status));
         ended = ended.lines(workloads::failing_before(&self.status));
         ended = ended.lines(self.status.warnings.iter().map(|warning| format!("warning: {warning}")));
         // A cordon that is left keeps workloads and storage off the node.

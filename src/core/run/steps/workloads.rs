@@ -90,6 +90,13 @@ pub fn failing_before(status: &MaintenanceStatus) -> Option<String> {
     (!names.is_empty()).then(|| format!("not working before the run, and so not waited for: {names}"))
 }
 
+/// Names the workloads that are left down, if a headline only counts some. A long notification loses their warnings.
+pub fn beyond_headline(status: &MaintenanceStatus) -> Option<String> {
+    let down = status.left_down();
+    let names = list(down.iter().map(|workload| &workload.object), MAX_NAMED);
+    (down.len() > MAX_IN_HEADLINE).then(|| format!("not recovered: {names}"))
+}
+
 /// The workloads that the run has taken pods from and that are not back.
 fn missing(run: &Run<'_>) -> Vec<Shortfall> {
     mutant!(ForgetsWorkloads => return Vec::new());

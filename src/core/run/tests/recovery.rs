@@ -502,3 +502,26 @@ fn a_hold_does_not_call_again_for_a_reported_workload_and_its_reminder_does() {
         assert!(holds.iter().all(|entry| entry.text.matches("maint resume worker2-1 --accept").count() == 1));
     }
 }
+
+#[test]
+fn a_long_result_names_each_workload_before_the_warnings() {
+    let (mut sim, _) = draining_after(|scene| {
+        for name in ["a", "b", "c", "d", "e", "f"] {
+            let mut pod = super::world::pod("shop", name);
+            pod["metadata"]["ownerReferences"][0]["name"] = json!(name);
+            scene.world.of(SourceId::TargetPods).push(pod);
+            let set = json!({"metadata": {"name": name, "namespace": "shop"}, "spec": {"replicas": 1}, "status": {}});
+            scene.world.of(SourceId::ReplicaSets).push(set);
+        }
+    });
+    sim.run_until(Phase::Acting, 0);
+    set_pods(&mut sim, &[]);
+    cancel(&mut sim);
+    sim.run_until(Cancelled, 0);
+
+    let lines = sim.status().outbox.pop().unwrap().content.unwrap().lines;
+    let named = lines.iter().find(|line| line.contains("recovered")).unwrap();
+    for name in ["a", "b", "c", "d", "e", "f", "web"] {
+        assert!(named.contains(&format!("ReplicaSet shop/{name}")), "{lines:#?}");
+    }
+}
