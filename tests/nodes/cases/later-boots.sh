@@ -1,4 +1,4 @@
-# A node reboots again after its uncordon, and then twice more. maint verifies each boot anew, holds the run at the third,
+# A node reboots again after its uncordon, and then twice more. maint verifies each boot, holds the run at the third,
 # and finishes it once the node stays up.
 reconfigure 's/^settle_for_seconds.*/settle_for_seconds = 20/'
 wait_until 120 is_clear
