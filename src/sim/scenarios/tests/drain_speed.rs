@@ -239,6 +239,20 @@ fn drain_is_fast_and_makes_few_extra_requests() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// When such an object last changed in this way. `is_wanted` gets it before and after a change.
+fn last_change(
+    history: &History,
+    group: &str,
+    resource: &str,
+    is_wanted: fn(Option<&Value>, &Value) -> bool,
+) -> Timestamp {
+    let has_change = |step: &&crate::trace::Step| {
+        views::changes(step, group, resource)
+            .any(|change| change.after.as_ref().is_some_and(|after| is_wanted(change.before.as_deref(), after)))
+    };
+    history.steps.iter().rfind(has_change).expect("the change").at
+}
+
 /// The replacements become Ready at several points of the interval between two full steps.
 #[test]
 #[ignore = "long"]
@@ -254,18 +268,57 @@ fn settling_notices_a_recovered_workload_within_seconds() {
         let scenario = Scenario { name: "slow-start", prepare, ..*Scenario::named("drain").expect("a scenario") };
         let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
         assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"));
-        let last = |group, resource, is_wanted: fn(Option<&Value>, &Value) -> bool| {
-            let has_change = |step: &&crate::trace::Step| {
-                views::changes(step, group, resource)
-                    .any(|change| change.after.as_ref().is_some_and(|after| is_wanted(change.before.as_deref(), after)))
-            };
-            result.history.steps.iter().rfind(has_change).expect("the change").at
-        };
-        let soak = last("maint.dev", "maintenances", |before, after| {
+        let soak = last_change(&result.history, "maint.dev", "maintenances", |before, after| {
             let soaks = |run: &Value| object::time(run, "/status/greenSince").is_some();
             soaks(after) && !before.is_some_and(soaks)
         });
-        let delay = seconds(last("", "pods", became_ready), soak);
+        let delay = seconds(last_change(&result.history, "", "pods", became_ready), soak);
+        assert!((0.0..3.5).contains(&delay), "{delay}s: {}", details(&result));
+    }
+}
+
+/// The hand-over waits for the replacement of a DNS pod. Meanwhile the examination of the host ends, and its pod is deleted.
+#[test]
+#[ignore = "long"]
+fn hand_over_notices_recovered_dns_within_seconds() {
+    fn start_slowly<const SECONDS: u32>(inner: &mut Inner, _: Timestamp) {
+        inner.store.edit(&ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| {
+            object::annotate(&mut dns["spec"]["template"], START_ANNOTATION, &SECONDS.to_string());
+        });
+    }
+    async fn replace_dns_pod(sim: &Simulation) {
+        // The examination ends between two polls, so that a single step follows it.
+        sim.with(|world, _, _| world.settings().start = Duration::from_millis(1500));
+        let person = Person::new(sim, "person");
+        person.request("reboot", "pod", false).await;
+        sim.until_phase(&["Acting"]).await;
+
+        let name = sim.with(|_, inner, _| {
+            let pod = inner.store.all("", "pods").find(|pod| object::name(pod).starts_with("coredns"));
+            object::name(pod.expect("a DNS pod")).to_owned()
+        });
+        assert!(person.delete(&format!("/api/v1/namespaces/kube-system/pods/{name}")).await);
+    }
+
+    for prepare in [start_slowly::<4>, start_slowly::<7>, start_slowly::<10>] {
+        let scenario = Scenario {
+            name: "slow-dns",
+            prepare,
+            configure: |settings| settings.image = Some("sim.invalid/maint:1".to_owned()),
+            script: |sim| Box::pin(replace_dns_pod(sim)),
+            ..SUCCESS
+        };
+        let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+        assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"));
+
+        let recovered = last_change(&result.history, "", "pods", |before, after| {
+            object::name(after).starts_with("coredns") && became_ready(before, after)
+        });
+        let offered = last_change(&result.history, "maint.dev", "maintenances", |before, after| {
+            let is_offered = |run: &Value| object::time(run, "/status/offeredAt").is_some();
+            is_offered(after) && !before.is_some_and(is_offered)
+        });
+        let delay = seconds(recovered, offered);
         assert!((0.0..3.5).contains(&delay), "{delay}s: {}", details(&result));
     }
 }
