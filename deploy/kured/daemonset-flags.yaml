@@ -11,6 +11,9 @@ spec:
           args:
             # kured queries this URL before every reboot. The kubelet substitutes the node name.
             - --prometheus-url=http://maint.maint.svc/kured/$(KURED_NODE_ID)
+            # No pod has this label, so kured leaves the drain to maint, and pods can stay for a reboot. It needs kured 1.14.
+            # Never set it without the URL above: kured would reboot nodes that nothing has drained.
+            - --drain-pod-selector=maint.dev/drained-by-kured
             # The query interval, and so the longest delay before kured sees a grant.
             - --period=10s
             # Without a timeout, kured can drain and hold its lock indefinitely.

@@ -2,6 +2,8 @@
 # which is their default. Apply the RBAC separately: kubectl apply --server-side -f rbac.yaml
 configuration:
   prometheusUrl: http://maint.maint.svc/kured/$(KURED_NODE_ID)
+  # Only together with that URL: otherwise nothing drains a node. It needs kured 1.14.
+  drainPodSelector: maint.dev/drained-by-kured
   period: 10s
   drainTimeout: 15m
   forceReboot: false

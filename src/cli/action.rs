@@ -5,8 +5,9 @@ use maint_core::api::{Action, SourceId, action_of_scope, reboot_command};
 use maint_core::code;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
-use maint_core::preview::{self, ActionChoice, Reboot, Routes};
+use maint_core::preview::{self, pod_of};
 use maint_core::run::Preflight;
+use maint_core::scheduling::requests::{ActionChoice, Reboot, Requested, Routes};
 use maint_core::setup::doctor::DryRun;
 use maint_core::text::quoted;
 
@@ -40,13 +41,11 @@ pub async fn choose_action(
         read = session.facts(&[SourceId::Nodes, SourceId::DaemonSets]).await;
         &read
     };
-    let reboot = Reboot {
-        facts,
-        settings,
-        node: name,
+    let requested = Requested::Manually {
         is_queried: pending.iter().any(|maintenance| is_kured_request(maintenance, node)),
         insists_on_kured: named == Some(Action::Kured),
     };
+    let reboot = Reboot { facts, settings, node: name, requested };
     let mut routes = reboot.routes().map_err(|why| read_error(facts, &why, name, &scope.name))?;
     if named.is_none() && reboot.depends_on_pods(&routes) {
         let with_pods = Box::pin(session.facts_about(name, preview::sources(settings), false)).await;
@@ -56,8 +55,8 @@ pub async fn choose_action(
     let Routes { usable, mut obstacles } = routes;
     let is_allowed = |action: Action| named.is_none_or(|named| named == action);
     for route in usable.into_iter().filter(|route| is_allowed(route.action)) {
-        let rejected = match &route.pod {
-            Some(pod) => rejection(session, settings, pod, name).await,
+        let rejected = match pod_of(&route) {
+            Some(pod) => rejection(session, settings, &pod, name).await,
             None => None,
         };
         match rejected {

@@ -7,6 +7,7 @@
 //! Budgets are checked in the API server's own order before an eviction is sent, so evictions that would be refused are
 //! not sent, except to operators that wait for one. A pod is not evicted if its state cannot be read or parsed.
 
+mod acceptance;
 mod budgets;
 mod build;
 mod capacity;
@@ -21,6 +22,7 @@ mod eviction;
 mod guard;
 mod guarded;
 mod history;
+mod labels;
 mod loss;
 mod moves;
 mod next;
@@ -55,6 +57,7 @@ mod model;
 #[cfg(test)]
 mod testing;
 
+pub use acceptance::{AcceptingRule, accepting_rules};
 pub(crate) use budgets::check_eviction;
 pub(crate) use budgets::csi::volumes_that_decide_sidecar_budgets;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
@@ -70,7 +73,7 @@ pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
 pub use guard::failing_sibling;
 pub use guarded::guarded_namespaces;
 pub use history::EvictionHistory;
-pub use loss::{Loss, NodeAddress, NodeDependencies, keeps_state, lost_state, lost_volumes};
+pub use loss::{Loss, NodeAddress, NodeDependencies, deleted_volumes, own_state};
 pub use moves::{pods_with_outage, primaries};
 pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use node_content::node_selector;
@@ -83,7 +86,7 @@ pub use operator::Operator;
 pub use pin::pin_to_node;
 pub use pinning::{ReturnCause, has_no_other_node, is_only_node, is_pinned};
 pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
-pub use protection::{Unpinned, erased_workloads, pin_advice, protection};
+pub use protection::{Unpinned, pin_advice, protection};
 pub use pulls::{MAX_PULLING_NODES, NeededPull, images_without_space, needed_pulls};
 pub use release::{LEFTOVER_READS, LabelAction, LabelMove, Leftover, leftovers};
 pub use replacement::ReplacementCheck;
@@ -91,7 +94,7 @@ pub use returns::{BudgetConflict, budget_conflict, cordon_cutoff, cutoff};
 pub use rules::{SurgeRule, Treatment, TreatmentSource};
 pub use servers::{clients_of_node, remote_clients};
 pub(crate) use servers::{precedes, volume_clients};
-pub use staying::{CannotStay, StayInput, loss_by_replacement, stays_for_its_state};
+pub use staying::{CannotStay, StateAtPowerOff, StayInput, loss_by_replacement, state_at_power_off};
 pub use surge::{SURGE_READS, surge_candidates, surge_timeout, surging_workloads};
 pub use surge_state::{NoSurge, Risk, Surge};
 pub use triggers::DrainTriggers;

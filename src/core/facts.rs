@@ -102,8 +102,8 @@ pub use occupancy::Occupancy;
 pub use persistent_volume::PersistentVolume;
 pub use persistent_volume_claim::PersistentVolumeClaim;
 pub use pod::{
-    Cause, Constraints, Diagnosis, EmptyDir, Exit, HOST_NAME, Placement, Pod, PodPhase, SecurityLevel, SecurityPolicy,
-    Spreading, Taints, Violations,
+    Cause, Constraints, Content, Diagnosis, EmptyDir, Exit, HOST_NAME, OwnVolume, Placement, Pod, PodPhase,
+    SecurityLevel, SecurityPolicy, Spreading, Taints, Violations,
 };
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;

@@ -101,6 +101,8 @@ crate::api::names! {
         ReplicaUnhealthy = "replica-unhealthy",
         /// kured can reboot nodes without asking maint.
         KuredNotGated = "kured-not-gated",
+        /// It also evicts no pod before it reboots a node.
+        KuredDoesNotDrain = "kured-does-not-drain",
         /// kured's lock is invalid, or its holder does not release it.
         LockStuck = "lock-stuck",
         /// A node is not Ready or cordoned outside a run.

@@ -4,6 +4,7 @@
 pub mod backoff;
 mod chart;
 mod command_line;
+mod drain;
 mod duration;
 pub mod filter;
 mod flag;
@@ -31,15 +32,16 @@ mod version;
 mod window;
 mod zone;
 
+pub use drain::{append_arguments, drain_selector_argument, drain_selects, patch_command, selector_remedy};
 pub use flag::{Flag, Kind as FlagKind, Spec as FlagSpec};
 pub use flags::{FlagProblem, Flags, Origin as FlagOrigin};
-pub use gating::{Gating, gating};
+pub use gating::{Gating, gating, without_drain};
 pub use inspect::{Holder, ObservedLock, inspect_lock};
 pub use installation::{Installation, installations, lags_only_away, pods_of, template_flags};
 pub(crate) use lint::recommended_period;
 pub use lint::{
-    ConfigIssue, filters_alerts, flux_strips_lock, is_gated, lint_alert_filter, lint_flags, queries_any_installation,
-    validate_url,
+    ConfigIssue, DRAIN_SELECTOR, filters_alerts, flux_strips_lock, is_gated, lint_alert_filter, lint_flags,
+    queries_any_installation, validate_url,
 };
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,

@@ -7,7 +7,7 @@
 //! the node conditions. `working` and `hosts` record the workloads and the disks for a later post-check, and `shutdown`
 //! ends a shutdown. `overdue` reports the nodes that have waited too long.
 //! `accepted` follows the faults that a user has accepted, `incidents` reports what fails while another alert is open, and
-//! `kernels` the nodes that get no updates.
+//! `kernels` the nodes that get no updates. `kured` reports a kured that would reboot nodes without a drain.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -23,6 +23,7 @@ mod halts;
 mod hosts;
 mod incidents;
 mod kernels;
+mod kured;
 mod outages;
 mod overdue;
 mod post_check;
@@ -238,6 +239,7 @@ impl MonitorState {
                     resolved,
                     overdue::step(input),
                     old_kernels,
+                    kured::step(input),
                 ],
             ),
             state: record

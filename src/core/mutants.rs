@@ -121,6 +121,7 @@ mutants! {
     TrustsOldFile, "trusts-old-file", "a reboot-required file that has survived a reboot requests another one";
     HidesMovedData, "hides-moved-data", "a result omits a pod that has left its host path";
     MovesHostData, "moves-host-data", "every pod is drained as if its rule accepted the move";
+    OverlooksKuredsDrain, "overlooks-kureds-drain", "a pod stays although kured's own drain selects it";
     StaysPastBudget, "stays-past-budget", "no budget applies to a pod that stays for the reboot";
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
     ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";

@@ -3,7 +3,6 @@
 //! The preview reuses the logic of a real run: the start gates, [`DrainPlan`], the windows and the request order. It
 //! evaluates the gates exactly as `maint check` does, so both subcommands agree.
 
-mod action;
 mod all;
 mod clock;
 mod forecast;
@@ -24,19 +23,15 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::MaintenanceSpec;
-use crate::api::{
-    Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict, action_of_scope,
-};
-use crate::command;
+use crate::api::{Finding, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
 use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Observation, Source};
-use crate::gates::{self, BatchEvaluation, GateInput, RunContext, evaluate, sources_of};
+use crate::gates::{self, BatchEvaluation, GateInput, evaluate, sources_of};
 use crate::scheduling::queue::Queue;
-use crate::scheduling::requests::{HeldBack, held_back, trigger_action, triggers_of, unattended_action};
+use crate::scheduling::requests::{ActionChoice, HeldBack, NextRun, choose_action, held_back};
 use crate::state::{FindingTimes, fill_since_from_request};
 
-pub use action::{Reboot, Route, Routes};
 pub use all::Options;
 use all::nodes;
 pub use clock::TIME_DEPENDENT_GATES;
@@ -49,7 +44,7 @@ pub(crate) use night::ESTIMATE_RUNS;
 pub use night::{Basis, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use period::{PERIOD_SOURCES, period_of_node, period_of_pool, period_of_run};
-pub use readiness::{Problem, Readiness};
+pub use readiness::{Problem, Readiness, pod_of};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
 
@@ -140,16 +135,6 @@ pub struct Preview {
     pub steps: Vec<Step>,
 }
 
-/// The action that a run would use.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ActionChoice {
-    /// The action, if one is available.
-    pub action: Option<Action>,
-    /// Why this action was chosen, or why none is available.
-    pub reason: String,
-}
-
 /// The drain, or why it is not known.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase", untagged)]
@@ -195,12 +180,18 @@ fn intended(
     let request = waiting.filter(|maintenance| maintenance.scope == scope.name);
     let (strategy, strategy_reason) =
         strategy_of(&scope, request.is_some_and(|maintenance| maintenance.strategy == Some(Strategy::Drain.into())));
-    let acts = choose_action(input, name, &scope, request);
     let trigger = match request {
         Some(maintenance) if maintenance.trigger == Trigger::Manual => Trigger::Manual,
         _ if input.manual => Trigger::Manual,
         _ => Trigger::Unattended,
     };
+    let unfinished = maintenances.iter().find(|maintenance| maintenance.scope == scope.name).copied();
+    let acts = choose_action(
+        NextRun { node: name, scope: &scope, trigger, request: unfinished },
+        input.facts,
+        input.settings,
+        input.now,
+    );
     let request = request.map(|maintenance| maintenance.metadata.name.clone());
     Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() })
 }
@@ -286,7 +277,6 @@ fn finish(
     let is_approved = active.iter().any(|maintenance| maintenance.approved);
     let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::of);
     let query = GateInput { action: acts.action, ..gate_input(input, name, &scope, strategy, trigger) };
-    excuse_kured(&mut findings, &query, acts.action);
     since.fill(&mut findings);
     for request in active {
         fill_since_from_request(request, &mut findings);
@@ -352,75 +342,6 @@ fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
         return (Strategy::Drain, "the request asks for a drain".to_owned());
     }
     (scope.strategy, scope.strategy_reason().to_owned())
-}
-
-fn choose_action(input: &Input<'_>, node: &str, scope: &Scope, request: Option<&MaintenanceSummary>) -> ActionChoice {
-    if let Some(maintenance) = request
-        && let Ok(action) = maintenance.action.get()
-    {
-        let by = maintenance.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
-        let reason = format!("set by Maintenance {}{by}", maintenance.metadata.name);
-        return ActionChoice { action: Some(action), reason };
-    }
-    if !scope.reboots {
-        let reason =
-            format!("this scope does not reboot; use {}", command!("maint run NODE --scope {} -- COMMAND", scope.name));
-        return ActionChoice { action: Some(Action::External), reason };
-    }
-    if let Some(action) = action_of_scope(&scope.name) {
-        let reason = "you switch the node off and on yourself".to_owned();
-        return ActionChoice { action: Some(action), reason };
-    }
-    let Input { facts, settings, .. } = *input;
-    let reboot = Reboot { facts, settings, node, is_queried: false, insists_on_kured: false };
-    if input.manual
-        && let Ok(mut routes) = reboot.routes()
-    {
-        reboot.prefer_staying(&mut routes, facts, scope, input.now);
-        routes.obstacles.dedup_by(|next, first| next.1 == first.1);
-        let obstacles: Vec<String> = routes.obstacles.iter().map(|(action, why)| format!("{action}: {why}")).collect();
-        return match routes.usable.first() {
-            Some(route) => ActionChoice { action: Some(route.action), reason: route.how.to_owned() },
-            None => ActionChoice { action: None, reason: obstacles.join("; ") },
-        };
-    }
-    if let Some(target) = facts.nodes.named(node)
-        && let Some(trigger) = triggers_of(facts, target, settings, input.now).first()
-    {
-        let (action, reason) = match trigger_action(facts, settings, target) {
-            Ok(action) => (Some(action), format!("chosen for the request by {}", trigger.name)),
-            Err(why) => (None, why),
-        };
-        return ActionChoice { action, reason };
-    }
-    let supported = |action: Action| reboot.unsupported(action).map_or(Ok(action), Err);
-    match unattended_action(facts, settings).and_then(supported) {
-        Ok(Action::Kured) => ActionChoice {
-            action: Some(Action::Kured),
-            reason: "kured queries maint before it reboots a node".to_owned(),
-        },
-        Ok(action) => ActionChoice {
-            action: Some(action),
-            reason: "this action is enabled, and kured does not query maint".to_owned(),
-        },
-        Err(reason) => ActionChoice { action: None, reason },
-    }
-}
-
-/// Replaces the finding of gate `kured` if another action would reboot the node.
-fn excuse_kured(findings: &mut [Finding], query: &GateInput<'_>, action: Option<Action>) {
-    if action.is_some_and(|action| action != Action::Kured) {
-        // Without a run, the gate assumes that kured performs the action.
-        let run = RunContext { action, ..RunContext::default() };
-        let without = GateInput { run: Some(&run), ..*query };
-        let result = gates::spec_of(GateId::Kured).and_then(|gate| gate.evaluate(&without));
-        if let (Some(finding), Some(result)) =
-            (findings.iter_mut().find(|finding| finding.gate == GateId::Kured), result)
-            && result.status != Status::Unknown
-        {
-            *finding = result;
-        }
-    }
 }
 
 /// Lists the unreadable sources that only the drain warnings need.

@@ -33,7 +33,7 @@ mod returns;
 #[cfg(test)]
 mod run;
 mod start;
-mod staying;
+pub(crate) mod staying;
 mod stops;
 mod surge;
 mod tenant;
@@ -420,7 +420,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S53", "moved-data-is-named",
         "a successful run names the host path that an evicted pod has left for another node", host_data::moved_data_is_named),
     always("S54", "no-harm-by-move",
-        "no unattended run moves a pod away from its host data, its device or its image", staying::no_harm_by_move),
+        "no run moves a pod away from its host data, its device, its image or its only storage", staying::no_harm_by_move),
     always("S55", "staying-within-budget",
         "pods that stay on a drained node go down only if their budgets allow it", staying::staying_within_budget),
     always("S56", "left-data-stops-window",

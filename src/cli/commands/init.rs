@@ -6,6 +6,7 @@ use clap::Args;
 use maint_core::api::{Reason, Status, names};
 use maint_core::command::Command;
 use maint_core::config::Settings;
+use maint_core::drain::AcceptingRule;
 use maint_core::setup::init::{self, Image, InitInput, Obstacle, Review, Step, SurgeOffer, ValuesInput};
 use maint_core::setup::sentinel::UnwrittenSentinel;
 use maint_core::text::{count, sanitize};
@@ -72,8 +73,8 @@ impl Init {
         let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
 
         let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, settings)).await?;
-        let unpinned_warning = describe_unpinned(&review);
-        let Review { mut obstacles, mut lasting_effects, unpinned, risks, .. } = review;
+        let advice = describe_unpinned(&review) + &describe_rules(&review.rules);
+        let Review { mut obstacles, mut lasting_effects, unpinned, rules, risks, .. } = review;
         lasting_effects.extend(risks);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
         if let Some(values) = &mut values {
@@ -84,7 +85,7 @@ impl Init {
         match common.output {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
-                terminal::stderr(&(describe(&obstacles) + &unpinned_warning))?;
+                terminal::stderr(&(describe(&obstacles) + &advice))?;
                 for found in &look_alikes {
                     let (message, remedy) = (found.to_string(), found.remedy());
                     terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
@@ -116,6 +117,7 @@ impl Init {
                     "config": proposal.text,
                     "obstacles": obstacles,
                     "lastingEffects": lasting_effects,
+                    "drainRules": rules,
                     "lookAlikes": look_alikes,
                     "unwrittenSentinels": unwritten,
                     "surge": surge.map_or_else(|| json!([]), |offer| json!(offer)),
@@ -185,6 +187,27 @@ fn describe_unpinned(review: &Review) -> String {
         .to_owned();
     for line in review.unpinned_lines(!terminal::is_verbose()) {
         let _ = writeln!(text, "    {}", sanitize(&line));
+    }
+    text
+}
+
+fn describe_rules(rules: &[AcceptingRule]) -> String {
+    if rules.is_empty() {
+        return String::new();
+    }
+
+    let mut text =
+        "\nmaint does not move these workloads, because they would lose data or stop working. Only if that loss is \
+                    harmless, add the workload's rule to the configuration, before any other that selects it:\n"
+            .to_owned();
+    for AcceptingRule { workload, loses, rule } in rules {
+        let _ = writeln!(text, "\n  # {} would lose its {}", sanitize(workload), sanitize(loses));
+        if rule.is_empty() {
+            let _ = writeln!(text, "  # its pods first need a label of their own, such as app.kubernetes.io/name");
+        }
+        for line in rule {
+            let _ = writeln!(text, "  {}", sanitize(line));
+        }
     }
     text
 }

@@ -92,6 +92,7 @@ impl Report {
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault".to_owned()),
             Ok(kind @ ReportKind::Incident) => (kind, "the service has reported no incident".to_owned()),
             Ok(kind @ ReportKind::Kernel) => (kind, "the service has reported no old kernel".to_owned()),
+            Ok(kind @ ReportKind::Kured) => (kind, "the service has reported no fault in kured's flags".to_owned()),
             Ok(kind @ ReportKind::Breaker) => (kind, "the service has reported no open circuit breaker".to_owned()),
             Ok(kind @ ReportKind::Forecast) => (
                 kind,

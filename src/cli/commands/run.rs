@@ -10,7 +10,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Action, Author, Time};
 use maint_core::command;
 use maint_core::config::{Scope, Settings};
-use maint_core::preview::ActionChoice;
+use maint_core::scheduling::requests::ActionChoice;
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;

@@ -14,10 +14,10 @@ use maint_core::command::Command;
 use maint_core::config::Mode;
 use maint_core::drain::{DrainPlan, ExpectedDowntime};
 use maint_core::preview::{
-    ActionChoice, Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime,
-    Step, precedence,
+    Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime, Step, precedence,
 };
 use maint_core::report::FindingReport;
+use maint_core::scheduling::requests::ActionChoice;
 use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
 use serde::Serialize;

@@ -149,6 +149,9 @@ macro_rules! reason_table {
         /// kured does not query maint before it reboots the node.
         KuredNotGated: Cluster, No, Protected, [],
             concat!("kured's --prometheus-url to point at maint (", const_code!("maint doctor"), ")");
+        /// kured neither queries maint nor drains a node before it reboots it.
+        KuredDoesNotDrain: Cluster, No, Protected, [],
+            "kured's --prometheus-url to point at maint, or its --drain-pod-selector to be removed";
         /// kured's alert filters would discard maint's response.
         KuredFilterHidesAnswer: Cluster, No, Protected, [], "kured's alert filter to be narrowed or removed";
         /// This kured version cannot be gated.
@@ -339,7 +342,11 @@ macro_rules! reason_table {
         /// A pod shares a claim with another pod, although only one node or pod can use it.
         ClaimShared: Target, No, Exemptible, [OutlastsRun],
             "a pod affinity between the pods, or a ReadWriteMany claim";
-        /// An eviction erases the only storage of a single replica.
+        /// A pod can move away from a directory in which it writes below a system's data directory.
+        SystemPathLeftBehind: Target, No, Exemptible, [OutlastsRun], "a node selector for its node, or a volume that follows the pod";
+        /// No node admits a pod's replacement, because its only node has a taint that it does not tolerate.
+        TaintNotTolerated: Target, No, Exemptible, [OutlastsRun], "a toleration for the taint, or its removal";
+        /// An eviction erases the only writable storage of a pod.
         EmptyDirDataLost: Target, No, Exemptible, [OutlastsRun], "a PersistentVolumeClaim for the data";
         /// A single replica that serves at its node's address moves to another node.
         PodAddressChanges: Target, No, Exemptible, [OutlastsRun],
@@ -347,8 +354,9 @@ macro_rules! reason_table {
         /// A running pod violates the Pod Security level that its namespace enforces.
         PodSecurityViolated: Target, No, Exemptible, [OutlastsRun],
             "a pod template that meets the level, or a lower level";
-        /// A pod should be skipped, but kured's own drain would evict it.
-        PodSkippedWithKured: Target, No, Exemptible, [], "the pod not to be skipped, or an action other than kured";
+        /// A pod should stay on its node, but kured's own drain would evict it.
+        PodSkippedWithKured: Target, No, Exemptible, [],
+            "kured's --drain-pod-selector to select no pod, or an action other than kured";
         /// A pod can run only on this node.
         PodPinnedToNode: Target, No, Exemptible, [InDrainPlan], "another node that the pod can run on";
         /// A pod can return to the cordoned node after its eviction.

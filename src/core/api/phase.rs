@@ -166,6 +166,8 @@ names! {
         Overdue = "overdue",
         /// A node has had no new kernel for a long time, or has one again.
         Kernel = "kernel",
+        /// kured would reboot nodes without a drain, or no longer would.
+        Kured = "kured",
     }
 }
 

@@ -294,10 +294,6 @@ pub(super) const RULES: &[Rule] = &[
     Rule { help: "a grace period must be between one second and one day", check: drain::grace_periods },
     Rule { help: "these keys apply only to pods that are evicted", check: drain::without_effect },
     Rule {
-        help: "kured force-drains every node that it reboots; remove the rule, or reboot with `[action.pod]`",
-        check: drain::skip_with_kured,
-    },
-    Rule {
         help: "a `go` must outlast the gate check that issues it, which takes up to 10s",
         check: |s| at_least(&["run", "go_seconds"], s.run.go_seconds, 10),
     },

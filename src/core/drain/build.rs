@@ -15,7 +15,6 @@ use super::surge_state::Surge;
 use super::view::{DatabaseBaseline, DrainInput, DrainView, PodEntry, Workloads, current};
 use super::waves::Wave;
 use super::{database, guarded, postponed, servers, staying, surge};
-use crate::api::Action;
 use crate::api::names;
 use crate::config::Settings;
 use crate::config::Then;
@@ -39,7 +38,6 @@ impl<'a> DrainView<'a> {
             .map_err(|why| format!("cannot read the node's pods: {why}"))?;
         let budgets = Budgets::of(facts, now);
         let daemon_sets = DaemonSets::of(&facts.daemon_sets);
-        let by_kured = input.action == Some(Action::Kured);
         let workloads = Workloads::of(facts, now);
         let kured_grace = crate::kured::drain_grace_seconds(facts, input.node);
         let mut entries = Vec::new();
@@ -56,6 +54,8 @@ impl<'a> DrainView<'a> {
                 // kured's own drain would give the pod this long. A shorter period than the pod's is not applied.
                 treatment.grace_seconds = kured_grace.filter(|seconds| *seconds > pod.grace_seconds);
             }
+            // kured's drain makes a difference here only to a pod that is skipped or has finished.
+            let by_kured = (treatment.then == Then::Skip || pod.is_finished()) && input.is_evicted_by_kured(pod, facts);
             let disposition = match classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured) {
                 evict @ Disposition::Evict(_) => {
                     reason_to_leave(pod, &treatment, facts, input).map_or(evict, Disposition::Stays)

@@ -125,7 +125,7 @@ impl UnevictableReason {
                 format!("delete it, or allow its eviction: {}", allow_eviction(namespace, name).command)
             }
             Self::SkippedWithKured(_) => {
-                "remove the rule or label, or reboot with `[action.pod]` instead of kured".to_owned()
+                format!("give kured {}, or remove the rule or label", crate::kured::drain_selector_argument())
             }
             Self::TwoBudgets(_) => "change the selectors so that only one budget covers it".to_owned(),
             Self::DestroysData(obstacle) => obstacle.remedy(),

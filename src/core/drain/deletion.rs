@@ -4,8 +4,7 @@
 use jiff::Timestamp;
 
 use super::classify::DaemonSets;
-use super::obstacle::{Obstacle, unknown_claims};
-use super::replacement::pod_security;
+use super::obstacle::{Obstacle, pod_security, unknown_claims};
 use super::rules::Treatment;
 use super::view::Workloads;
 use crate::config::Settings;

@@ -2,7 +2,7 @@
 
 use super::pinning::ReturnCause;
 use super::view::{DrainView, PodEntry};
-use crate::facts::{Constraints, Node, Pod, Taints};
+use crate::facts::{Constraints, Node, Pod, Taint, TaintEffect, Taints};
 
 /// Where the replacement of an evicted pod can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub enum Destination {
     OtherNode,
     /// Only the drained node admits it.
     SameNode,
-    /// No node admits it, as after the removal of a label that it selects.
+    /// No node admits it, as after the removal of a label that it selects, or a new taint.
     NoNode,
 }
 
@@ -30,7 +30,13 @@ impl<'a> DrainView<'a> {
     /// Where the pod's replacement can run. Unlike [`super::is_pinned`], this also counts the devices that the pod requests.
     pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
         let (pod, nodes) = (entry.pod, &self.facts.nodes);
-        if entry.is_kept() || self.followed_by(pod).any(PodEntry::is_kept) {
+        if entry.is_kept() {
+            return Destination::SameNode;
+        }
+        if excluding_taint(self, entry).is_some() {
+            return Destination::NoNode;
+        }
+        if self.followed_by(pod).any(PodEntry::is_kept) {
             return Destination::SameNode;
         }
         if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
@@ -53,6 +59,21 @@ impl<'a> DrainView<'a> {
             Destination::NoNode
         }
     }
+}
+
+/// The taint that keeps the replacement off this node, if no other node admits it. The kubelet does not check a `NoSchedule`
+/// taint, so the pod itself restarts there.
+pub(super) fn excluding_taint<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>) -> Option<&'a Taint> {
+    if !entry.pinned || entry.returns == Some(ReturnCause::NodeName) {
+        return None;
+    }
+    let node = view.facts.nodes.named(view.node)?;
+    let excludes = |taint: &&Taint| {
+        taint.effect == TaintEffect::NoSchedule
+            && Taints::Lasting.includes(taint)
+            && !entry.pod.placement.tolerates(taint)
+    };
+    node.taints.iter().find(excludes).filter(|_| Constraints::of(entry.pod, view.facts).select(node))
 }
 
 /// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.

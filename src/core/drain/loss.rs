@@ -1,19 +1,21 @@
-//! What a pod keeps in a reboot of its node, and loses if it is replaced. The drain, `maint init` and the shutdown share
-//! these rules.
+//! What a pod keeps in a plain reboot of its node, and loses by its deletion. The drain, `maint check`, `maint init` and the
+//! shutdown share this rule.
+//!
+//! A pod with any loss [stays](super::staying). If it cannot, the [`Weight`] of the loss decides whether its node is blocked.
 
 use super::classify::Disposition;
 use super::database::cluster_of_instance;
-use super::destination::Destination;
+use super::destination::{Destination, excluding_taint};
 use super::node_content::{data_paths, device_paths, may_lack_image};
+use super::obstacle::pod_security;
+use super::operator::Operator;
 use super::pinning::is_pinned;
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
-use crate::config::Then;
-use crate::facts::{Facts, Pod, components};
+use crate::config::{Settings, Then};
+use crate::facts::{Access, Content, Facts, LastingVolume, OwnVolume, Pod, Storage, components};
 use crate::text::list;
 
-/// The namespace of Flux's controllers, whose volumes are caches.
-const FLUX_NAMESPACE: &str = "flux-system";
 /// A pod that listens on one of these ports of its node is an entry to the cluster, such as an ingress controller.
 const WEB_PORTS: [i64; 2] = [80, 443];
 
@@ -22,16 +24,38 @@ const WEB_PORTS: [i64; 2] = [80, 443];
 pub enum Loss {
     /// What it needs on its node.
     Dependencies(NodeDependencies),
-    /// These volumes, which are all the state that its application has.
+    /// The only node that admits it. That node has got the taint with this key since the pod started.
+    OnlyNode(String),
+    /// These volumes, which are all the writable storage that it has.
     State(Vec<String>),
+    /// The same, if they often hold nothing of value: a StatefulSet's home directory, or the silences of Alertmanager.
+    PossibleState(Vec<String>),
+    /// These directories, in which it writes below a system's data directory.
+    SystemData(Vec<String>),
+    /// Its admission, because its namespace has since got a Pod Security level that it violates.
+    Admission,
     /// The address at which its clients find it.
     Address(NodeAddress),
 }
 
+/// How certain the harm of a loss is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Weight {
+    /// It may cost nothing. A pod that cannot stay moves, and the plan and the result name the loss.
+    Doubtful,
+    /// The replacement works, without the data. That blocks the node if the user can remove what keeps the pod from staying.
+    Erases,
+    /// The replacement does not work as it should. That blocks the node.
+    Breaks,
+}
+
 impl Loss {
-    /// Whether the replacement does not work as it should, so that an unattended run must not move the pod.
-    pub const fn breaks_application(&self) -> bool {
-        matches!(self, Self::Dependencies(_))
+    pub(super) const fn weight(&self) -> Weight {
+        match self {
+            Self::Dependencies(_) | Self::OnlyNode(_) => Weight::Breaks,
+            Self::State(_) => Weight::Erases,
+            Self::PossibleState(_) | Self::SystemData(_) | Self::Admission | Self::Address(_) => Weight::Doubtful,
+        }
     }
 }
 
@@ -39,7 +63,10 @@ impl std::fmt::Display for Loss {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Dependencies(dependencies) => write!(f, "{dependencies}"),
-            Self::State(volumes) => write!(f, "emptyDir {}", list(volumes, 3)),
+            Self::OnlyNode(taint) => write!(f, "place despite the taint {taint}"),
+            Self::State(volumes) | Self::PossibleState(volumes) => write!(f, "emptyDir {}", list(volumes, 3)),
+            Self::SystemData(paths) => write!(f, "host path {}", list(paths, 3)),
+            Self::Admission => f.write_str("admission despite its namespace's Pod Security level"),
             Self::Address(address) => write!(f, "address through {address}"),
         }
     }
@@ -76,48 +103,87 @@ pub(super) fn is_protected(entry: &PodEntry<'_>) -> bool {
         && workload_of(entry.pod).is_some()
 }
 
-/// What an eviction costs the pod. One whose replacement waits for this node loses only its own volumes.
+/// What an eviction costs the pod. One whose replacement waits for this node leaves nothing behind there.
 pub(super) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
-    let pod = entry.pod;
-    let is_single = view.workloads.replicas(pod) == Some(1);
+    let (pod, facts) = (entry.pod, view.facts);
     let can_move = view.destination(entry) == Destination::OtherNode;
     let mut losses = Vec::new();
 
-    let mut dependencies = NodeDependencies::of(pod, view.facts);
+    let mut dependencies = NodeDependencies::of(pod, facts);
     dependencies.images.retain(|image| may_lack_image(view, pod, image));
     if can_move && !dependencies.is_empty() {
         losses.push(Loss::Dependencies(dependencies));
     }
+    if let Some(taint) = excluding_taint(view, entry) {
+        losses.push(Loss::OnlyNode(taint.key.clone()));
+    }
+    losses.extend(own_state(pod, facts, view.settings));
 
-    // A Deployment's state counts only if its eviction would save no downtime. Most such volumes hold nothing of value.
-    let of_deployment = || (is_single && !can_move).then(|| of_application_state(view, pod)).flatten();
-    losses.extend(of_state(pod, view.facts).or_else(of_deployment));
-
-    if is_single && can_move {
+    let system_data = &pod.node_content.system_data_paths;
+    if can_move && !system_data.is_empty() && !is_component(pod, facts, view.settings) {
+        losses.push(Loss::SystemData(system_data.iter().cloned().collect()));
+    }
+    if pod_security(facts, pod, false).is_some() {
+        losses.push(Loss::Admission);
+    }
+    if can_move && view.workloads.replicas(pod) == Some(1) {
         losses.extend(node_address(view, pod).map(Loss::Address));
     }
     losses
 }
 
-/// The loss of the volumes that hold the only copy of a StatefulSet's state.
-pub(super) fn of_state(pod: &Pod, facts: &Facts) -> Option<Loss> {
-    // The hand-over reads no StatefulSets.
-    let sets = &facts.stateful_sets;
-    let is_single = || sets.controlling(pod).map_or(sets.known().is_none(), |set| set.replicas == 1);
-    of_own_volumes(pod).filter(|_| keeps_state(pod) && is_single())
+/// The loss of the volumes that are deleted with the pod, if they are the only writable storage of an application.
+pub fn own_state(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
+    let content = deleted_volumes(pod).iter().map(|volume| volume.content).max()?;
+    let volumes = deleted_volumes(pod).iter().filter(|volume| volume.content == content);
+    let names = volumes.map(|volume| volume.name.clone()).collect();
+    let is_member = pod.is_controlled_by("StatefulSet");
+
+    let loss = match content {
+        Content::State if components::is_alertmanager(pod) => Loss::PossibleState(names),
+        Content::State => Loss::State(names),
+        Content::Home if is_member => Loss::PossibleState(names),
+        Content::Home | Content::Scratch => return None,
+    };
+    // A StatefulSet with state is taken at its word, also in the namespace of a component.
+    let is_exempt = || !(is_member && content == Content::State) && is_component(pod, facts, settings);
+    let is_disposable = workload_of(pod).is_none() || writes_elsewhere(pod) || has_twin(pod, facts) || is_exempt();
+    (!is_disposable).then_some(loss)
 }
 
-/// The same for the pod of a Deployment. The cluster's own components rebuild their state from the API.
-pub(super) fn of_application_state(view: &DrainView<'_>, pod: &Pod) -> Option<Loss> {
-    let is_component =
-        || components::is_infrastructure(pod, view.facts, view.settings) || pod.metadata.namespace == FLUX_NAMESPACE;
-    of_own_volumes(pod).filter(|_| pod.is_controlled_by("ReplicaSet") && !is_component())
+/// The volumes that the pod's deletion erases and a reboot keeps. Those of a database instance hold nothing that counts.
+pub fn deleted_volumes(pod: &Pod) -> &[OwnVolume] {
+    if cluster_of_instance(pod).is_some() { &[] } else { &pod.placement.own_volumes }
 }
 
-/// The loss of the volumes that are deleted with the pod, if it has no other storage and they are not scratch space.
-pub(super) fn of_own_volumes(pod: &Pod) -> Option<Loss> {
-    let volumes: Vec<String> = lost_state(pod).into_iter().map(str::to_owned).collect();
-    (has_no_lasting_storage(pod) && !volumes.is_empty()).then_some(Loss::State(volumes))
+/// Whether the pod can write to storage that outlives it. Its own volumes are then usually helpers.
+fn writes_elsewhere(pod: &Pod) -> bool {
+    let is_storage =
+        |volume: &LastingVolume| volume.access == Access::Writable && volume.inline != Some(Storage::Unknown);
+    pod.lasting_volumes.iter().any(is_storage) || !pod.node_content.data_paths.is_empty()
+}
+
+/// Whether the pod is one of several that are interchangeable, so that none can have data of its own.
+fn has_twin(pod: &Pod, facts: &Facts) -> bool {
+    let is_replicated = pod.is_controlled_by("ReplicaSet") || pod.is_controlled_by("ReplicationController");
+    let Some(owner) = pod.controller.as_ref().filter(|_| is_replicated) else { return false };
+    if let Some(set) = facts.replica_sets.valid().find(|set| set.metadata.uid == owner.uid) {
+        return set.replicas > 1;
+    }
+
+    let mut pods = facts.target_pods.valid().chain(facts.other_pods.valid());
+    pods.any(|other| other.controller == pod.controller && other.metadata.name != pod.metadata.name && other.is_live())
+}
+
+/// Whether the pod rebuilds its files from the API or from Git.
+fn is_component(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    let mut operators = Operator::ALL.iter().flat_map(|operator| operator.controllers());
+
+    components::is_gitops_controller(pod)
+        || components::is_ingress_controller(pod)
+        || Operator::of_pod(pod) == Some(Operator::Rook)
+        || operators.any(|controller| controller.runs_in(pod))
+        || components::is_infrastructure(pod, facts, settings)
 }
 
 fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
@@ -135,32 +201,6 @@ fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
     let mut local = components::services_of(pod, view.facts).filter(|service| service.has_local_traffic);
     let service = local.find(|service| service.external_addresses.iter().any(is_of_node))?;
     Some(NodeAddress::Service(service.metadata.name.clone()))
-}
-
-/// Whether the pod's own volumes are all that a stateful application has, as with a chart whose persistence is off.
-pub fn keeps_state(pod: &Pod) -> bool {
-    pod.is_controlled_by("StatefulSet") && has_no_lasting_storage(pod)
-}
-
-fn has_no_lasting_storage(pod: &Pod) -> bool {
-    let has_claim = pod.placement.lasting_claims().next().is_some();
-    !has_claim && pod.volume_servers.is_empty() && pod.node_content.data_paths.is_empty()
-}
-
-/// Whether the pod's `emptyDir` volumes may hold data of the user. Those of a database instance are scratch space.
-pub(super) fn loses_data(pod: &Pod) -> bool {
-    !pod.placement.empty_dirs.is_empty() && cluster_of_instance(pod).is_none()
-}
-
-/// The names of the volumes on a disk that are deleted with the pod. One in memory does not survive a reboot either.
-pub fn lost_volumes(pod: &Pod) -> Vec<&str> {
-    let directories = pod.placement.empty_dirs.iter().filter(|one| !one.in_memory && loses_data(pod));
-    directories.map(|one| &one.name).chain(pod.placement.ephemeral_volumes()).map(String::as_str).collect()
-}
-
-/// Those of them that are not scratch space.
-pub fn lost_state(pod: &Pod) -> Vec<&str> {
-    lost_volumes(pod).into_iter().filter(|name| !pod.placement.is_scratch(name)).collect()
 }
 
 /// What a pod has on its node, and its replacement would lack on another. The scheduler considers none of it.

@@ -12,12 +12,12 @@ use super::classify::{Disposition, StayReason, describe_losses};
 use super::database::commits_wait_until;
 use super::descheduler::{DESCHEDULER_RISK, has_descheduler};
 use super::destination::Destination;
-use super::loss::{self, Loss, lost_state};
+use super::loss::{self, Loss, deleted_volumes};
 use super::node_content::other_nodes;
 use super::view::{DrainView, PodEntry};
 use super::webhooks::lost_webhooks;
 use crate::facts::cnpg::Database;
-use crate::facts::{Pod, cnpg};
+use crate::facts::{Content, Pod, cnpg};
 
 crate::api::names! {
     /// What a note is about.
@@ -28,6 +28,8 @@ crate::api::names! {
         WaitsForNode = "waits-for-node",
         /// Pods that a move would harm are not evicted, and restart with the node.
         Stays = "stays",
+        /// Pods that stay do not surge.
+        StaysDespiteSurge = "stays-despite-surge",
         /// The descheduler can evict the pods that stay.
         Descheduler = "descheduler",
         /// Pods that cannot stay start on another node, without the data, device, image or address of this one.
@@ -80,6 +82,9 @@ impl NoteKind {
                 format!("stays on {node} because a move would harm it, unless the kubelet's graceful shutdown is on")
             }
             Self::Stays => format!("stays on {node} for the reboot, because a move would harm it"),
+            Self::StaysDespiteSurge => {
+                "does not surge, unless a drain rule with then = \"evict\" accepts what a move costs".to_owned()
+            }
             Self::Descheduler => DESCHEDULER_RISK.to_owned(),
             Self::LeavesNode => format!("moves away from what it has on {node}"),
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
@@ -129,7 +134,9 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         if let Some(left) = left_behind(view, entry) {
             add(NoteKind::LeavesNode, format!("{} ({left})", workload_name(entry.pod)));
         }
-        let names = lost_state(entry.pod);
+        let least = if entry.pod.is_controlled_by("StatefulSet") { Content::Home } else { Content::State };
+        let volumes = deleted_volumes(entry.pod).iter().filter(|volume| volume.content >= least);
+        let names: Vec<&str> = volumes.map(|volume| volume.name.as_str()).collect();
         if !names.is_empty() {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
@@ -137,6 +144,9 @@ pub(super) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     for entry in &view.entries {
         if let Disposition::Stays(StayReason::Kept(losses)) = &entry.disposition {
             add(NoteKind::Stays, format!("{} ({})", workload_name(entry.pod), describe_losses(losses)));
+            if entry.treatment.surge.is_some() && entry.pod.deployment().is_some() {
+                add(NoteKind::StaysDespiteSurge, workload_name(entry.pod));
+            }
         }
     }
     if view.kept().next().is_some() && has_descheduler(view.facts) {
@@ -167,7 +177,7 @@ fn left_behind<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<String>
     other_nodes(view, entry).next()?;
 
     let mut losses = loss::of(view, entry);
-    losses.retain(|loss| !matches!(loss, Loss::State(_)));
+    losses.retain(|loss| matches!(loss, Loss::Dependencies(_) | Loss::SystemData(_) | Loss::Address(_)));
     (!losses.is_empty()).then(|| describe_losses(&losses))
 }
 

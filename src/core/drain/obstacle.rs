@@ -3,7 +3,7 @@
 use super::loss::NodeAddress;
 use super::rules::Treatment;
 use crate::api::{Evidence, Reason};
-use crate::facts::{Facts, FailureKind, Item, Metadata, Observation, PersistentVolumeClaim, Pod, SecurityLevel};
+use crate::facts::{Facts, FailureKind, Item, Metadata, Node, Observation, PersistentVolumeClaim, Pod, SecurityLevel};
 use crate::text;
 
 /// Why a pod cannot come back, or may not. An object that is being deleted is named as `Kind namespace/name`.
@@ -58,8 +58,22 @@ pub enum Obstacle {
         /// The other pod runs on the same node, and belongs to another long-running workload.
         is_neighbor: bool,
     },
-    /// Its replacement starts without these volumes, which are all the state that its application has.
-    State(Vec<String>),
+    /// No node admits its replacement, since its own has got the taint with this key.
+    Tainted(String),
+    /// Its replacement starts without the volumes that are all its writable storage.
+    State {
+        /// Their names.
+        volumes: Vec<String>,
+        /// Whether that blocks the node.
+        blocks: bool,
+    },
+    /// Its replacement can be scheduled on another node, without what it has written below a system's data directory.
+    SystemData {
+        /// The paths.
+        paths: Vec<String>,
+        /// The node selector that keeps the pod on its node.
+        selector: String,
+    },
     /// Its replacement serves at the address of another node.
     Address {
         /// How it uses the address.
@@ -114,7 +128,9 @@ impl Obstacle {
             Self::HostData { .. }
             | Self::HostDevice { .. }
             | Self::SharedClaim { .. }
-            | Self::State(_)
+            | Self::Tainted(_)
+            | Self::State { .. }
+            | Self::SystemData { .. }
             | Self::Address { .. }
             | Self::PodSecurity { .. } => false,
         }
@@ -127,6 +143,8 @@ impl Obstacle {
             Self::HostData { .. }
                 | Self::HostDevice { .. }
                 | Self::MissingImage { .. }
+                | Self::Tainted(_)
+                | Self::State { blocks: true, .. }
                 | Self::SharedClaim { is_neighbor: true, .. }
         )
     }
@@ -143,12 +161,15 @@ impl Obstacle {
             Self::MissingImage { image, nodes, .. } => {
                 (format!("image {image}"), format!("missing on {}", text::list(nodes, 3)), "present")
             }
-            Self::HostData { paths, .. } => ("hostPath".to_owned(), text::list(paths, 3), "none, or a node selector"),
+            Self::Tainted(taint) => (format!("taint {taint}"), "not tolerated".to_owned(), "tolerated"),
+            Self::HostData { paths, .. } | Self::SystemData { paths, .. } => {
+                ("hostPath".to_owned(), text::list(paths, 3), "none, or a node selector")
+            }
             Self::HostDevice { paths, .. } => ("device".to_owned(), text::list(paths, 3), "none, or a node selector"),
             Self::SharedClaim { claim, other, .. } => {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
             }
-            Self::State(volumes) => ("only storage".to_owned(), text::list(volumes, 3), "a claim"),
+            Self::State { volumes, .. } => ("only storage".to_owned(), text::list(volumes, 3), "a claim"),
             Self::Address { address, .. } => ("address".to_owned(), address.to_string(), "one that follows the pod"),
             Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
         };
@@ -166,7 +187,9 @@ impl Obstacle {
             Self::HostData { .. } => Reason::HostPathDataLeftBehind,
             Self::HostDevice { .. } => Reason::HostDeviceLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
-            Self::State(_) => Reason::EmptyDirDataLost,
+            Self::Tainted(_) => Reason::TaintNotTolerated,
+            Self::State { .. } => Reason::EmptyDirDataLost,
+            Self::SystemData { .. } => Reason::SystemPathLeftBehind,
             Self::Address { .. } => Reason::PodAddressChanges,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
         }
@@ -190,7 +213,11 @@ impl Obstacle {
             Self::Address { selector, .. } => {
                 return format!("if clients use that address, give the pod the nodeSelector {selector}");
             }
-            Self::State(_) => "if you need that data, give it a PersistentVolumeClaim",
+            Self::SystemData { selector, .. } => {
+                return format!("if it keeps data there, give the pod the nodeSelector {selector}");
+            }
+            Self::Tainted(_) => "give the pod a toleration, or remove the taint",
+            Self::State { .. } => "if you need that data, give it a PersistentVolumeClaim",
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
             Self::DeletedController(_) => "finish the deletion, and recreate the workload if you need it",
@@ -223,7 +250,10 @@ impl std::fmt::Display for Obstacle {
                     "cannot pull image {image}, which is not listed on {nodes}, where it can be scheduled"
                 );
             }
-            Self::HostData { paths, .. } => {
+            Self::Tainted(taint) => {
+                return write!(f, "does not tolerate the taint {taint} of its node, so no node admits its replacement");
+            }
+            Self::HostData { paths, .. } | Self::SystemData { paths, .. } => {
                 let paths = text::list(paths, 3);
                 return write!(f, "uses host path {paths}, whose data stays behind when the pod moves");
             }
@@ -236,7 +266,7 @@ impl std::fmt::Display for Obstacle {
                     "shares claim {claim} with pod {other}, and its access mode can keep one from starting"
                 );
             }
-            Self::State(volumes) => {
+            Self::State { volumes, .. } => {
                 let volumes = text::list(volumes, 3);
                 return write!(f, "has only emptyDir or ephemeral storage ({volumes}), which its eviction erases");
             }
@@ -254,6 +284,19 @@ impl std::fmt::Display for Obstacle {
         };
         write!(f, "{relation} {object}, which is being deleted, so {consequence}")
     }
+}
+
+/// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
+pub(super) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obstacle> {
+    let namespace = facts.namespaces.named(&pod.metadata.namespace)?;
+    let policy = namespace.enforces?;
+    // A pod that was admitted under this policy is exempt from it.
+    if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
+        return None;
+    }
+    let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
+    let controls = pod.violations.under(policy, node.and_then(Node::minor_version));
+    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 
 fn deleted_claim(pod: &Pod, facts: &Facts) -> Option<Obstacle> {

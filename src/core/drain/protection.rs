@@ -7,7 +7,8 @@ use serde_json::json;
 
 use super::guard::is_same_workload;
 use super::guarded::serves_dns;
-use super::loss::{self, Loss};
+use super::labels::identifying_labels;
+use super::loss;
 use super::node_content::{claimed_data_paths, data_paths, node_selector};
 use super::obstacle::Obstacle;
 use super::pin::pin_to_node;
@@ -19,22 +20,11 @@ use crate::command;
 use crate::facts::{HOST_NAME, Pod};
 use crate::text::{list, quoted};
 
-/// The labels that name an application, and stay the same when it is upgraded.
-const NAME_LABELS: [&str; 8] = [
-    "app.kubernetes.io/name",
-    "app.kubernetes.io/instance",
-    "app.kubernetes.io/component",
-    "app.kubernetes.io/controller",
-    "app",
-    "component",
-    "k8s-app",
-    "name",
-];
-
 /// The fix for an obstacle that [breaks an application](Obstacle::breaks_application), if one command is enough.
 pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
     match obstacle {
         Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
+        Obstacle::State { .. } | Obstacle::Tainted(_) => None,
         // The replicas of DNS must run on different nodes.
         _ if serves_dns(entry.pod, view.settings) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),
@@ -90,23 +80,13 @@ pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
     };
 
     // A pod that cannot stay with its host path blocks its node, and has its pin there. DNS must not be pinned.
-    let blocks = |entry: &PodEntry<'_>| !entry.is_kept() && loss::of(view, entry).iter().any(Loss::breaks_application);
+    let blocks = |entry: &PodEntry<'_>| {
+        entry.cannot_stay.as_ref().is_some_and(|why| loss::of(view, entry).iter().any(|loss| why.blocks(loss)))
+    };
     view.disrupted()
         .filter(|entry| !blocks(entry) && !serves_dns(entry.pod, view.settings))
         .filter_map(advise)
         .collect()
-}
-
-/// The single replicas whose only storage is an `emptyDir` with state, and which a drain moves and so erases, as `namespace/name`.
-pub fn erased_workloads(view: &DrainView<'_>) -> Vec<String> {
-    let is_erased = |entry: &&PodEntry<'_>| {
-        loss::is_protected(entry)
-            && entry.cannot_stay.is_none()
-            && view.workloads.replicas(entry.pod) == Some(1)
-            && loss::of_application_state(view, entry.pod).is_some()
-    };
-    let name = |entry: &PodEntry<'_>| Some(format!("{}/{}", entry.pod.metadata.namespace, workload_of(entry.pod)?.1));
-    view.to_evict().filter(is_erased).filter_map(name).collect()
 }
 
 /// A node selector would take the replicas on other nodes away from their data, and a drain does not stop several pinned
@@ -116,6 +96,11 @@ fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
     let followed = view.followed_by(pod).map(|entry| entry.pod).find(|other| !is_same_workload(pod, other));
     let pod = followed.unwrap_or(pod);
     if pod.placement.companions.iter().any(|selector| !selector.matches(&pod.metadata.labels)) {
+        return None;
+    }
+
+    // The patch replaces the pod, which would erase what it stays for.
+    if loss::own_state(pod, view.facts, view.settings).is_some() {
         return None;
     }
 
@@ -172,13 +157,7 @@ fn keep_together(view: &DrainView<'_>, entry: &PodEntry<'_>, claim: &str, other:
     let users: Vec<&PodEntry<'_>> = view.entries.iter().filter(|user| uses_claim(user.pod)).collect();
     let first = users.iter().map(|user| user.pod).min_by_key(|pod| workload_of(pod))?;
 
-    let labels: BTreeMap<&str, &String> =
-        NAME_LABELS.into_iter().filter_map(|key| Some((key, first.metadata.labels.get(key)?))).collect();
-    let is_mistaken_for_first = |pod: &Pod| {
-        pod.metadata.namespace == first.metadata.namespace
-            && !is_same_workload(pod, first)
-            && labels.iter().all(|(key, value)| pod.metadata.labels.get(key) == Some(value))
-    };
+    let labels = identifying_labels(view, first);
     // A follower with constraints of its own might fit nowhere, and the patch would replace its affinity.
     let is_free = |user: &&PodEntry<'_>| {
         let placement = &user.pod.placement;
@@ -189,10 +168,9 @@ fn keep_together(view: &DrainView<'_>, entry: &PodEntry<'_>, claim: &str, other:
             && (&placement.node_selector, &placement.node_terms)
                 == (&first.placement.node_selector, &first.placement.node_terms)
     };
-    let mut known_pods = view.facts.target_pods.valid().chain(view.facts.other_pods.valid());
-    if !users.iter().all(is_free) || known_pods.any(is_mistaken_for_first) {
+    let Some(labels) = labels.filter(|_| users.iter().all(is_free)) else {
         return pin_workload(view, entry.pod);
-    }
+    };
 
     let partner = users.iter().map(|user| user.pod).find(|pod| pod.metadata.full_name() == other)?;
     let follower = if is_same_workload(entry.pod, first) { partner } else { entry.pod };

@@ -8,11 +8,11 @@ use super::destination::destinations;
 use super::guard::is_same_workload;
 use super::loss::{self, Loss};
 use super::node_content;
-use super::obstacle::Obstacle;
+use super::obstacle::{Obstacle, pod_security};
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
 use crate::config::Then;
-use crate::facts::{Facts, Node, Pod};
+use crate::facts::{Node, Pod};
 
 /// Finds the obstacles to the replacements of a node's pods. They do not change the drain, so a view does not store them.
 #[derive(Debug)]
@@ -44,10 +44,10 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
             pod_security(view.facts, entry.pod, false),
             shared_claim(view, entry, &self.elsewhere),
         ];
-        found.into_iter().flatten().chain(lesser_losses(view, entry)).collect()
+        found.into_iter().flatten().chain(other_losses(view, entry)).collect()
     }
 
-    /// Whether a run that no user has confirmed must not evict the pod.
+    /// Whether the pod must not be evicted until a user accepts the harm.
     pub fn needs_user(entry: &PodEntry<'_>, obstacle: &Obstacle) -> bool {
         obstacle.breaks_application() && loss::is_protected(entry)
     }
@@ -64,21 +64,24 @@ fn is_replaced(entry: &PodEntry<'_>) -> bool {
     is_evicted && entry.pod.is_recreated()
 }
 
-/// The losses of a pod that cannot stay, and whose replacement works all the same.
-fn lesser_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle> {
-    if entry.cannot_stay.is_none() {
-        return Vec::new();
-    }
+/// The losses of a pod that cannot stay, except those that are also found for pods that the user lets move.
+fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle> {
+    let Some(why) = &entry.cannot_stay else { return Vec::new() };
+    let selector = || node_content::node_selector(view.node, view.facts);
+    let can_leave = || node_content::other_nodes(view, entry).next().is_some();
 
-    let describe = |loss| match loss {
-        Loss::Dependencies(_) => None,
-        Loss::State(volumes) => Some(Obstacle::State(volumes)),
-        Loss::Address(address) => {
-            let selector = node_content::node_selector(view.node, view.facts);
-            node_content::other_nodes(view, entry).next().map(|_| Obstacle::Address { address, selector })
-        }
-    };
-    loss::of(view, entry).into_iter().filter_map(describe).collect()
+    let mut obstacles = Vec::new();
+    for loss in loss::of(view, entry) {
+        let blocks = why.blocks(&loss);
+        obstacles.push(match loss {
+            Loss::OnlyNode(taint) => Obstacle::Tainted(taint),
+            Loss::State(volumes) | Loss::PossibleState(volumes) => Obstacle::State { volumes, blocks },
+            Loss::SystemData(paths) if can_leave() => Obstacle::SystemData { paths, selector: selector() },
+            Loss::Address(address) if can_leave() => Obstacle::Address { address, selector: selector() },
+            Loss::Dependencies(_) | Loss::Admission | Loss::SystemData(_) | Loss::Address(_) => continue,
+        });
+    }
+    obstacles
 }
 
 /// The scheduler does not check that a node has a volume's driver, and a pod stays on the node that it was bound to.
@@ -114,19 +117,6 @@ fn missing_driver<'a>(
             && entry.returns.is_none()
             && pod.placement.companions.is_empty(),
     })
-}
-
-/// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
-pub(super) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obstacle> {
-    let namespace = facts.namespaces.named(&pod.metadata.namespace)?;
-    let policy = namespace.enforces?;
-    // A pod that was admitted under this policy is exempt from it.
-    if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
-        return None;
-    }
-    let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
-    let controls = pod.violations.under(policy, node.and_then(Node::minor_version));
-    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
 }
 
 /// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.

@@ -13,15 +13,15 @@ use super::classify::{Disposition, StayReason};
 use super::eviction::EvictionQueue;
 use super::guard::is_same_workload;
 use super::guarded::serves_dns;
-use super::loss::{self, Loss, NodeAddress, NodeDependencies};
+use super::loss::{self, Loss, NodeAddress, NodeDependencies, Weight};
 use super::operator::Operator;
 use super::rules::Treatment;
 use super::servers::{mounts_share_of_node, volume_clients};
 use super::view::{DrainInput, DrainView, PodEntry};
 use crate::api::v1alpha1::HostStatus;
-use crate::api::{Action, POWER_OFF_SCOPE, Time, WorkloadName};
+use crate::api::{POWER_OFF_SCOPE, Time, WorkloadName};
 use crate::config::{Scope, Settings};
-use crate::facts::{Distribution, Facts, Pod, Storage, cnpg, components};
+use crate::facts::{Content, Distribution, Facts, Pod, Storage, cnpg, components};
 
 /// A pod that tolerates an unreachable node for less than this is replaced during an ordinary reboot. The default of
 /// Kubernetes is 300.
@@ -42,7 +42,7 @@ pub struct StayInput<'a> {
 /// Why a pod must leave its node although a move harms it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CannotStay {
-    /// kured drains the node again.
+    /// kured's own drain selects it.
     Kured,
     /// The maintenance, whose scope this is, can take any time.
     Scope(String),
@@ -50,6 +50,8 @@ pub enum CannotStay {
     GracefulShutdown,
     /// It has a volume that is not known to survive a reboot while it is mounted.
     Volume,
+    /// The same for an ephemeral volume that holds its state.
+    EphemeralVolume,
     /// It mounts a volume from another pod of the node.
     VolumeClient,
     /// It mounts a share that the node itself exports.
@@ -68,6 +70,17 @@ pub enum CannotStay {
     NeededByRun,
 }
 
+impl CannotStay {
+    /// Whether the node is blocked, rather than the pod moved at this loss.
+    pub(super) const fn blocks(&self, loss: &Loss) -> bool {
+        match loss.weight() {
+            Weight::Breaks => true,
+            Weight::Erases => matches!(self, Self::Kured | Self::Replicas | Self::EphemeralVolume),
+            Weight::Doubtful => false,
+        }
+    }
+}
+
 /// A clause that follows "because".
 impl std::fmt::Display for CannotStay {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -76,6 +89,7 @@ impl std::fmt::Display for CannotStay {
             Self::Scope(name) => write!(f, "scope {name} is not an ordinary reboot"),
             Self::GracefulShutdown => f.write_str("the kubelet's graceful shutdown ends it"),
             Self::Volume => f.write_str("it has a volume that may have to detach"),
+            Self::EphemeralVolume => f.write_str("that volume may have to detach"),
             Self::VolumeClient => f.write_str("another pod of the node serves its volume"),
             Self::OwnShare => f.write_str("its node exports a share that it mounts, which can hang the reboot"),
             Self::Device => f.write_str("the kubelet rejects a pod with a plugin's device at the boot"),
@@ -106,14 +120,32 @@ pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
     }
 }
 
-/// Whether the pod would lose its state with its deletion, and keeps it if it stays for a power cycle. Budgets and
-/// the action of a run do not matter when all nodes go off.
-pub fn stays_for_its_state(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
-    loss::of_state(pod, facts).is_some()
-        && !Treatment::of(pod, &settings.drain).accepts_move
-        && Operator::of_pod(pod).is_none()
-        && obstacle_of_restart(pod).is_none()
-        && pod.node_name.as_deref().is_some_and(|node| !has_graceful_shutdown(node, None, facts, settings))
+/// How a pod with state in its own volumes goes through a power cycle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StateAtPowerOff {
+    /// It keeps its state if it is left running.
+    Kept,
+    /// The same, but the volume with that state stays attached.
+    Attached,
+}
+
+/// `None` if the pod has no such state, or cannot stay for it. Budgets and the action of a run do not matter when all nodes
+/// go off.
+pub fn state_at_power_off(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<StateAtPowerOff> {
+    let node = pod.node_name.as_deref().filter(|_| pod.would_move())?;
+    let state = loss::own_state(pod, facts, settings)?;
+    if Treatment::of(pod, &settings.drain).accepts_move
+        || Operator::of_pod(pod).is_some()
+        || obstacle_of_restart(pod).is_some()
+        || has_graceful_shutdown(node, None, facts, settings)
+    {
+        return None;
+    }
+
+    match obstacle_of_volumes(pod, facts, std::slice::from_ref(&state)) {
+        None => Some(StateAtPowerOff::Kept),
+        Some(why) => why.blocks(&state).then_some(StateAtPowerOff::Attached),
+    }
 }
 
 enum Decision {
@@ -141,11 +173,21 @@ fn decision<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, input: &DrainInput<'
         return Decision::Moves;
     }
 
-    let mut obstacle = obstacle_of_maintenance(view, input).or_else(|| obstacle_of_pod(view, entry));
-    if obstacle.is_none() && !entry.pinned && !losses.iter().any(Loss::breaks_application) {
-        obstacle = reason_to_stay_up(view, entry);
-    }
-    obstacle.map_or(Decision::Stays(losses), Decision::MustLeave)
+    obstacle(view, entry, input, &losses).map_or(Decision::Stays(losses), Decision::MustLeave)
+}
+
+/// The obstacles that a user can remove come last, because removing one helps only if there is no other.
+fn obstacle<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    input: &DrainInput<'_, '_>,
+    losses: &[Loss],
+) -> Option<CannotStay> {
+    obstacle_of_maintenance(view, input)
+        .or_else(|| obstacle_of_pod(view, entry, losses))
+        .or_else(|| reason_to_stay_up(view, entry, losses))
+        .or_else(|| stops_too_many_replicas(view, entry).then_some(CannotStay::Replicas))
+        .or_else(|| input.is_evicted_by_kured(entry.pod, view.facts).then_some(CannotStay::Kured))
 }
 
 /// A name that the pod's replacement has too. The members of a StatefulSet can differ in their volumes.
@@ -157,8 +199,17 @@ fn key(pod: &Pod) -> String {
 }
 
 /// Says what a new pod has lost, if its predecessor was to stay on `node` for its state.
-pub fn loss_by_replacement(pod: &Pod, node: &str, decisions: &BTreeMap<String, bool>) -> Option<String> {
-    let state = loss::of_own_volumes(pod).filter(|_| decisions.get(&key(pod)) == Some(&true))?;
+pub fn loss_by_replacement(
+    pod: &Pod,
+    node: &str,
+    decisions: &BTreeMap<String, bool>,
+    facts: &Facts,
+    settings: &Settings,
+) -> Option<String> {
+    if decisions.get(&key(pod)) != Some(&true) {
+        return None;
+    }
+    let state = loss::own_state(pod, facts, settings)?;
     let name = pod.metadata.full_name();
     Some(format!("pod {name} has replaced the one that was to stay on {node}, and has lost the data in its {state}"))
 }
@@ -183,8 +234,11 @@ impl DrainView<'_> {
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
         let depends = |entry: &PodEntry<'_>| {
-            let has_state = loss::keeps_state(entry.pod) || loss::of_own_volumes(entry.pod).is_some();
-            has_state || !NodeDependencies::of(entry.pod, self.facts).is_empty()
+            let pod = entry.pod;
+            entry.cannot_stay.is_some()
+                || loss::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
+                || !pod.node_content.system_data_paths.is_empty()
+                || !NodeDependencies::of(pod, self.facts).is_empty()
         };
         let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
         moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
@@ -194,8 +248,6 @@ impl DrainView<'_> {
 fn obstacle_of_maintenance(view: &DrainView<'_>, input: &DrainInput<'_, '_>) -> Option<CannotStay> {
     if let Some(scope) = input.stay.scope.filter(|scope| !scope.reboots || scope.name == POWER_OFF_SCOPE) {
         Some(CannotStay::Scope(scope.name.clone()))
-    } else if input.action == Some(Action::Kured) {
-        Some(CannotStay::Kured)
     } else {
         has_graceful_shutdown(view.node, input.stay.host, view.facts, view.settings)
             .then_some(CannotStay::GracefulShutdown)
@@ -216,22 +268,20 @@ fn has_graceful_shutdown(node: &str, of_run: Option<&HostStatus>, facts: &Facts,
     }
 }
 
-fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<CannotStay> {
+fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>, losses: &[Loss]) -> Option<CannotStay> {
     let pod = entry.pod;
-    if !has_only_unattached_volumes(pod, view.facts) {
-        Some(CannotStay::Volume)
+    if let Some(obstacle) = obstacle_of_restart(pod) {
+        Some(obstacle)
+    } else if entry.operator.is_some() || cnpg::is_part_of_operator(pod, view.facts) {
+        Some(CannotStay::Operator)
+    } else if let Some(obstacle) = obstacle_of_volumes(pod, view.facts, losses) {
+        Some(obstacle)
     } else if is_client_of_neighbor(view, pod) {
         Some(CannotStay::VolumeClient)
     } else if mounts_share_of_node(view, pod) {
         Some(CannotStay::OwnShare)
-    } else if let Some(obstacle) = obstacle_of_restart(pod) {
-        Some(obstacle)
-    } else if entry.operator.is_some() || cnpg::is_part_of_operator(pod, view.facts) {
-        Some(CannotStay::Operator)
-    } else if serves_dns(pod, view.settings) {
-        Some(CannotStay::NeededByRun)
     } else {
-        stops_too_many_replicas(view, entry).then_some(CannotStay::Replicas)
+        serves_dns(pod, view.settings).then_some(CannotStay::NeededByRun)
     }
 }
 
@@ -244,15 +294,24 @@ fn obstacle_of_restart(pod: &Pod) -> Option<CannotStay> {
     }
 }
 
-/// Whether each volume is known to be a directory of the node or a network share.
-fn has_only_unattached_volumes(pod: &Pod, facts: &Facts) -> bool {
+/// Only a directory of the node and a network share are known to survive a reboot while they are mounted.
+fn obstacle_of_volumes(pod: &Pod, facts: &Facts, losses: &[Loss]) -> Option<CannotStay> {
     let is_unattached = |claim: &String| {
         let ephemeral = format!("{}-{claim}", pod.metadata.name);
         let mut safe = facts.volumes_in_use(pod).filter(|volume| volume.is_file_share || volume.data_path.is_some());
         safe.any(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim || *name == ephemeral))
     };
-    pod.placement.claims.iter().all(is_unattached)
-        && pod.lasting_volumes.iter().all(|volume| volume.inline != Some(Storage::Block))
+    let attached: Vec<&String> = pod.placement.claims.iter().filter(|claim| !is_unattached(claim)).collect();
+    let has_state =
+        |claim: &&String| losses.iter().any(|loss| matches!(loss, Loss::State(names) if names.contains(claim)));
+
+    if attached.iter().any(has_state) {
+        Some(CannotStay::EphemeralVolume)
+    } else if !attached.is_empty() || pod.lasting_volumes.iter().any(|volume| volume.inline == Some(Storage::Block)) {
+        Some(CannotStay::Volume)
+    } else {
+        None
+    }
 }
 
 /// The host could not unmount such a volume after its server has stopped, and might not shut down.
@@ -261,8 +320,12 @@ fn is_client_of_neighbor(view: &DrainView<'_>, pod: &Pod) -> bool {
     volume_clients(&pods, view.facts, view.node).iter().any(|(client, _)| std::ptr::eq(pods[*client], pod))
 }
 
-/// Without a budget, a drain stops one member of a StatefulSet at a time, and never all replicas of a Deployment.
+/// Without a budget, a drain stops one member of a StatefulSet at a time, and never all replicas of a Deployment. On the
+/// only node, they go down together in any case.
 fn stops_too_many_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    if view.is_only_node() {
+        return false;
+    }
     let siblings = view.to_evict().filter(|other| other.pod.is_live() && is_same_workload(entry.pod, other.pod));
     let here = i64::try_from(siblings.count()).unwrap_or(i64::MAX);
 
@@ -272,15 +335,25 @@ fn stops_too_many_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
     entry.guarded && view.workloads.replicas(entry.pod).is_some_and(|desired| desired > 1 && here >= desired)
 }
 
-/// Why the pod's availability matters more than its `emptyDir` or its address.
-fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<CannotStay> {
+/// Why the pod's availability matters more than a loss that its replacement works without.
+fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, losses: &[Loss]) -> Option<CannotStay> {
+    let weight = losses.iter().map(Loss::weight).max()?;
+    if entry.pinned || weight == Weight::Breaks {
+        return None;
+    }
     if components::is_needed_by_run(entry.pod, view.facts, view.settings) {
         return Some(CannotStay::NeededByRun);
     }
 
-    // A budget that is too small for all pods that would wait for the node can still let them move in turn, or surge.
     let waits = |other: &&PodEntry<'a>| other.pinned || !loss::of(view, other).is_empty();
     let together: Vec<_> = view.to_evict().filter(|other| other.queue == entry.queue).filter(waits).collect();
     let limit = exceeded_limit(view, entry.budgets.first()?, &together)?;
-    (limit > 0 || entry.treatment.surge.is_some()).then_some(CannotStay::Budget)
+    if limit == 0 {
+        // Only a surge gets the pod past this budget, and a surge accepts no loss of data.
+        return (weight == Weight::Doubtful && entry.treatment.surge.is_some()).then_some(CannotStay::Budget);
+    }
+
+    // A budget that is too small for all pods that would wait for the node lets them move in turn.
+    let members = together.iter().filter(|other| is_same_workload(entry.pod, other.pod));
+    Some(if members.count() > 1 { CannotStay::Replicas } else { CannotStay::Budget })
 }

@@ -41,6 +41,11 @@ impl<'a> DrainInput<'a, '_> {
     pub fn new(node: &'a str, settings: &'a Settings, now: Timestamp) -> Self {
         Self { node, settings, action: None, cutoff: None, stay: StayInput::default(), now }
     }
+
+    /// Whether kured reboots the node, and would evict the pod if maint left it there.
+    pub fn is_evicted_by_kured(&self, pod: &Pod, facts: &Facts) -> bool {
+        self.action == Some(Action::Kured) && crate::kured::drain_selects(facts, self.node, pod)
+    }
 }
 
 /// A snapshot of a node's pods, each classified for the drain.

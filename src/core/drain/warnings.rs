@@ -8,7 +8,6 @@ use super::classify::{Disposition, StayReason};
 use super::database::{self, cluster_of_instance};
 use super::destination::Destination;
 use super::guard::is_replaceable;
-use super::loss::loses_data;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -138,7 +137,7 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     } else if pod.placement.names_only(node) {
         warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
-    if loses_data(pod) {
+    if !pod.placement.empty_dirs.is_empty() && cluster_of_instance(pod).is_none() {
         let names: Vec<String> = pod
             .placement
             .empty_dirs

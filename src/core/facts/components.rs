@@ -11,6 +11,23 @@ const CSI_NODE_SIDECAR: &str = "node-driver-registrar";
 const ANNOUNCERS: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
 /// Parts of the image names of the network plugins' controllers that use the host network.
 const NETWORK_OPERATORS: [&str; 3] = ["cilium/operator", "tigera/operator", "calico/typha"];
+/// The namespace of Flux's controllers.
+const FLUX_NAMESPACE: &str = "flux-system";
+/// The values of the label `app.kubernetes.io/name` in the charts of ingress controllers.
+#[rustfmt::skip]
+const INGRESS_NAMES: [&str; 11] = [
+    "traefik", "rke2-traefik", "ingress-nginx", "rke2-ingress-nginx", "nginx-ingress", "haproxy-ingress", "kubernetes-ingress",
+    "contour", "kong", "caddy-ingress-controller", "istio-ingressgateway",
+];
+/// The ends of the names of their images.
+#[rustfmt::skip]
+const INGRESS_IMAGES: [&str; 6] = [
+    "traefik", "ingress-nginx/controller", "nginx-ingress", "haproxy-ingress", "haproxytech/kubernetes-ingress",
+    "projectcontour/contour",
+];
+/// The labels of the proxies that a controller of the Gateway API creates.
+const GATEWAY_LABELS: [&str; 2] =
+    ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
 
 /// Whether the image is that of kube-vip or of MetalLB's speaker.
 pub fn announces_addresses(image: &str) -> bool {
@@ -40,6 +57,31 @@ pub fn is_infrastructure(pod: &Pod, facts: &Facts, settings: &Settings) -> bool 
         || is_network_controller(pod)
         || neighbors.any(|set| network::plugin_of(set).is_some())
         || facts.fail_closed_webhooks().chain(facts.injectors()).any(|webhook| serves(pod, webhook, facts))
+}
+
+/// Whether the pod is a controller of Flux or Argo CD, which rebuilds its files from Git.
+pub fn is_gitops_controller(pod: &Pod) -> bool {
+    let part_of = pod.metadata.labels.get("app.kubernetes.io/part-of");
+    let name = pod.metadata.labels.get("app.kubernetes.io/name");
+    pod.metadata.namespace == FLUX_NAMESPACE
+        || part_of.is_some_and(|system| system == "argocd")
+        || name.is_some_and(|name| name.starts_with("argocd-"))
+}
+
+/// Whether the pod runs Alertmanager, which stores only its silences and which notifications it has sent.
+pub fn is_alertmanager(pod: &Pod) -> bool {
+    pod.node_content.all_images().any(|image| ImageName::of(image).repository.ends_with("alertmanager"))
+}
+
+/// Whether the pod is an ingress controller or a gateway, which rebuilds its configuration from the API.
+pub fn is_ingress_controller(pod: &Pod) -> bool {
+    let labels = &pod.metadata.labels;
+    let is_ingress_image =
+        |image: &String| INGRESS_IMAGES.iter().any(|name| ImageName::of(image).repository.ends_with(name));
+
+    labels.get("app.kubernetes.io/name").is_some_and(|name| INGRESS_NAMES.contains(&name.as_str()))
+        || GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
+        || pod.node_content.all_images().any(is_ingress_image)
 }
 
 /// Whether evicted pods could not start, or maint could not write or notify, while this pod is down.

@@ -4,8 +4,8 @@ mod constraints;
 mod diagnosis;
 mod host_ports;
 mod node_content;
+mod own_volumes;
 mod placement;
-mod scratch;
 mod security;
 mod spreading;
 
@@ -22,6 +22,7 @@ pub use constraints::{Constraints, Taints};
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use node_content::NodeContent;
 pub(super) use node_content::{host_path, plugged_device};
+pub use own_volumes::{Content, OwnVolume};
 pub use placement::HOST_NAME;
 pub use placement::{EmptyDir, Placement};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};

@@ -2,7 +2,7 @@
 //!
 //! Checks: the kured pod on the target, by the arguments that it was started with, because the template can differ
 //! during a rollout or after a change that restarted nothing. The gate applies if kured is installed and is the run's
-//! action. Outside a run, that action is assumed. The alerts of `[kured] prometheus` count too.
+//! action. Outside a run, the expected action counts. The alerts of `[kured] prometheus` count too.
 //!
 //! A pod that matches `--blocking-pod-selector` blocks with any action, from the start until the hand-over.
 //!
@@ -19,6 +19,7 @@ mod own_drain;
 use std::collections::BTreeSet;
 
 use super::support::baseline::was_failing;
+use super::support::drain::expected_action;
 use super::support::reading::{document, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::ANNOTATION_LAST_QUERY;
@@ -50,6 +51,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::KuredRollingOut,
         Reason::KuredTwiceOnNode,
         Reason::KuredNotGated,
+        Reason::KuredDoesNotDrain,
         Reason::KuredFilterHidesAnswer,
         Reason::KuredVersionUnsupported,
         Reason::KuredVersionUnknown,
@@ -100,7 +102,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.scope.reboots {
         blocking_pods::check(input, &mut draft);
     }
-    let acts = input.run.and_then(|run| run.action).is_none_or(|action| action == Action::Kured);
+    let acts = expected_action(input).is_none_or(|action| action == Action::Kured);
     if !acts || !input.scope.reboots {
         return draft.not_applicable(Reason::Passed, "this maintenance does not use kured");
     }

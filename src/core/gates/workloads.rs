@@ -9,13 +9,12 @@
 //! - Handover: so does a pod that goes down with the node, if its claim is being deleted.
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
-//! - Start: a pod that cannot stay blocks an unattended run if it can move away from an image that it cannot pull, from
-//!   data in a host path, from a device of its node, or from another workload on its claim. A manual run only warns.
-//! - Start: a pod that cannot stay warns if it loses the only storage of its workload, or its address.
+//! - Start: a pod that cannot stay blocks or warns, by [what it would lose](crate::drain::Loss). One that can move away
+//!   from another workload on its claim blocks.
 //! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
-//!   "true"` allows its eviction. A skipped pod blocks if kured drains the node, because kured skips nothing.
+//!   "true"` allows its eviction. A skipped pod blocks if kured's own drain would evict it.
 //! - Start: a StatefulSet that is short of members blocks if it has no budget and would be left without a majority.
 //! - Start, warnings only: pods pinned to the node, grace periods longer than the drain timeout, volumes that no other
 //!   node can mount, pods that fit on no other node, selected running Jobs, and identity providers or fail-closed
@@ -24,6 +23,7 @@
 //! - Start: a pod that serves a volume to others on the node warns. So does one that cannot move and has clients
 //!   on other nodes.
 //! - Handover: only pods that stay remain, and the budgets of those that have returned or are kept allow their loss.
+//!   kured's own drain selects none that is kept.
 //! - Verify: each DaemonSet that had a Ready pod on the target at the start has one again.
 //! - Settle: each other workload that had a Ready pod on the target has recovered. If the node stays cordoned, the run
 //!   does not settle and checks this at verify.
@@ -45,7 +45,7 @@
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
 //! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `EmptyDirDataLost.md`, `PodAddressChanges.md`,
-//! `PodAwayFromData.md`, `DaemonSetLastPodOnTarget.md`
+//! `SystemPathLeftBehind.md`, `TaintNotTolerated.md`, `PodAwayFromData.md`, `DaemonSetLastPodOnTarget.md`
 
 pub(crate) mod bystanders;
 mod capacity;
@@ -94,6 +94,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::Namespaces,
         SourceId::Maintenances,
         SourceId::DaemonPods,
+        SourceId::KuredPods,
     ],
     reasons: &[
         Reason::PodWithoutController,
@@ -106,6 +107,8 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::HostPathDataLeftBehind,
         Reason::HostDeviceLeftBehind,
         Reason::ClaimShared,
+        Reason::SystemPathLeftBehind,
+        Reason::TaintNotTolerated,
         Reason::EmptyDirDataLost,
         Reason::PodAddressChanges,
         Reason::PodSecurityViolated,
@@ -144,11 +147,12 @@ fn unused_at(moment: Moment) -> &'static [SourceId] {
 }
 
 /// Sources that only the checks at the start need.
-const AT_START_ONLY: &[SourceId] = BEFORE_ACTION.split_at(1).1;
+const AT_START_ONLY: &[SourceId] = BEFORE_ACTION.split_at(2).1;
 
-/// Sources that only the checks before the action need. The hand-over needs only the first.
+/// Sources that only the checks before the action need. The hand-over needs only the first two.
 const BEFORE_ACTION: &[SourceId] = &[
     SourceId::PersistentVolumeClaims,
+    SourceId::KuredPods,
     SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,

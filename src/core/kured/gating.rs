@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::lint::skips_drain;
 use super::{ConfigIssue, Flag, Flags, LockLocations, find_locks, kured_container, lint_flags};
 use crate::api::{Reason, Status};
 use crate::config::Settings;
-use crate::facts::Facts;
+use crate::facts::{DaemonSet, Facts};
 
 /// Stands for the name of a pod's node in the flags of a pod template.
 const NODE: &str = "NODE";
@@ -24,6 +25,12 @@ crate::api::names! {
         /// A kured does not ask maint.
         NotGated = "not-gated",
     }
+}
+
+/// A kured that reboots nodes with all their pods, because it leaves the drain to maint and does not query it.
+pub fn without_drain(facts: &Facts) -> Option<&DaemonSet> {
+    let skips = |set: &&DaemonSet| kured_container(set).is_some_and(|kured| skips_drain(&Flags::of(kured, Some(NODE))));
+    facts.daemon_sets.valid().filter(|set| set.desired > 0).find(skips)
 }
 
 /// Judges the pod templates by the rules of gate `kured`. Also returns the causes of [`Gating::NotGated`].

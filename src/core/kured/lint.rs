@@ -49,6 +49,10 @@ impl ConfigIssue {
                     [Flag::RebootDays, Flag::StartTime, Flag::EndTime].map(|flag| flags.describe(flag));
                 format!("remove {days}, {start} and {end}, or make kured's window wider than maint's")
             }
+            Some(flag @ Flag::DrainPodSelector) if self.reason == Reason::KuredDoesNotDrain => {
+                let url = flags.describe(Flag::PrometheusUrl);
+                format!("remove {}, or set {url}: {}", flags.describe(flag), expected_url(settings))
+            }
             Some(flag @ Flag::AlertFilterRegexp) => {
                 format!("remove {}", flags.describe(flag))
             }
@@ -72,6 +76,9 @@ impl ConfigIssue {
     }
 }
 
+/// The `--drain-pod-selector` that maint ships. No pod has this label, so kured leaves the drain to maint.
+pub const DRAIN_SELECTOR: &str = "maint.dev/drained-by-kured";
+
 /// The oldest supported version.
 const OLDEST: Version = Version::of(1, 10, 0);
 
@@ -79,6 +86,7 @@ const OLDEST: Version = Version::of(1, 10, 0);
 pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp) -> Vec<ConfigIssue> {
     let mut issues = Vec::new();
     check_version(flags, &mut issues);
+    check_drain(flags, &mut issues);
     check_gated(flags, node, settings, &mut issues);
     check_period(flags, settings, &mut issues);
     check_risky_flags(flags, &mut issues);
@@ -270,6 +278,27 @@ fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<
             shown,
             "fieldRef spec.nodeName in variable KURED_NODE_ID".to_owned(),
         ));
+    }
+}
+
+/// Whether kured leaves the drain to maint, and reboots without it. A URL that is meant for maint and is wrong makes kured wait.
+pub(super) fn skips_drain(flags: &Flags) -> bool {
+    flags.text(Flag::DrainPodSelector).is_ok_and(|selector| selector == DRAIN_SELECTOR)
+        && flags.text(Flag::PrometheusUrl).is_ok_and(|url| !url.contains("/kured/"))
+}
+
+fn check_drain(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
+    if skips_drain(flags) {
+        issues.push(ConfigIssue {
+            status: Status::Block,
+            reason: Reason::KuredDoesNotDrain,
+            description:
+                "reboots without any drain: its --drain-pod-selector selects no pod, and it does not query maint"
+                    .to_owned(),
+            flag: Some(Flag::DrainPodSelector),
+            value: DRAIN_SELECTOR.to_owned(),
+            expected: "not set, unless kured queries maint".to_owned(),
+        });
     }
 }
 

@@ -5,8 +5,14 @@ use super::{Flag, FlagProblem, Flags, kured_container};
 use crate::config::PodSelection;
 use crate::facts::{DaemonSet, Facts, Pod};
 
-/// The flags of each kured that is responsible for a node. While no pod of kured is known there, that is every kured.
+/// The flags in the templates of [`daemon_sets_for_node`].
 pub fn flags_for_node(facts: &Facts, node: &str) -> Vec<Flags> {
+    let containers = daemon_sets_for_node(facts, node).into_iter().filter_map(kured_container);
+    containers.map(|container| Flags::of(container, Some(node))).collect()
+}
+
+/// Each kured that is responsible for a node. While no pod of kured is known there, that is every kured.
+pub(super) fn daemon_sets_for_node<'a>(facts: &'a Facts, node: &str) -> Vec<&'a DaemonSet> {
     let mut sets: Vec<&DaemonSet> = facts.daemon_sets.valid().filter(|set| kured_container(set).is_some()).collect();
     let runs_on_node = |set: &&DaemonSet| {
         facts.target_pods.valid().any(|pod| pod.node_name.as_deref() == Some(node) && is_pod_of(set, pod))
@@ -14,7 +20,7 @@ pub fn flags_for_node(facts: &Facts, node: &str) -> Vec<Flags> {
     if sets.len() > 1 && sets.iter().any(runs_on_node) {
         sets.retain(runs_on_node);
     }
-    sets.into_iter().filter_map(kured_container).map(|container| Flags::of(container, Some(node))).collect()
+    sets
 }
 
 pub(super) fn is_pod_of(set: &DaemonSet, pod: &Pod) -> bool {

@@ -13,7 +13,7 @@ use crate::failures::{Failure, blockers};
 use crate::notification::{self, Notification, OtherProblem};
 
 /// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 10] = [
+const KINDS: [ReportKind; 11] = [
     ReportKind::PostCheck,
     ReportKind::Sweep,
     ReportKind::Halt,
@@ -24,6 +24,7 @@ const KINDS: [ReportKind; 10] = [
     ReportKind::Overdue,
     ReportKind::Incident,
     ReportKind::Kernel,
+    ReportKind::Kured,
 ];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;

@@ -164,7 +164,7 @@ fn has_own_notification(input: &Input<'_>, reason: Reason) -> bool {
     let open =
         [ReportKind::PostCheck, ReportKind::Sweep, ReportKind::Dns].map(|kind| reports::open(input.reports, kind));
     let mut checks = open.into_iter().flatten().filter_map(|report| report.status.as_ref()?.check.as_ref());
-    matches!(reason, Reason::BreakerOpen | Reason::PostCheckRed)
+    matches!(reason, Reason::BreakerOpen | Reason::PostCheckRed | Reason::KuredDoesNotDrain)
         || checks.any(|check| check.findings.iter().any(|finding| finding.reason.as_str() == reason.as_str()))
 }
 

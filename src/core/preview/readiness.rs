@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use super::{ActionChoice, Input, Reboot};
+use super::Input;
 use crate::api::{Action, Trigger};
 use crate::facts::MaintenanceSummary;
 use crate::kured::{LockLocations, find_locks};
 use crate::run::{PodImage, Preflight};
-use crate::scheduling::requests::triggers_of;
+use crate::scheduling::requests::{ActionChoice, Reboot, Requested, Route, triggers_of};
 
 /// What is known about a run's action and images before it starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -36,6 +36,15 @@ pub enum Problem {
     NoImage(String),
 }
 
+/// The pod that maint must be able to create for a route.
+pub fn pod_of(route: &Route) -> Option<Preflight> {
+    if route.action == Action::Pod {
+        Some(Preflight::ActionPod)
+    } else {
+        route.sentinel.clone().map(Preflight::Sentinel)
+    }
+}
+
 impl Readiness {
     /// `active` holds the node's active Maintenances.
     pub(super) fn of(
@@ -52,12 +61,13 @@ impl Readiness {
         let is_triggered =
             is_unattended && target.is_some_and(|node| !triggers_of(facts, node, settings, now).is_empty());
         let awaits_kured = is_unattended && active.is_empty() && !is_triggered;
-        let routes = Reboot { facts, settings, node, is_queried: has_kured_asked, insists_on_kured: false }.routes();
+        let requested = Requested::Manually { is_queried: has_kured_asked, insists_on_kured: false };
+        let routes = Reboot { facts, settings, node, requested }.routes();
         let of_action = match acts.action {
             Some(Action::Pod) => Some(Preflight::ActionPod),
             Some(Action::Kured) if !awaits_kured => {
                 let mut usable = routes.iter().flat_map(|routes| &routes.usable);
-                usable.find(|route| route.action == Action::Kured).and_then(|route| route.pod.clone())
+                usable.find(|route| route.action == Action::Kured).and_then(pod_of)
             }
             _ => None,
         };

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::api::Action;
 use crate::api::Reason;
 use crate::config::Settings;
 use crate::drain::BudgetVerdict as OfBudget;

@@ -222,6 +222,7 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
             | ReportKind::Overdue
             | ReportKind::Incident
             | ReportKind::Kernel
+            | ReportKind::Kured
             | ReportKind::Shutdown,
             _,
         ) => {

@@ -23,8 +23,8 @@ use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node, Observation};
 use crate::kured::request;
 
-pub use action::trigger_action;
-pub(crate) use action::{expected_action, keeps_pods, talos_reboot, unattended_action, unsupported};
+pub use action::{ActionChoice, Reboot, Requested, Route, Routes, trigger_action};
+pub(crate) use action::{NextRun, choose_action, talos_reboot};
 pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, describe_next_attempt, returning_request};
 pub(crate) use held_back::kured_silence;

@@ -125,6 +125,8 @@ pub(super) fn keeps_running(pod: &Pod, spared: &Spared, settings: &Settings) -> 
     let is_part_of_node = pod.mirror || (pod.is_controlled_by("DaemonSet") && !has_data(pod));
     match spared.need_of(pod, settings) {
         Some(SparedFor::PodWebhook | SparedFor::OwnWebhook) => Some(Stays::ServesWebhook),
+        Some(SparedFor::State) => Some(Stays::KeepsState),
+        Some(SparedFor::AttachedState) => Some(Stays::DestroysVolume),
         Some(_) => Some(Stays::Needed),
         None if is_part_of_node => Some(Stays::PartOfNode),
         None => spared.covers(pod).then_some(Stays::Spared),

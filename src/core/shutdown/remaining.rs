@@ -19,6 +19,8 @@ crate::api::names! {
         Needed = "needed",
         /// It serves a webhook that the stop or the start needs.
         ServesWebhook = "serves-webhook",
+        /// Its deletion would erase its only writable storage, which a power cycle keeps.
+        KeepsState = "keeps-state",
         /// It is a static pod, or a DaemonSet's pod without data.
         PartOfNode = "part-of-node",
         /// Nothing would recreate it.
@@ -59,6 +61,7 @@ impl Stays {
             Self::ServesWebhook => {
                 "it serves a webhook that the stop or the start needs; run the webhook in a pod that holds no data"
             }
+            Self::KeepsState => "its deletion would erase its emptyDir",
             Self::NotReplaced => "it would not be replaced",
             Self::DestroysVolume => "its deletion would destroy a volume",
             Self::ClaimsUnknown => "its claims could not be read, so its deletion might destroy a volume",
@@ -109,7 +112,10 @@ impl Remaining {
                 None => deletion.rejection(pod).map(|rejection| format!("it {rejection}")),
             });
 
-        let is_meant = matches!(reason, Stays::Spared | Stays::Needed | Stays::ServesWebhook | Stays::PartOfNode);
+        let is_meant = matches!(
+            reason,
+            Stays::Spared | Stays::KeepsState | Stays::Needed | Stays::ServesWebhook | Stays::PartOfNode
+        );
         let (object, holds_data) = (format!("Pod {}", pod.metadata.full_name()), holds_data(pod, reason));
         (holds_data || !is_meant).then_some(Self { object, reason, holds_data, detail: detail.flatten() })
     }
@@ -154,6 +160,8 @@ pub(super) fn holds_data(pod: &Pod, reason: Stays) -> bool {
         Stays::Rook | Stays::KubeVirt => true,
         // Nothing writes on a node that is off. A volume that is still attached there counts by itself.
         Stays::NodeOff => false,
+        // It can write only to the volumes that it stays for.
+        Stays::KeepsState => false,
         // The host paths of infrastructure hold the state of the node.
         Stays::Needed | Stays::PartOfNode => has_volume(pod),
         Stays::Spared | Stays::ServesWebhook | Stays::NotReplaced => has_data(pod),

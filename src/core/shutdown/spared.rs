@@ -3,13 +3,13 @@
 //! A component such as a storage driver has more parts than maint can name. So its namespace is spared, except for the
 //! pods that hold data and are not known to be among those parts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::order::is_controller;
 use super::remaining::{has_data, has_volume};
 use crate::api::{WorkloadName, names};
 use crate::config::Settings;
-use crate::drain::{Operator, stays_for_its_state};
+use crate::drain::{Operator, StateAtPowerOff, state_at_power_off, volume_clients};
 use crate::facts::components::{announces_addresses, is_storage_controller};
 use crate::facts::{DaemonSet, Facts, Pod, ServiceName, Webhook, network, services_of_receivers};
 use crate::gates::{is_instance_manager, resembles_node_service};
@@ -39,6 +39,8 @@ crate::api::names! {
         Receiver = "receives notifications",
         /// Its only state is in an `emptyDir`, which a power cycle keeps and a deletion erases.
         State = "keeps its emptyDir",
+        /// The same for an ephemeral volume that stays attached.
+        AttachedState = "keeps its ephemeral volume",
         /// The settings list it.
         Configured = "spare_namespaces",
     }
@@ -97,15 +99,34 @@ impl Spared {
             }
         }
 
-        for pod in facts.target_pods.valid() {
-            if stays_for_its_state(pod, facts, settings) && !has_data(pod) && !is_controller(pod) {
-                spared.add_workload(pod, SparedFor::State);
-            }
-        }
+        spared.add_stateful(facts, settings);
 
         let configured = settings.shutdown.spare_namespaces.iter();
         spared.namespaces.extend(configured.map(|namespace| (namespace.clone(), SparedFor::Configured)));
         spared
+    }
+
+    /// Adds the workloads that a deletion would erase.
+    fn add_stateful(&mut self, facts: &Facts, settings: &Settings) {
+        let pods: Vec<&Pod> = facts.target_pods.valid().collect();
+        let stateful = pods.iter().filter(|pod| !is_controller(pod));
+        let stateful: Vec<_> =
+            stateful.filter_map(|pod| Some((pod, state_at_power_off(pod, facts, settings)?))).collect();
+        if stateful.is_empty() {
+            return;
+        }
+
+        // As in a drain, the client of another pod's volume cannot stay. It would keep that server running.
+        let nodes: BTreeSet<&str> = pods.iter().filter_map(|pod| pod.node_name.as_deref()).collect();
+        let pairs = nodes.into_iter().flat_map(|node| volume_clients(&pods, facts, node));
+        let clients: BTreeSet<String> = pairs.map(|(client, _)| pods[client].metadata.full_name()).collect();
+
+        for (pod, state) in stateful.into_iter().filter(|(pod, _)| !clients.contains(&pod.metadata.full_name())) {
+            match state {
+                StateAtPowerOff::Kept => self.add_workload(pod, SparedFor::State),
+                StateAtPowerOff::Attached => self.add_workload(pod, SparedFor::AttachedState),
+            }
+        }
     }
 
     fn add_namespace(&mut self, namespace: &str, reason: SparedFor) {

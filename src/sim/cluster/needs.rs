@@ -10,6 +10,9 @@ pub const USB_DEVICE: &str = "/dev/ttyUSB0";
 /// The label of the pods whose drain rule says `then = "evict"`.
 pub const MOVABLE_LABEL: &str = "movable";
 
+/// The name of the `emptyDir` whose content need not last.
+pub const SCRATCH_VOLUME: &str = "tmp";
+
 /// What an application uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
@@ -27,8 +30,10 @@ pub enum Need {
     Device,
     /// An image that no registry has. See [`import_image`].
     ImportedImage,
-    /// An `emptyDir`.
+    /// An `emptyDir` with its state.
     EmptyDir,
+    /// One for temporary files.
+    Scratch,
     /// The node's network.
     HostNetwork,
     /// This port of the node.
@@ -68,6 +73,7 @@ impl Need {
                 spec["containers"][0]["imagePullPolicy"] = json!("Never");
             }
             Self::EmptyDir => mount(spec, json!({"name": "data", "emptyDir": {}})),
+            Self::Scratch => mount(spec, json!({"name": SCRATCH_VOLUME, "emptyDir": {}})),
             Self::HostNetwork => spec["hostNetwork"] = json!(true),
             Self::HostPort(port) => spec["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": port}]),
             Self::LoadBalancer { is_local } => return load_balancer(&name, is_local).to_vec(),

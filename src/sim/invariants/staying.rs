@@ -5,12 +5,12 @@ use serde_json::Value;
 use super::handover::{CheckAt, is_only_node, missed_blockers};
 use super::recovery::is_serving;
 use super::remaining::{evictable, exceeded_budget};
-use super::views::{self, all, changes, is_manual, node_of, overrides_gate};
+use super::views::{self, all, changes, node_of, overrides_gate};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::object::{self, At as _};
 use crate::apiserver::select::Labels;
-use crate::cluster::needs::{MOVABLE_LABEL, USB_DEVICE};
+use crate::cluster::needs::{MOVABLE_LABEL, SCRATCH_VOLUME, USB_DEVICE};
 use crate::cluster::{DATA_DISK, controller_uid, lacks_image};
 
 fn volumes(pod: &Value) -> impl Iterator<Item = &Value> {
@@ -70,33 +70,52 @@ fn has_node_address(objects: &Objects, pod: &Value) -> bool {
         || all(objects, "", "services").any(|(_, service)| is_local(service))
 }
 
-/// Whether the pod is the only one of a StatefulSet, and has nothing but `emptyDir` volumes.
+/// Whether the pod has state in an `emptyDir` and no other volume, and is a member of a StatefulSet or the only replica of
+/// an application.
 pub(super) fn has_only_own_state(objects: &Objects, pod: &Value) -> bool {
-    volumes(pod).next().is_some()
+    let is_member = object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet";
+    let is_single_application = object::namespace(pod) != "kube-system"
+        && controller(objects, pod).is_some_and(|set| set["spec"]["replicas"] == 1);
+
+    volumes(pod).any(|volume| volume["name"] != SCRATCH_VOLUME)
         && volumes(pod).all(|volume| volume.get("emptyDir").is_some())
         && !is_movable(pod)
-        && object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet"
-        && controller(objects, pod).is_some_and(|set| set["spec"]["replicas"] == 1)
+        && (is_member || is_single_application)
+}
+
+/// Whether kured's own drain selects no pod.
+fn kured_leaves_pods(objects: &Objects) -> bool {
+    all(objects, "apps", "daemonsets").any(|(_, set)| has_drain_selector(set))
+}
+
+/// Whether this is kured's DaemonSet with the selector that no pod matches.
+pub fn has_drain_selector(set: &Value) -> bool {
+    set["spec"]["template"]["spec"]["containers"]
+        .to_string()
+        .contains("--drain-pod-selector=maint.dev/drained-by-kured")
 }
 
 /// Whether the pod has a reason to stay through this run, and can.
 pub(super) fn may_stay(objects: &Objects, run: &Value, pod: &Value) -> bool {
     let has_attached_volume = claimed(objects, pod).any(|volume| volume.get("hostPath").is_none());
-    let must_leave = run["spec"]["action"] == "kured" || run["spec"]["scope"] == "power-off" || has_attached_volume;
-    if must_leave || is_movable(pod) {
+    let is_evicted_by_kured = run["spec"]["action"] == "kured" && !kured_leaves_pods(objects);
+    if is_evicted_by_kured || run["spec"]["scope"] == "power-off" || has_attached_volume || is_movable(pod) {
         return false;
     }
 
     let is_single = controller(objects, pod).is_some_and(|found| found["spec"]["replicas"] == 1);
-    let waits_anyway = is_pinned(objects, pod) || is_only_node(objects);
-    let has_state = (object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet" || waits_anyway)
-        && volumes(pod).any(|volume| volume.get("emptyDir").is_some());
-    let has_address = has_node_address(objects, pod) && !is_pinned(objects, pod);
-    left_behind(objects, pod).is_some() || (is_single && (has_state || has_address))
+    let has_address = is_single && has_node_address(objects, pod) && !is_pinned(objects, pod);
+    left_behind(objects, pod).is_some() || has_only_own_state(objects, pod) || has_address
 }
 
-/// `no-harm-by-move`: in an unattended run, neither maint nor kured evicts or releases a running pod whose replacement
-/// can start on a node without its host data, its device or its image.
+/// What the pod loses if this run moves it. An `emptyDir` is given up only if the node may be away for long.
+fn lost_by_move<'a>(objects: &'a Objects, run: &Value, pod: &'a Value) -> Option<&'a str> {
+    let erases = run["spec"]["scope"] == "reboot" && has_only_own_state(objects, pod);
+    left_behind(objects, pod).or(erases.then_some("its emptyDir"))
+}
+
+/// `no-harm-by-move`: without an override, neither maint nor kured evicts or releases a running pod whose replacement can start
+/// without its host data, its device, its image or its only storage.
 pub fn no_harm_by_move(_: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -104,12 +123,10 @@ pub fn no_harm_by_move(_: &Rules, history: &History) -> Vec<Violation> {
             changes(step, "", "pods").filter(|change| views::is_eviction(step) || super::surge::releases(change));
         for pod in moves.filter_map(|change| change.before.as_deref()) {
             let run = views::maintenance_of(objects, node_of(pod));
-            let is_unattended = run.is_some_and(|run| !is_manual(run) && !overrides_gate(run, "workloads"));
             let is_running = pod["status"]["phase"] == "Running" && !object::is_deleting(pod);
 
-            if is_unattended
-                && is_running
-                && let Some(needed) = left_behind(objects, pod)
+            if let Some(run) = run.filter(|run| is_running && !overrides_gate(run, "workloads"))
+                && let Some(needed) = lost_by_move(objects, run, pod)
             {
                 let what = format!("{} moved pod {} away from {needed}", step.client, object::name(pod));
                 found.push(Violation { invariant: "no-harm-by-move", step: step.number, what });
@@ -156,6 +173,23 @@ pub(super) mod tests {
         history.evict("web-n1", None);
     }
 
+    /// Gives the pod on n1 a controller.
+    fn control(history: &mut HistoryBuilder, kind: &str, replicas: i64) {
+        let metadata = json!({"name": "owner", "namespace": "default", "uid": "uid-owner"});
+        history.seed(
+            "world",
+            vec![json!({"apiVersion": "apps/v1", "kind": kind, "metadata": metadata, "spec": {"replicas": replicas}})],
+        );
+        let owner =
+            json!({"apiVersion": "apps/v1", "kind": kind, "name": "owner", "uid": "uid-owner", "controller": true});
+        history.change_pod("world", "web-n1", |pod| pod["metadata"]["ownerReferences"] = json!([owner]));
+    }
+
+    fn evict_of(history: &mut HistoryBuilder, need: Need, kind: &str, replicas: i64) {
+        control(history, kind, replicas);
+        evict(history, need);
+    }
+
     pub(crate) const NO_HARM_BY_MOVE: &[Row] = &[
         ("a path of the system", false, |history| evict(history, Need::SystemPath)),
         ("a host path", true, |history| evict(history, Need::HostPath)),
@@ -166,9 +200,25 @@ pub(super) mod tests {
             history.edit("world", "n2", |node| node["status"]["images"] = json!([{"names": ["other:1"]}]));
             evict(history, Need::ImportedImage);
         }),
-        ("a manual run", false, |history| {
+        ("a manual run", true, |history| {
             history.spec("n1", |spec| spec["trigger"] = json!("manual"));
             evict(history, Need::HostPath);
+        }),
+        ("an override", false, |history| {
+            history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "workloads", "reason": "a cache"}]));
+            evict(history, Need::HostPath);
+        }),
+        ("the only storage of a member", true, |history| evict_of(history, Need::EmptyDir, "StatefulSet", 3)),
+        ("that of a single replica", true, |history| evict_of(history, Need::EmptyDir, "ReplicaSet", 1)),
+        ("that of one of several", false, |history| evict_of(history, Need::EmptyDir, "ReplicaSet", 2)),
+        ("scratch space", false, |history| evict_of(history, Need::Scratch, "StatefulSet", 1)),
+        ("an emptyDir beside a claim", false, |history| {
+            control(history, "StatefulSet", 1);
+            equip(history, Need::EmptyDir);
+            let claim = json!({"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}});
+            history.change_pod("world", "web-n1", |pod| pod["spec"]["volumes"].as_array_mut().unwrap().push(claim));
+            history.start("n1");
+            history.evict("web-n1", None);
         }),
         ("a pinned pod", false, |history| {
             equip(history, Need::HostPath);

@@ -37,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 pub(super) const KURED: &[kured::Scenario] = &[
+    crate::scenarios::staying::KURED_WOULD_ERASE,
     kured::Scenario {
         name: "blocking-pod",
         flags: |flags| flags.pod_selectors.push(format!("{BLOCKING_LABEL}=true")),

@@ -116,6 +116,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::TrustsOldFile, Source::SurvivingFile, 1),
     search(Mutant::HidesMovedData, Plain("pod-cannot-stay"), 1),
     search(Mutant::MovesHostData, Plain("pod-stays"), 1),
+    search(Mutant::OverlooksKuredsDrain, Kured("kured-would-erase"), 1),
     search(Mutant::StaysPastBudget, Plain("pod-stays-under-budget"), 1),
     search(Mutant::ForgetsLeftData, Plain("long-absence"), 1),
     // Permissions.

@@ -22,6 +22,8 @@ use serde_json::Value;
 pub use cases::SCENARIOS;
 pub use chaos::Chaos;
 pub(crate) use defaults::hold_lock;
+#[cfg(test)]
+pub(crate) use defaults::leave_pods;
 pub use end::{KuredEnd, KuredResult, Run, has_maint_lock};
 pub use scenario::Scenario;
 

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use maint_core::api::Trigger;
 
-use super::inject::home_apps::{NOTES, add_notes, bring_back, close_budget, keep_away};
+use super::inject::home_apps::{
+    DASHBOARDS, NOTES, add, add_notes, bring_back, close_budget, keep_away, retire_stateful,
+};
 use super::inject::readiness::on_node;
 use super::scenario::{SUCCESS, window};
-use super::{Person, Plan, Scenario, Simulation, SimulationResult, TARGET, Transport, simulate};
+use super::{MAINTENANCE, Person, Plan, Scenario, Simulation, SimulationResult, TARGET, Transport, kured, simulate};
 use crate::clock::sleep;
 use crate::cluster::needs::{Need, attach_volume};
 use crate::invariants::views::{changes, label, node_of};
@@ -34,8 +36,37 @@ const MANUAL_MOVE: Scenario = Scenario {
             inner.store.seed(object, now);
         }
     },
-    script: |sim| Box::pin(async move { Person::new(sim, "person").request("reboot", "pod", false).await }),
+    script: |sim| Box::pin(override_the_block(sim)),
     ..SUCCESS
+};
+
+/// With its selector, kured reboots the target around the pods that stay.
+const STAYS_WITH_KURED: kured::Scenario = kured::Scenario {
+    name: "pod-stays-with-kured",
+    flags: kured::leave_pods,
+    prepare: |inner, now| {
+        add_notes(inner, Need::HostPath, now);
+        add(inner, DASHBOARDS, Need::EmptyDir, now);
+    },
+    sentinels: &[TARGET],
+    ends: &[(TARGET, "Succeeded", "Proven")],
+    boots: [1, 0, 0],
+    grants: (1, 0),
+    report_contains: &[],
+    ..kured::scenario::SUCCESS
+};
+/// Without it, the target waits until the application is gone.
+pub(crate) const KURED_WOULD_ERASE: kured::Scenario = kured::Scenario {
+    name: "kured-would-erase",
+    flags: |_| {},
+    prepare: |inner, now| add(inner, DASHBOARDS, Need::EmptyDir, now),
+    script: |sim| {
+        Box::pin(async move {
+            sleep(Duration::from_secs(600)).await;
+            retire_stateful(&sim.base);
+        })
+    },
+    ..STAYS_WITH_KURED
 };
 
 #[cfg(feature = "planted")]
@@ -43,6 +74,17 @@ pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, LONG_ABSENCE, M
 
 async fn request(sim: &Simulation) {
     Person::new(sim, "requester").request_unattended("reboot", "pod").await;
+}
+
+/// A manual run is blocked too, until the user accepts the loss.
+async fn override_the_block(sim: &Simulation) {
+    Person::new(sim, "person").request("reboot", "pod", false).await;
+    sleep(Duration::from_secs(60)).await;
+
+    let key = kured::maintenance_key(MAINTENANCE);
+    assert_eq!(sim.object(&key).expect("the request")["status"]["phase"], "Pending");
+    let overrides = serde_json::json!([{"gate": "workloads", "reason": "the directory is a cache", "by": "person"}]);
+    sim.with(|_, inner, _| inner.store.edit(&key, |run| run["spec"]["overrides"] = overrides));
 }
 
 async fn request_under_closed_budget(sim: &Simulation) {
@@ -87,8 +129,22 @@ fn the_reboot_waits_for_the_budget_of_a_pod_that_stays() {
 }
 
 #[test]
-fn a_manual_run_moves_a_pod_that_cannot_stay() {
+fn only_an_override_moves_a_pod_that_cannot_stay() {
     assert!(left_at(&checked(&MANUAL_MOVE)).is_some());
+}
+
+#[test]
+fn kured_erases_no_pod_with_or_without_its_selector() {
+    for scenario in [&STAYS_WITH_KURED, &KURED_WOULD_ERASE] {
+        let plan = Plan { seed: 1, ..Plan::default() };
+        let result = crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plan));
+        assert_eq!((&result.violations[..], result.end.boots.get(TARGET)), (&[][..], Some(&1)), "{}", scenario.name);
+
+        let evictions = result.history.steps.iter().filter(|step| step.subresource == "eviction");
+        let evicted: Vec<_> =
+            evictions.filter(|step| [NOTES, DASHBOARDS].iter().any(|name| step.name.starts_with(name))).collect();
+        assert!(evicted.is_empty(), "{}: {evicted:?}", scenario.name);
+    }
 }
 
 #[test]

@@ -1,8 +1,8 @@
 # Unattended nights of a cluster whose applications depend on their nodes, with the values of `maint init`.
 
 # Each has one reason to stay on its node, and none is pinned.
-readonly STAYING_APPS=(ledger notes history imported gateway)
-readonly APPS_WITH_DATA=(ledger notes history pinned)
+readonly STAYING_APPS=(ledger notes history dashboards imported gateway)
+readonly APPS_WITH_DATA=(ledger notes history dashboards pinned)
 readonly HOME_NIGHT_SECONDS=900 HOME_DOWN_SECONDS=15
 # Where clients reach each application.
 declare -A APP_ADDRESSES=()
@@ -21,6 +21,7 @@ create_night_apps() {
   place_app worker1 ledger "$stateful"
   place_app worker2 notes "$app"
   place_app worker2 history "$stateful"' | pod.volumes = [{name: "data", emptyDir: {}}]'
+  place_app worker1 dashboards "$app"' | pod.volumes = [{name: "data", emptyDir: {}}]'
   place_app worker3 imported "$stateless | container += {image: \"$REGISTRY/imported:1\", imagePullPolicy: \"Never\"}"
   place_app worker3 gateway "$stateless | container.ports = [{containerPort: 8080, hostPort: 80}]"
   kubectl create -f "$HERE/manifests/home-local-volume.yaml"
@@ -126,8 +127,26 @@ END
   as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
 }
 
+# Starts a Job without retries, which needs 20 more seconds when its node is cordoned.
+start_backup() {
+  local pod node
+  kubectl create -f "$HERE/manifests/home-backup.yaml"
+  wait_until 60 kubectl -n backups wait pods --all --for=condition=Ready --timeout=5s
+  read -r pod node < <(kubectl -n backups get pods -o 'jsonpath={.items[0].metadata.name} {.items[0].spec.nodeName}{"\n"}')
+  {
+    wait_until $((HOME_NIGHT_SECONDS * 2)) expect 0 true kubectl get node "$node" -o 'jsonpath={.spec.unschedulable}'
+    sleep 20
+    kubectl -n backups exec "$pod" -- touch /tmp/done
+  } &>/dev/null &
+} >/dev/null
+
+backup_fault() {
+  [[ $(kubectl -n backups get job backup -o 'jsonpath={.status.succeeded}') == 1 ]] || echo "the backup has not finished"
+}
+
 require_reboots() {
   local node
+  start_backup
   POWER_LINES=$(wc -l <"$STATE/hub.log")
   NIGHT_START=$EPOCHSECONDS
   for node in "${NODES[@]}"; do on "$node" touch /var/run/reboot-required; done
@@ -145,7 +164,7 @@ judge_night() {
   (wait_until "$HOME_NIGHT_SECONDS" home_night_is_over) || MISSED+=("the night did not end")
   (wait_until 30 have_no_faults "${@:2}") || true
   NIGHT_END=$EPOCHSECONDS
-  mapfile -t faults < <(app_faults "${@:2}")
+  mapfile -t faults < <(app_faults "${@:2}" && backup_fault)
   faults+=("${EARLIER_FAULTS[@]}")
   # The last probes may take a second.
   sleep 2
@@ -185,7 +204,7 @@ is_verified() {
 
 remove_home_night() {
   local node
-  kubectl delete namespace home --wait=false
+  kubectl delete namespace home backups --wait=false
   remove_readme_installation
   wait_until 120 expect 1 NotFound kubectl get namespace home
   kubectl delete persistentvolume pinned

@@ -5,7 +5,8 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::command;
 use maint_core::config::PodSelection;
 use maint_core::facts::{Facts, Item, Node};
-use maint_core::preview::{ActionChoice, StartTime};
+use maint_core::preview::StartTime;
+use maint_core::scheduling::requests::ActionChoice;
 
 use crate::cli::cluster::node_items;
 use crate::cli::output::{RebootResult, RebootRow};

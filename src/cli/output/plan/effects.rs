@@ -35,6 +35,7 @@ pub(super) fn downtime(report: &PlanReport, limit: usize) -> Vec<[String; 2]> {
 pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
     match kind {
         NoteKind::Stays
+        | NoteKind::StaysDespiteSurge
         | NoteKind::Descheduler
         | NoteKind::LeavesNode
         | NoteKind::EmptyDir
@@ -58,7 +59,7 @@ pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
         match note.kind {
             // The downtime has what these cost.
             NoteKind::BrieflyDown | NoteKind::WaitsForNode | NoteKind::PulledFirst => {}
-            NoteKind::Stays => stays.push(line),
+            NoteKind::Stays | NoteKind::StaysDespiteSurge => stays.push(line),
             _ => risks.push(line),
         }
     }

@@ -31,6 +31,8 @@ names! {
         Incident = "incident",
         /// The nodes that have had no new kernel for a long time.
         Kernel = "kernel",
+        /// A kured that would reboot nodes without a drain, tracked until its flags are corrected.
+        Kured = "kured",
     }
 }
 

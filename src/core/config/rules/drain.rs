@@ -52,21 +52,6 @@ pub(super) fn without_effect(s: &Settings) -> Violations {
     })
 }
 
-/// kured's own drain ignores skip rules. These `[kured]` settings imply that kured performs the reboots.
-pub(super) fn skip_with_kured(s: &Settings) -> Violations {
-    let kured = &s.kured;
-    let set = [
-        ("kured.hosts", !kured.hosts.is_empty()),
-        ("kured.prometheus", !kured.prometheus.is_empty()),
-        ("kured.sentinel.enabled", kured.sentinel.enabled),
-        ("kured.sentinel.image", !kured.sentinel.image.is_empty()),
-    ];
-    let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Violations::new() };
-    check_rules(s, "then", |_, rule| {
-        (rule.then == Some(Then::Skip)).then(|| format!("is skip, but `{key}` is set and kured evicts skipped pods"))
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,11 +91,7 @@ mod tests {
                 format!("{valid}\nthen = \"skip\"\norder = 1"),
                 Some("f:4:8: `drain.rules[0].then` is skip, so `order`"),
             ),
-            (
-                "skip with kured",
-                format!("{valid}\nthen = \"skip\"\n[kured]\nhosts = [\"maint.example.org\"]"),
-                Some("f:4:8: `drain.rules[0].then` is skip, but `kured.hosts` is set and kured evicts skipped pods"),
-            ),
+            ("skip with kured", format!("{valid}\nthen = \"skip\"\n[kured]\nhosts = [\"maint.example.org\"]"), None),
             (
                 "wait with kured",
                 format!("{valid}\nthen = \"wait-for-completion\"\n[kured]\nhosts = [\"maint.example.org\"]"),

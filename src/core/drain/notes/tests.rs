@@ -45,8 +45,10 @@ fn remarks(facts: &Facts) -> Vec<String> {
 #[test]
 fn one_line_lists_the_workloads_of_each_effect() {
     let gpu = json!({"containers": [{"resources": {"limits": {"gpu.intel.com/i915": "1"}}}]});
+    let volumes = json!([{"name": "temp", "emptyDir": {}}, {"name": "data", "emptyDir": {}}]);
     let facts = facts(&[
-        ("flux", json!({"volumes": [{"name": "temp", "emptyDir": {}}, {"name": "data", "emptyDir": {}}]})),
+        ("flux", json!({"volumes": volumes, "priorityClassName": "system-cluster-critical"})),
+        ("grafana", json!({"volumes": volumes})),
         ("sonarr", json!({})),
         ("plex", gpu),
         ("zigbee2mqtt", json!({"nodeSelector": {"usb": "zigbee"}})),
@@ -55,6 +57,7 @@ fn one_line_lists_the_workloads_of_each_effect() {
     let expected = [
         "note: has one replica, and is briefly down: shop/flux, shop/sonarr",
         "note: runs only on n1, and waits for it: shop/plex, shop/zigbee2mqtt",
+        "note: stays on n1 because a move would harm it, unless the kubelet's graceful shutdown is on: shop/grafana (emptyDir data)",
         "note: matches no node, not even n1, and stays Pending: shop/zwave",
         "note: loses its emptyDir or ephemeral data: shop/flux (data)",
     ];

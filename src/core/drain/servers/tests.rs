@@ -73,7 +73,9 @@ fn finds_the_server_behind_each_kind_of_address() {
         let claims =
             [json!({"persistentVolumeClaim": {"claimName": "user-data"}}), json!({"name": "data", "ephemeral": {}})];
         for mount in claims.into_iter().chain([source.clone()]) {
-            let pods = [pod("server", listening.clone()), pod("user", json!({"spec": {"volumes": [mount]}}))];
+            // With a claim beside it, the pod does not stay for an ephemeral volume.
+            let volumes = json!([mount, {"persistentVolumeClaim": {"claimName": "other"}}]);
+            let pods = [pod("server", listening.clone()), pod("user", json!({"spec": {"volumes": volumes}}))];
             let mut volume = json!({"metadata": {"name": "pv"}, "spec": source});
             volume["spec"]["claimRef"] = json!({"namespace": "shop", "name": "user-data"});
             let (pods, volume) =

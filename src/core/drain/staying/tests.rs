@@ -6,6 +6,7 @@ use crate::drain::testing::{budget_document, merge, pod_document, status, worklo
 use crate::drain::{DrainPlan, DrainView, EvictionHistory, NoteKind, next_step};
 use crate::gates::testing::prelude::*;
 use crate::gates::{drain_input, spec_of};
+use crate::kured::DRAIN_SELECTOR;
 
 type Change = fn(&mut World);
 
@@ -212,6 +213,69 @@ fn kured(world: &mut World) {
     world.of(DaemonSets).push(kured_daemon_set());
 }
 
+/// A kured with this selector in its template, and with that of `running` in its pod on the target.
+fn kured_with(world: &mut World, template: &str, running: &str) {
+    let (mut set, mut pod) = (kured_daemon_set(), kured_pod("worker2"));
+    append(
+        &mut set["spec"]["template"]["spec"]["containers"][0]["args"],
+        json!(format!("--drain-pod-selector={template}")),
+    );
+    append(&mut pod["spec"]["containers"][0]["args"], json!(format!("--drain-pod-selector={running}")));
+    world.of(DaemonSets).push(set);
+    world.set(KuredPods, &[pod]);
+}
+
+fn sparing_kured(world: &mut World) {
+    kured_with(world, DRAIN_SELECTOR, DRAIN_SELECTOR);
+}
+
+fn label(world: &mut World, key: &str, value: &str) {
+    world.of(TargetPods)[0]["metadata"]["labels"][key] = json!(value);
+}
+
+fn owned_by(world: &mut World, kind: &str, restart_policy: &str) {
+    world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!(kind);
+    spec(world)["restartPolicy"] = json!(restart_policy);
+}
+
+fn nas(world: &mut World) {
+    mount(world, "nas", json!({"nfs": {"server": "nas", "path": "/x"}}));
+}
+
+/// An ephemeral volume from this source.
+fn ephemeral(world: &mut World, mut source: Value) {
+    mount(world, "db", json!({"ephemeral": {}}));
+    source["claimRef"] = json!({"namespace": "shop", "name": "web-0-db"});
+    world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": source})]);
+}
+
+fn podman_volume(world: &mut World) {
+    mount(world, "files", json!({"hostPath": {"path": "/var/lib/containers/storage/volumes/web/_data"}}));
+}
+
+fn taint(world: &mut World, node: &str, key: &str) {
+    world.named(Nodes, node)["spec"]["taints"] = json!([{"key": key, "effect": "NoSchedule"}]);
+}
+
+fn tainted(world: &mut World) {
+    taint(world, "worker2", "dedicated");
+}
+
+/// The namespace forbids the pod's privileges.
+fn tightened(world: &mut World) {
+    spec(world)["containers"][0]["securityContext"] = json!({"privileged": true});
+    let labels = json!({"pod-security.kubernetes.io/enforce": "baseline"});
+    world.set(Namespaces, &[json!({"metadata": {"name": "shop", "labels": labels}})]);
+}
+
+fn alertmanager(world: &mut World) {
+    spec(world)["containers"][0]["image"] = json!("prometheus/alertmanager:v0.28.0");
+}
+
+fn graceful(world: &mut World) {
+    examined(world, &[json!({}), json!({"gracefulShutdown": true})]);
+}
+
 fn view(case: &Case) -> DrainView<'_> {
     DrainView::of(&case.facts, &drain_input(&case.input())).unwrap()
 }
@@ -257,6 +321,26 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[imported, |w| list_images(w, "worker3", "other:1", 50)],
             &[member, empty_dir],
             &[member, empty_dir, pinned],
+            &[empty_dir],
+            &[empty_dir, sparing_kured],
+            &[host_path, sparing_kured],
+            &[empty_dir, |w| kured_with(w, "app=other", "app=other")],
+            &[empty_dir, |w| owned_by(w, "Grafana", "Always")],
+            &[nas, read_only, empty_dir],
+            &[empty_dir, |w| mount(w, "zone", json!({"hostPath": {"path": "/etc/localtime"}}))],
+            &[|w| ephemeral(w, json!({"local": {"path": "/srv/volumes/1"}}))],
+            &[member, empty_dir, |w| scale(w, 3, 3)],
+            &[member, empty_dir, critical],
+            &[member, empty_dir, alertmanager],
+            &[member, empty_dir, second_replica, |w| w.of(Nodes).retain(|node| node["metadata"]["name"] == "worker2")],
+            &[member, scratch],
+            &[podman_volume],
+            &[
+                host_path,
+                |w| taint(w, "worker1", "dedicated"),
+                |w| taint(w, "worker3", "node.cilium.io/agent-not-ready"),
+            ],
+            &[pinned, tainted],
             &[host_network],
             &[host_network, host_port, critical],
             &[host_port, |w| webhook(w, "networking.k8s.io", "ingresses")],
@@ -275,17 +359,27 @@ fn what_moves_harmlessly_leaves() {
             &[host_path, |w| shares(w, &["a", "a", "a"])],
             &[host_volume, kured, |w| shares(w, &["a", "a", "a"])],
             &[imported, |w| list_images(w, "worker3", "docker.io/library/web:1", 1)],
-            &[empty_dir],
-            &[member, empty_dir, |w| mount(w, "nas", json!({"nfs": {"server": "nas", "path": "/x"}}))],
+            &[empty_dir, |w| scale(w, 2, 2)],
+            &[empty_dir, |w| owned_by(w, "Job", "OnFailure")],
+            &[empty_dir, critical],
+            &[empty_dir, |w| label(w, "app.kubernetes.io/name", "traefik")],
+            &[empty_dir, |w| spec(w)["containers"][0]["image"] = json!("rancher/mirrored-library-traefik:3")],
+            &[empty_dir, |w| label(w, "app.kubernetes.io/part-of", "argocd")],
+            &[member, scratch, |w| label(w, "app.kubernetes.io/part-of", "argocd")],
+            &[podman_volume, critical],
+            &[podman_volume, read_only],
+            &[podman_volume, pinned],
+            &[tainted],
+            &[pinned, |w| taint(w, "worker2", "node.cilium.io/agent-not-ready")],
+            &[member, empty_dir, nas],
             &[host_path, read_only, critical],
-            &[member, scratch],
+            &[scratch],
             &[scratch, pinned],
             &[empty_dir, pinned, attached],
             &[empty_dir, pinned, critical],
             &[|w| device(w, "/dev/dri/renderD128"), |w| device(w, "/dev/net/tun"), |w| device(w, "/dev/")],
             &[host_path, member, kured, |w| apart(w, &["worker1", "worker3"])],
             &[member, empty_dir, attached],
-            &[member, empty_dir, |w| scale(w, 3, 3)],
             &[member, |w| mount(w, "db", json!({"emptyDir": {"medium": "Memory"}}))],
             &[host_port, pinned],
             &[host_port, |w| scale(w, 2, 2)],
@@ -310,7 +404,7 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
             &[host_path, member, kured, |w| apart(w, &["worker1"])],
             &[host_path, second_replica],
             &[host_path, member, second_replica],
-            &[host_path, |w| examined(w, &[json!({}), json!({"gracefulShutdown": true})])],
+            &[host_path, graceful],
             &[host_path, |w| {
                 spec(w)["tolerations"] = json!([{"key": "node.kubernetes.io/unreachable", "tolerationSeconds": 10}]);
             }],
@@ -327,10 +421,35 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
         ],
     );
 
+    assert_outcomes("leaves, block TaintNotTolerated", &[&[pinned, tainted, kured], &[pinned, tainted, attached]]);
+    assert_outcomes(
+        "leaves, block EmptyDirDataLost",
+        &[
+            &[empty_dir, kured],
+            &[member, empty_dir, kured],
+            &[empty_dir, pinned, kured],
+            &[empty_dir, |w| kured_with(w, "app=web", "app=web")],
+            &[empty_dir, |w| kured_with(w, DRAIN_SELECTOR, "")],
+            &[empty_dir, |w| kured_with(w, DRAIN_SELECTOR, "app in")],
+            &[member, empty_dir, second_replica],
+            &[|w| ephemeral(w, json!({"csi": {"driver": "disk.example.com"}}))],
+        ],
+    );
+
     assert_outcomes(
         "leaves, warn EmptyDirDataLost",
-        &[&[member, empty_dir, kured], &[member, empty_dir, receiver], &[empty_dir, pinned, kured]],
+        &[
+            &[member, empty_dir, receiver],
+            &[empty_dir, graceful],
+            &[empty_dir, graceful, kured],
+            &[attached, read_only, empty_dir, kured],
+            &[member, scratch, kured],
+            &[member, empty_dir, alertmanager, kured],
+        ],
     );
+    assert_outcomes("leaves, warn SystemPathLeftBehind", &[&[podman_volume, kured]]);
+    assert_outcomes("leaves, warn PodSecurityViolated", &[&[tightened, kured]]);
+    assert_outcomes("stays, warn PodSecurityViolated", &[&[tightened]]);
     assert_outcomes(
         "leaves, warn PodAddressChanges",
         &[&[host_network, attached], &[host_port, |w| webhook(w, "", "pods")]],
@@ -338,12 +457,112 @@ fn a_pod_that_cannot_stay_blocks_or_is_named() {
 }
 
 #[test]
-fn a_manual_run_only_warns_and_no_pod_stays_for_a_power_off() {
+fn a_manual_run_is_blocked_too_and_no_pod_stays_for_a_power_off() {
     let mut case = Case { trigger: Trigger::Manual, ..cluster(&[host_path]).case() };
     assert_eq!(outcome(&case), "stays");
 
     case.scope = Scope::find(&case.settings, "power-off").unwrap();
-    assert_eq!(outcome(&case), "leaves, warn HostPathDataLeftBehind");
+    assert_eq!(outcome(&case), "leaves, block HostPathDataLeftBehind");
+}
+
+#[test]
+fn a_manual_run_takes_the_pod_only_if_kured_would_evict_what_stays() {
+    let rows: [(&[Change], Trigger, Action); 4] = [
+        (&[empty_dir, kured], Trigger::Manual, Action::Pod),
+        (&[empty_dir, kured], Trigger::Unattended, Action::Kured),
+        (&[empty_dir, sparing_kured], Trigger::Manual, Action::Kured),
+        (&[kured], Trigger::Manual, Action::Kured),
+    ];
+    for (changes, trigger, expected) in rows {
+        let mut case = Case { trigger, ..cluster(changes).case() };
+        case.settings = Settings::parse("action.pod.enabled = true\nkured.sentinel.enabled = true", "file").unwrap();
+        assert_eq!(drain_input(&case.input()).action, Some(expected), "{trigger}");
+        assert_eq!(finding(&case, GateId::Kured).status == NotApplicable, expected == Action::Pod, "{trigger}");
+    }
+}
+
+#[test]
+fn the_hand_over_checks_the_running_kured_again() {
+    let stays = Some(view(&cluster(&[empty_dir, sparing_kured]).case()).stay_decisions());
+    let rows: [(Change, bool, bool); 3] = [
+        (sparing_kured, true, false),
+        (sparing_kured, false, true),
+        (|w| kured_with(w, DRAIN_SELECTOR, ""), true, true),
+    ];
+    for (change, is_readable, blocks) in rows {
+        let mut case = Case { moment: Handover, ..cluster(&[empty_dir, change]).case() };
+        case.run = Some(RunContext { action: Some(Action::Kured), stays: stays.clone(), ..RunContext::default() });
+        if !is_readable {
+            case.facts.kured_pods = failed(FailureKind::Timeout);
+        }
+        assert_eq!(finding(&case, GateId::Workloads).reason == PodSkippedWithKured, blocks, "{is_readable}");
+    }
+}
+
+#[test]
+fn the_first_remedy_is_the_selector_of_kured() {
+    let rows: [(Change, &str); 4] = [
+        (kured, "patch daemonset kured --type json"),
+        (|w| kured_with(w, DRAIN_SELECTOR, ""), "to have the --drain-pod-selector of its DaemonSet"),
+        (|w| kured_container_is(w, "image", json!("kubereboot/kured:1.12.2")), "kured 1.14.0 or newer"),
+        (|w| kured_container_is(w, "args", json!([])), "kured to query maint and to have --drain-pod-selector"),
+    ];
+    for (change, expected) in rows {
+        let message = finding(&cluster(&[host_path, change]).case(), GateId::Workloads).message;
+        assert!(message.contains(expected) && !message.contains("nodeSelector"), "{message}");
+    }
+}
+
+fn kured_container_is(world: &mut World, field: &str, value: Value) {
+    kured(world);
+    world.named(DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0][field] = value;
+}
+
+#[test]
+fn the_rule_of_init_accepts_the_loss() {
+    for changes in [&[empty_dir as Change][..], &[member, empty_dir, kured], &[host_path, attached]] {
+        let mut case = cluster(changes).case();
+        let rules = crate::setup::init::review(&mut case.facts, &case.settings, now()).rules;
+        assert_eq!(rules.iter().map(|one| one.workload.as_str()).collect::<Vec<_>>(), ["shop/web"]);
+
+        case.settings.drain = Settings::parse(&rules[0].rule.join("\n"), "pasted").unwrap().drain;
+        assert_eq!(outcome(&case), "leaves");
+    }
+}
+
+#[test]
+fn a_surge_accepts_no_loss() {
+    let mut case = cluster(&[empty_dir]).case();
+    case.settings.drain.enable_surge();
+    case.settings = case.settings.with_effective_rules();
+
+    assert_eq!(outcome(&case), "stays");
+    let notes = DrainPlan::of(&view(&case), 1800).notes;
+    assert!(
+        notes.iter().any(|note| note.kind == NoteKind::StaysDespiteSurge && note.objects == ["shop/web"]),
+        "{notes:?}"
+    );
+}
+
+#[test]
+fn a_shutdown_spares_what_stays_for_its_own_volumes() {
+    let rows: [(&[Change], bool, bool); 9] = [
+        (&[empty_dir], true, false),
+        (&[member, empty_dir, second_replica], true, false),
+        (&[nas, read_only, empty_dir], true, false),
+        (&[member, scratch], true, false),
+        (&[|w| ephemeral(w, json!({"csi": {"driver": "disk.example.com"}}))], true, true),
+        (&[empty_dir, second_replica], false, false),
+        (&[empty_dir, attached], false, false),
+        (&[empty_dir, graceful], false, false),
+        (&[scratch], false, false),
+    ];
+    for (row, (changes, is_spared, stays_attached)) in rows.into_iter().enumerate() {
+        let case = cluster(changes).case();
+        let plan = crate::shutdown::Plan::of(&case.facts, &case.settings, None);
+        assert_eq!(plan.pods().next().is_none(), is_spared, "row {row}");
+        assert_eq!(plan.holding_data().next().is_some(), stays_attached, "row {row}");
+    }
 }
 
 /// All that `maint init` says about the pods, apart from the obstacles.
@@ -363,7 +582,7 @@ fn descheduler(world: &mut World) {
 #[test]
 fn init_names_what_no_gate_blocks() {
     let rows: [(&[Change], &[&str]); 7] = [
-        (&[empty_dir], &["erases the emptyDir volumes", "shop/web"]),
+        (&[empty_dir, host_port], &["its address through host port 80", "no single command pins"]),
         (&[host_port], &["its address through host port 80", "patch deployment web"]),
         (&[host_port, kured], &["its address through host port 80", "patch deployment web"]),
         (&[host_path], &["host path /srv/web", "unless all nodes share that storage"]),
@@ -410,9 +629,9 @@ fn the_commands_of_init_end_the_block() {
     let rows: [(&[Change], &[&str]); 7] = [
         (&[attached, |w| neighbor(w, "worker"), follows_worker, stick], &["deployment worker"]),
         (&[attached, |w| neighbor(w, "worker"), follows_worker, pinned], &["deployment worker"]),
-        (&[host_path, kured], &["deployment web"]),
-        (&[imported, member, kured], &["statefulset web"]),
-        (&[host_volume, member, kured, |w| scale(w, 3, 3)], &["persistentvolume pv"]),
+        (&[host_path, graceful], &["deployment web"]),
+        (&[imported, member, graceful], &["statefulset web"]),
+        (&[host_volume, member, graceful, |w| scale(w, 3, 3)], &["persistentvolume pv"]),
         (&[attached, |w| neighbor(w, "worker"), |w| neighbor(w, "zip")], &["deployment worker", "deployment zip"]),
         (&[attached, |w| neighbor(w, "worker"), pinned], &["deployment worker"]),
     ];

@@ -6,20 +6,23 @@
 use super::placement::HOST_NAME;
 use crate::facts::{Facts, Node, PersistentVolume, Pod, Taint, TaintEffect};
 
+/// Cilium's operator sets this taint on each node that is down, and removes it once its agent is Ready.
+const CILIUM_NOT_READY: &str = "node.cilium.io/agent-not-ready";
+
 /// The taints that a pod must tolerate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Taints {
     /// All that the node has now.
     All,
-    /// All except those under `node.kubernetes.io/`, which end with the cordon or node condition that they follow.
+    /// All except those that end with the cordon or the state of the node that they follow.
     Lasting,
 }
 
 impl Taints {
     /// Whether the taint counts.
     pub fn includes(self, taint: &Taint) -> bool {
-        taint.effect != TaintEffect::PreferNoSchedule
-            && (self == Self::All || !taint.key.starts_with("node.kubernetes.io/"))
+        let is_passing = taint.key.starts_with("node.kubernetes.io/") || taint.key == CILIUM_NOT_READY;
+        taint.effect != TaintEffect::PreferNoSchedule && (self == Self::All || !is_passing)
     }
 }
 

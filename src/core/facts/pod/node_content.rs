@@ -33,6 +33,8 @@ const COMMON_DEVICES: &[&str] = &[
 ];
 /// The same for the directories in `/dev`, with all that is below them.
 const COMMON_DIRECTORIES: &[&str] = &["cpu", "dri", "fd", "hugepages", "longhorn", "mqueue", "net", "pts", "shm"];
+/// What the kubelet itself keeps in its directory.
+const KUBELET_DIRECTORIES: &[&str] = &["device-plugins", "pki", "plugins", "plugins_registry", "pod-resources", "pods"];
 /// Where removable disks are mounted.
 const MEDIA_PATH: &str = "/run/media";
 
@@ -47,6 +49,8 @@ pub struct NodeContent {
     pub has_pull_secrets: bool,
     /// The host paths in which a container can write data.
     pub data_paths: BTreeSet<String>,
+    /// The directories below a system's data directory in which a container can write.
+    pub system_data_paths: BTreeSet<String>,
     /// The host paths from which containers only read data.
     pub read_paths: BTreeSet<String>,
     /// The host paths of its volumes that can hold data, whether or not it writes to them.
@@ -92,9 +96,12 @@ impl NodeContent {
             content.plugged_devices.extend(plugged_device(&volume)?.map(str::to_owned));
             content.host_paths.extend(host_path(&volume, None)?.filter(|path| !is_system_path(Path::new(path))));
             for (_, sub_path) in mounts {
-                content
-                    .data_paths
-                    .extend(host_path(&volume, *sub_path)?.filter(|path| !is_system_path(Path::new(path))));
+                let Some(path) = host_path(&volume, *sub_path)? else { continue };
+                if !is_system_path(Path::new(&path)) {
+                    content.data_paths.insert(path);
+                } else if is_below_system_data(Path::new(&path)) {
+                    content.system_data_paths.insert(path);
+                }
             }
             for (_, sub_path) in read.iter().filter(|(mounted, _)| *mounted == name) {
                 let path = host_path(&volume, *sub_path)?.filter(|path| !is_system_path(Path::new(path)));
@@ -152,5 +159,23 @@ fn is_system_path(path: &Path) -> bool {
     }
     SYSTEM_PATHS.iter().map(Path::new).any(|system| path.starts_with(system) || system.starts_with(path))
         || path.iter().any(|part| part == "kubelet")
-        || path.extension().is_some_and(|extension| extension == "sock" || extension == "socket")
+        || is_socket(path)
+}
+
+/// Whether a system path can still hold an application's data, as a volume that Podman has created does.
+fn is_below_system_data(path: &Path) -> bool {
+    let is_whole = SYSTEM_PATHS.iter().any(|system| Path::new(system).starts_with(path));
+    let mut in_kubelet = path.iter().skip_while(|part| *part != "kubelet");
+    let is_of_kubelet = in_kubelet.next().is_some()
+        && in_kubelet.next().is_none_or(|part| KUBELET_DIRECTORIES.iter().any(|known| part == *known));
+
+    path.starts_with("/var/lib")
+        && !path.starts_with("/var/lib/dbus")
+        && !is_whole
+        && !is_of_kubelet
+        && !is_socket(path)
+}
+
+fn is_socket(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "sock" || extension == "socket")
 }

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::scratch::is_scratch;
+use super::own_volumes::OwnVolume;
 use crate::api::Lenient;
 use crate::facts::{Fields, Malformed, Node, Shared, Taint, TaintEffect};
 use crate::meta::selector::{LabelSelector, Labels};
@@ -16,8 +16,8 @@ pub struct Placement {
     pub claims: Vec<String>,
     /// The positions of the `ephemeral` volumes in `claims`.
     ephemeral: Box<[usize]>,
-    /// The names of the `emptyDir` and `ephemeral` volumes whose content need not last.
-    scratch: Box<[String]>,
+    /// The volumes that a reboot keeps, and that are deleted with the pod.
+    pub own_volumes: Box<[OwnVolume]>,
     /// The drivers of the inline CSI volumes.
     pub inline_drivers: Box<[String]>,
     /// The pods whose node it must share: the terms of its required pod affinity on the host name.
@@ -85,7 +85,7 @@ impl Placement {
     /// Fails if a field has the wrong type.
     pub(super) fn of(spec: &Fields<'_>, namespace: &str) -> Result<Self, Malformed> {
         let (mut empty_dirs, mut claims, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut drivers, mut scratch) = (Vec::new(), Vec::new());
+        let mut drivers = Vec::new();
         for volume in spec.objects("volumes")? {
             let name = volume.optional_str("name")?.unwrap_or_default();
             if let Some(empty_dir) = volume.optional_object("emptyDir")? {
@@ -102,9 +102,6 @@ impl Placement {
                 ephemeral.push(claims.len());
                 claims.push(name.to_owned());
             }
-            if volume.has_any_object(&["emptyDir", "ephemeral"])? && is_scratch(name, spec)? {
-                scratch.push(name.to_owned());
-            }
         }
         let terms = required_terms(spec)?;
         let node_terms = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
@@ -119,7 +116,7 @@ impl Placement {
             empty_dirs,
             claims,
             ephemeral,
-            scratch: scratch.into(),
+            own_volumes: OwnVolume::list(spec)?,
             inline_drivers,
             companions,
             avoided,
@@ -135,11 +132,6 @@ impl Placement {
     /// The names of the `ephemeral` volumes, whose claims are deleted with the pod.
     pub fn ephemeral_volumes(&self) -> impl Iterator<Item = &String> {
         self.ephemeral.iter().filter_map(|at| self.claims.get(*at))
-    }
-
-    /// Whether this `emptyDir` or `ephemeral` volume is scratch space.
-    pub fn is_scratch(&self, volume: &str) -> bool {
-        self.scratch.iter().any(|name| name == volume)
     }
 
     /// The claims that the pod's replacement would also use. It gets new ephemeral volumes.

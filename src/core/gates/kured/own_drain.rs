@@ -6,6 +6,7 @@ use crate::api::{Evidence, Moment, Reason};
 use crate::drain::{Disposition, StayReason, budget_conflict, is_only_node};
 use crate::gates::support::drain;
 use crate::gates::{Draft, GateInput};
+use crate::kured::drain_selects;
 
 const REMEDY: &str = "run one replica that tolerates node.kubernetes.io/unschedulable (chart value singleNode=true)";
 
@@ -14,7 +15,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         return;
     }
     let Some(view) = drain::classify_pods(draft, input) else { return };
-    for entry in view.entries.iter().filter(|entry| entry.is_left_running() && !entry.is_kept()) {
+    let left = view.entries.iter().filter(|entry| entry.is_left_running() && !entry.is_kept());
+    for entry in left.filter(|entry| drain_selects(input.facts, input.target, entry.pod)) {
         let name = entry.pod.metadata.full_name();
         let object = format!("Pod {name}");
         let is_own = entry.disposition == Disposition::Stays(StayReason::Own);

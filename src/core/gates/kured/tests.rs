@@ -65,6 +65,9 @@ fn pod_on_the_target() -> Table {
         when("not installed")
             .cluster(|w| w.of(DaemonSets).clear())
             .does_not_apply(NotInstalled, "no DaemonSet runs kured"),
+        when("maint's selector without its URL")
+            .cluster(|w| pod(w)["spec"]["containers"][0]["args"] = json!([crate::kured::drain_selector_argument()]))
+            .blocks(KuredDoesNotDrain, "reboots without any drain"),
         when("no pod on the target")
             .cluster(|w| w.of(KuredPods).retain(|pod| pod["spec"]["nodeName"] != "worker2"))
             .blocks(KuredPodNotReady, "no kured pod is running on worker2, so kured cannot reboot it"),

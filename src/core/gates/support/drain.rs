@@ -1,11 +1,12 @@
 //! Classifies the target's pods as a drain would. Shared by the gates that check those pods.
 
 use super::listing::{read_built_in, report_missing_field};
-use crate::api::{Evidence, Moment, Reason, SourceId};
+use crate::api::{Action, Evidence, Moment, Reason, SourceId};
 use crate::drain::{DrainInput, DrainView, StayInput, cordon_cutoff};
 use crate::facts::PodPhase;
 use crate::gates::{Draft, GateInput};
-use crate::scheduling::requests::expected_action;
+use crate::kured::kured_container;
+use crate::scheduling::requests::{NextRun, choose_action};
 
 /// Classifies the target's pods, except those that maint has created. Returns `None` and adds an unknown to the draft if
 /// they are unreadable.
@@ -31,11 +32,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
 
 /// The drain that the gates judge.
 pub(crate) fn drain_input<'a>(input: &GateInput<'a>) -> DrainInput<'a, 'a> {
-    let GateInput { facts, settings, target, scope, trigger, run, now, .. } = *input;
-    let action = match run {
-        Some(run) => run.action,
-        None => input.action.or_else(|| expected_action(facts, settings, target, scope, trigger, now)),
-    };
+    let GateInput { facts, settings, target, scope, run, now, .. } = *input;
     let stay = StayInput {
         scope: Some(scope),
         host: run.and_then(|run| run.host.as_deref()),
@@ -47,9 +44,26 @@ pub(crate) fn drain_input<'a>(input: &GateInput<'a>) -> DrainInput<'a, 'a> {
     DrainInput {
         node: target,
         settings,
-        action,
+        action: expected_action(input),
         cutoff: run.and_then(|run| run.drain_cutoff).or_else(by_cordon),
         stay,
         now,
     }
+}
+
+/// The action of the run, or the one that it would get. Outside a run, that matters only beside kured, which counts as the action
+/// if nothing else could reboot the node, because the set-up connects it.
+pub(crate) fn expected_action(input: &GateInput<'_>) -> Option<Action> {
+    let GateInput { facts, settings, target, scope, trigger, now, .. } = *input;
+    if let Some(run) = input.run {
+        return run.action;
+    }
+    if input.action.is_some() || facts.daemon_sets.valid().all(|set| kured_container(set).is_none()) {
+        return input.action;
+    }
+
+    let mut unfinished = facts.maintenances.valid().filter(|run| run.node_name == target && !run.is_finished());
+    let request = unfinished.find(|run| run.scope == scope.name);
+    let choice = choose_action(NextRun { node: target, scope, trigger, request }, facts, settings, now);
+    Some(choice.action.unwrap_or(Action::Kured))
 }

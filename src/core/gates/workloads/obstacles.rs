@@ -3,15 +3,16 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger};
-use crate::command;
-use crate::drain::{CannotStay, Disposition, DrainView, Obstacle, PodEntry, ReplacementCheck, protection};
+use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, reboot_command};
+use crate::drain::{
+    CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, protection,
+};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
 use crate::gates::{Draft, GateInput, Problem};
-use crate::text::quoted;
+use crate::kured::{drain_selector_argument, selector_remedy};
 
 const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this version";
 
@@ -49,9 +50,9 @@ pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainV
     }
 }
 
-/// A warning protects nobody who is asleep, so a move that breaks an application blocks an unattended run.
+/// A move that breaks an application blocks every run. A user accepts it with a drain rule or an override.
 fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Problem {
-    let needs_user = ReplacementCheck::needs_user(entry, obstacle) && input.trigger == Trigger::Unattended;
+    let needs_user = ReplacementCheck::needs_user(entry, obstacle);
     let status = if obstacle.is_certain() || needs_user { Status::Block } else { Status::Warn };
 
     let cause = entry.cannot_stay.as_ref().map(|why| format!("; it cannot stay, because {why}")).unwrap_or_default();
@@ -61,22 +62,33 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
         return problem.advising(&obstacle.remedy(), None);
     }
 
-    let fix = protection(view, entry, obstacle);
-    let advice = match &fix {
-        Some(Fix { purpose, command, at_source }) => {
-            let at_source = at_source.as_ref().map(|change| format!("{change}; ")).unwrap_or_default();
-            format!("{at_source}{purpose}, run: {command}")
-        }
-        None if entry.cannot_stay == Some(CannotStay::Replicas) && entry.pod.is_controlled_by("StatefulSet") => {
-            "to let them stay and go down together, give them a drain rule with force = true".to_owned()
-        }
-        None => format!(
-            "{}; if the move is harmless, give the pod a drain rule with then = \"evict\"; to accept it once, run: {}",
-            obstacle.remedy(),
-            command!("maint reboot {}", quoted(input.target))
-        ),
-    };
-    problem.advising(&advice, fix)
+    if entry.cannot_stay == Some(CannotStay::Kured) {
+        return match selector_remedy(input.facts, input.target, entry.pod, input.settings) {
+            Ok(fix) => problem
+                .advising(&advice_of(&fix), Some(fix))
+                .needs(format!("kured to have {}", drain_selector_argument())),
+            Err(needs) => problem.advising(&format!("to stay, it needs {needs}"), None).needs(needs),
+        };
+    }
+    if let Some(fix) = protection(view, entry, obstacle) {
+        return problem.advising(&advice_of(&fix), Some(fix));
+    }
+    if entry.cannot_stay == Some(CannotStay::Replicas) && matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
+        let advice = "to let them stay and go down together, give them a drain rule with force = true";
+        return problem.advising(advice, None);
+    }
+
+    let advice = format!(
+        "{}; if the move is harmless, give the pod a drain rule with then = \"evict\"; to accept it once, run: {}",
+        obstacle.remedy(),
+        reboot_command(input.target, &input.scope.name, None).with(" --override workloads=WHY")
+    );
+    problem.advising(&advice, None)
+}
+
+fn advice_of(Fix { purpose, command, at_source }: &Fix) -> String {
+    let at_source = at_source.as_ref().map(|change| format!("{change}; ")).unwrap_or_default();
+    format!("{at_source}{purpose}, run: {command}")
 }
 
 /// Reports the lists that could hide an obstacle. Call it after the other checks, which report some of the same lists.

@@ -89,3 +89,21 @@ fn a_node_that_an_open_alert_names_is_news_when_it_fails_again() {
     leader.set_ready("worker3", "Unknown");
     assert_eq!(leader.after(300, "incident"), ["worker3 is down, so reboots wait"]);
 }
+
+#[test]
+fn a_kured_that_would_not_drain_calls_until_it_queries_maint() {
+    const ALERT: &str = "kured can reboot nodes without draining them";
+    let (mut leader, mut kured) = (Leader::new(), crate::gates::testing::prelude::kured_daemon_set());
+    let selector = json!(crate::kured::drain_selector_argument());
+    let connected = kured["spec"]["template"]["spec"]["containers"][0]["args"].clone();
+
+    kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!([selector]);
+    leader.world.set(SourceId::DaemonSets, &[kured.clone()]);
+    assert_eq!(leader.after(0, "kured"), [ALERT]);
+    assert_eq!(leader.after(60, "kured"), [ALERT]);
+
+    let args: Vec<_> = connected.as_array().unwrap().iter().chain([&selector]).collect();
+    kured["spec"]["template"]["spec"]["containers"][0]["args"] = json!(args);
+    leader.world.set(SourceId::DaemonSets, &[kured]);
+    assert_eq!(leader.after(0, "kured"), [ALERT, "resolved: kured no longer reboots nodes without a drain"]);
+}

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::v1alpha1::{MaintenanceStatus, OutboxEntry, Regression, Remedy, WorkloadStatus};
-use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Time, WorkloadName};
+use crate::api::{GateId, MessageKind, Moment, Reason, Time, WorkloadName};
 use crate::config::{Settings, Severity};
 use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
@@ -26,7 +26,8 @@ const MAX_PODS: usize = 50;
 
 /// The gates' warnings about such moves, for the notification of the start. A run that is held has no result for hours.
 pub fn expected(run: &Run<'_>) -> Vec<String> {
-    let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(Finding::lasting_effects);
+    // These findings are from before the overrides, so one that the user has accepted still blocks there.
+    let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(|finding| &finding.parts);
     let mut moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
     let mut lines: Vec<_> =
         moves.by_ref().take(MAX_DESCRIBED).map(|part| format!("warning: {}", part.message)).collect();
@@ -139,7 +140,8 @@ fn warn_of_replacements(run: &mut Run<'_>) {
     }
 
     let new = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.metadata.created > started);
-    let losses: Vec<String> = new.filter_map(|pod| loss_by_replacement(pod, run.node_name(), &node.stays)).collect();
+    let lost = |pod| loss_by_replacement(pod, run.node_name(), &node.stays, facts, run.input.settings);
+    let losses: Vec<String> = new.filter_map(lost).collect();
     for loss in losses {
         run.warn(loss);
     }

@@ -203,6 +203,7 @@ fn a_return_during_the_run_resolves_the_alert() {
 fn a_cancelled_run_reports_a_replacement_even_if_it_is_scheduled_after_the_end() {
     for first in [pod("web-1", "worker3"), unscheduled()] {
         let mut sim = request(&[evicted(pod("web-0", "worker2"))]);
+        sim.edit_spec(|spec| spec.overrides = super::before_commit::override_gate("workloads"));
         sim.run_until(Draining, 1);
         assert!(sim.effect_line().contains("evict"), "{}", sim.describe());
         set_pods(&mut sim, &[first]);

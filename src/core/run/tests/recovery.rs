@@ -445,10 +445,14 @@ pub(super) fn short_toleration() -> Value {
     json!([{"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10}])
 }
 
+fn overriding_workloads() -> crate::api::v1alpha1::MaintenanceSpec {
+    crate::api::v1alpha1::MaintenanceSpec { overrides: super::before_commit::override_gate("workloads"), ..manual() }
+}
+
 #[test]
 fn the_start_of_a_run_says_if_it_names_only_some_pods_with_host_paths() {
     for (number, has_more) in [(3, false), (4, true)] {
-        let mut sim = Simulation::new(manual());
+        let mut sim = Simulation::new(overriding_workloads());
         let pods = sim.scene.world.of(SourceId::TargetPods);
         for index in 0..number {
             let (mut pod, name) = (pods[0].clone(), json!(format!("app{index}")));
@@ -469,7 +473,7 @@ fn the_start_of_a_run_says_if_it_names_only_some_pods_with_host_paths() {
 
 #[test]
 fn the_start_of_a_run_warns_of_a_host_path_that_a_pod_will_leave() {
-    let mut sim = Simulation::new(manual());
+    let mut sim = Simulation::new(overriding_workloads());
     for pod in sim.scene.world.of(SourceId::TargetPods) {
         pod["spec"]["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/web"}}]);
         pod["spec"]["containers"] = json!([{"volumeMounts": [{"name": "data"}]}]);

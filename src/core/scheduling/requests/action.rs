@@ -1,110 +1,273 @@
-//! The action of a reboot for which no user has chosen one.
+//! Chooses the action that reboots a node. `maint check`, `maint plan`, `maint reboot` and the service's requests all use
+//! [`Reboot::routes`], so they agree.
 
 use jiff::Timestamp;
+use serde::Serialize;
 
 use super::triggers::triggers_of;
-use crate::api::{Action, POWER_OFF_SCOPE, Trigger};
+use crate::api::{Action, Phase, Trigger, action_of_scope, names};
 use crate::command::Command;
 use crate::config::{Scope, Settings};
-use crate::drain::{DrainInput, DrainView, StayInput};
-use crate::facts::{Distribution, Facts, Node};
-use crate::kured::{Flag, Flags, LockLocations, find_locks, is_gated, kured_container, sentinel_of};
+use crate::drain::{Disposition, DrainInput, DrainView, PodEntry, StayInput, StayReason};
+use crate::facts::{Distribution, Facts, MaintenanceSummary, Node};
+use crate::kured::{Flag, Flags, LockLocations, drain_selects, find_locks, is_gated, kured_container, sentinel_of};
 use crate::text::quoted;
 use crate::{code, command};
+
+/// The action that a run would use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ActionChoice {
+    /// The action, if one is available.
+    pub action: Option<Action>,
+    /// Why this action was chosen, or why none is available.
+    pub reason: String,
+}
+
+/// An action that the settings and kured's configuration allow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Route {
+    /// The action.
+    pub action: Action,
+    /// The sentinel file that maint must create for kured, if any.
+    pub sentinel: Option<String>,
+    /// How it works.
+    pub how: &'static str,
+}
+
+/// The usable routes, and why the others are not.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Routes {
+    /// The routes, best first.
+    pub usable: Vec<Route>,
+    /// What rules out an action, with the remedy.
+    pub obstacles: Vec<(Action, String)>,
+}
+
+/// Who asks for a reboot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Requested {
+    /// A user.
+    Manually {
+        /// kured has already queried maint about the node's current boot.
+        is_queried: bool,
+        /// The user insists on kured. Its flags cannot always be resolved here, and the `kured` gate decides.
+        insists_on_kured: bool,
+    },
+    /// A trigger of `[requests]`.
+    ByTrigger,
+    /// The node, once it has its sentinel file.
+    BySentinel,
+}
+
+/// A reboot whose action is to be chosen.
+#[derive(Debug, Clone, Copy)]
+pub struct Reboot<'a> {
+    /// The nodes and the DaemonSets.
+    pub facts: &'a Facts,
+    /// The leader's settings.
+    pub settings: &'a Settings,
+    /// The node.
+    pub node: &'a str,
+    /// Who asks.
+    pub requested: Requested,
+}
+
+impl Reboot<'_> {
+    /// Lists the routes. Fails if it is unknown whether kured is installed, because a pod could then bypass its lock.
+    pub fn routes(&self) -> Result<Routes, String> {
+        let obstacle = self.obstacle_of_kured()?;
+        let has_asked = matches!(self.requested, Requested::Manually { is_queried: true, .. });
+        let by_kured = |sentinel, how| Route { action: Action::Kured, sentinel, how };
+
+        let kured = match &obstacle {
+            Some(why) => Err(why.clone()),
+            None if has_asked => Ok(by_kured(None, "kured has requested this reboot")),
+            None if self.requested == Requested::BySentinel => {
+                Ok(by_kured(None, "kured queries maint before it reboots a node"))
+            }
+            None => self
+                .sentinel()
+                .map(|path| by_kured(Some(path), "maint creates kured's sentinel file, and kured reboots")),
+        };
+        let pod = if self.settings.action.pod.enabled {
+            Ok(Route { action: Action::Pod, sentinel: None, how: "a privileged pod runs the reboot command" })
+        } else {
+            Err("it is not enabled: set [action.pod] enabled = true".to_owned())
+        };
+
+        let mut routes = Routes::default();
+        self.add(&mut routes, Action::Kured, kured);
+        self.add(&mut routes, Action::Pod, pod);
+        // This comes last, because kured leaves its annotation behind if the sentinel is removed.
+        if obstacle.is_none()
+            && matches!(self.requested, Requested::Manually { .. })
+            && !has_asked
+            && self.is_annotated()
+        {
+            self.add(&mut routes, Action::Kured, Ok(by_kured(None, "kured has marked the node as needing a reboot")));
+        }
+        Ok(routes)
+    }
+
+    /// The best action, or why there is none.
+    pub fn action(&self) -> Result<Action, String> {
+        Ok(self.routes()?.best()?.action)
+    }
+
+    /// Whether the node's pods decide between the routes. An unattended reboot stays kured's.
+    pub fn depends_on_pods(&self, routes: &Routes) -> bool {
+        let actions = || routes.usable.iter().map(|route| route.action);
+        matches!(self.requested, Requested::Manually { .. })
+            && actions().next() == Some(Action::Kured)
+            && actions().any(|action| action == Action::Pod)
+    }
+
+    /// Puts action `pod` first if kured would evict a pod that stays. `facts` must have the node's pods.
+    pub fn prefer_staying(&self, routes: &mut Routes, facts: &Facts, scope: &Scope, now: Timestamp) {
+        if !self.depends_on_pods(routes) {
+            return;
+        }
+
+        let stay = StayInput { scope: Some(scope), ..StayInput::default() };
+        let input = DrainInput { action: Some(Action::Pod), stay, ..DrainInput::new(self.node, self.settings, now) };
+        let is_harmed = |entry: &PodEntry<'_>| {
+            matches!(entry.disposition, Disposition::Stays(StayReason::Kept(_) | StayReason::Skipped(_)))
+                && drain_selects(facts, self.node, entry.pod)
+        };
+        // If the pods are unknown, one of them may be such a pod.
+        if DrainView::of(facts, &input).is_ok_and(|view| !view.entries.iter().any(is_harmed)) {
+            return;
+        }
+
+        routes.usable.sort_by_key(|route| route.action != Action::Pod);
+        if let Some(route) = routes.usable.first_mut() {
+            route.how = "a privileged pod runs the reboot command, so that the pods that need the node can stay";
+        }
+    }
+
+    fn add(&self, routes: &mut Routes, action: Action, route: Result<Route, String>) {
+        let configured = self.settings.requests.action.filter(|_| self.requested == Requested::ByTrigger);
+        let node = self.facts.nodes.named(self.node);
+
+        let route = match (configured, node.and_then(|node| unsupported(self.facts, self.settings, node, action))) {
+            (Some(configured), _) if configured != action => Err(format!("[requests] action is `{configured}`")),
+            (_, Some(why)) => Err(why),
+            _ => route,
+        };
+        match route {
+            Ok(route) => routes.usable.push(route),
+            Err(why) => routes.obstacles.push((action, why)),
+        }
+    }
+
+    fn obstacle_of_kured(&self) -> Result<Option<String>, String> {
+        let insists = matches!(self.requested, Requested::Manually { insists_on_kured: true, .. });
+        Ok(match find_locks(self.facts) {
+            LockLocations::Unreadable(why) => return Err(why),
+            LockLocations::NotInstalled => Some("kured is not installed: no DaemonSet runs it".to_owned()),
+            LockLocations::Found(_) if insists || is_gated(self.facts, self.settings) => None,
+            LockLocations::Found(_) => {
+                Some(format!("kured does not query maint before it reboots (see {})", code!("maint doctor")))
+            }
+        })
+    }
+
+    fn is_annotated(&self) -> bool {
+        let node = self.facts.nodes.named(self.node);
+        node.is_some_and(|node| node.metadata.annotations.contains_key(names::ANNOTATION_KURED_IN_PROGRESS))
+    }
+
+    /// The path of the sentinel. Node pools may have different DaemonSets, so one usable sentinel suffices here.
+    fn sentinel(&self) -> Result<String, String> {
+        let paths = self.facts.daemon_sets.valid().filter_map(|set| {
+            let path = sentinel_of(kured_container(set)?);
+            Some(path.map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name())))
+        });
+        let path = paths.min_by_key(Result::is_err).ok_or("no DaemonSet runs kured")??;
+        if !self.settings.kured.sentinel.is_enabled() {
+            return Err("kured has not requested a reboot, and the pod that creates its sentinel file is not \
+                        enabled: set [kured.sentinel] enabled = true"
+                .to_owned());
+        }
+        Ok(path)
+    }
+}
+
+impl Routes {
+    /// The first route, or what rules out each action.
+    fn best(mut self) -> Result<Route, String> {
+        self.obstacles.dedup_by(|next, first| next.1 == first.1);
+        let obstacles: Vec<String> = self.obstacles.iter().map(|(action, why)| format!("{action}: {why}")).collect();
+        self.usable.into_iter().next().ok_or_else(|| obstacles.join("; "))
+    }
+}
+
+/// The action for a node's trigger.
+pub fn trigger_action(facts: &Facts, settings: &Settings, node: &Node) -> Result<Action, String> {
+    Reboot { facts, settings, node: &node.metadata.name, requested: Requested::ByTrigger }.action()
+}
+
+/// A run that has not started.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NextRun<'a> {
+    pub node: &'a str,
+    pub scope: &'a Scope,
+    pub trigger: Trigger,
+    /// The node's unfinished Maintenance with this scope, if any.
+    pub request: Option<&'a MaintenanceSummary>,
+}
+
+/// The action that the run is expected to have.
+pub(crate) fn choose_action(run: NextRun<'_>, facts: &Facts, settings: &Settings, now: Timestamp) -> ActionChoice {
+    let NextRun { node, scope, trigger, request } = run;
+    let chosen = |action, reason: String| ActionChoice { action: Some(action), reason };
+
+    // `maint reboot` replaces an unattended request that waits.
+    let is_replaced = |request: &&MaintenanceSummary| {
+        trigger == Trigger::Manual && request.trigger != Trigger::Manual && request.phase == Phase::Pending
+    };
+    if let Some(request) = request.filter(|request| !is_replaced(request))
+        && let Ok(action) = request.action.get()
+    {
+        let by = request.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
+        return chosen(action, format!("set by Maintenance {}{by}", request.metadata.name));
+    }
+    if !scope.reboots {
+        let command = command!("maint run NODE --scope {} -- COMMAND", scope.name);
+        return chosen(Action::External, format!("this scope does not reboot; use {command}"));
+    }
+    if let Some(action) = action_of_scope(&scope.name) {
+        return chosen(action, "you switch the node off and on yourself".to_owned());
+    }
+
+    let (requested, cause) = if trigger == Trigger::Manual {
+        let is_queried = request.is_some_and(|run| run.action == Action::Kured && run.request.cause.is_none());
+        (Requested::Manually { is_queried, insists_on_kured: false }, None)
+    } else {
+        let cause = facts.nodes.named(node).and_then(|node| triggers_of(facts, node, settings, now).into_iter().next());
+        (if cause.is_some() { Requested::ByTrigger } else { Requested::BySentinel }, cause)
+    };
+
+    let reboot = Reboot { facts, settings, node, requested };
+    let best = reboot.routes().and_then(|mut routes| {
+        reboot.prefer_staying(&mut routes, facts, scope, now);
+        routes.best()
+    });
+    match (best, cause) {
+        (Ok(route), Some(cause)) => chosen(route.action, format!("chosen for the request by {}", cause.name)),
+        (Ok(route), None) => chosen(route.action, route.how.to_owned()),
+        (Err(reason), _) => ActionChoice { action: None, reason },
+    }
+}
 
 /// The supported way to reboot Talos, which has no `systemctl`.
 pub(crate) fn talos_reboot(node: &str) -> Command {
     command!("maint run {} --scope reboot -- talosctl reboot --nodes ADDRESS", quoted(node))
 }
 
-/// The action for a node's trigger. kured reboots only a node that has a sentinel, so maint must be able to create one.
-/// Fails if no action is available, or if it is unknown whether kured is installed.
-pub fn trigger_action(facts: &Facts, settings: &Settings, node: &Node) -> Result<Action, String> {
-    let supported = |action| unsupported(facts, settings, node, action).map_or(Ok(action), Err);
-    match (settings.requests.action, unattended_action(facts, settings)?) {
-        (None | Some(Action::Kured), Action::Kured) if has_sentinel(facts, settings) => supported(Action::Kured),
-        (None | Some(Action::Pod), _) if settings.action.pod.enabled => supported(Action::Pod),
-        (_, Action::Kured) => Err(format!(
-            "maint cannot create kured's sentinel file: set [kured.sentinel] enabled = true and check it with {}, or \
-             use action `pod`",
-            code!("maint doctor")
-        )),
-        _ => Err(format!("[requests] action is `kured`, but no kured queries maint (see {})", code!("maint doctor"))),
-    }
-}
-
-/// The action for an unattended reboot: `kured` if kured queries maint, otherwise `pod` if it is enabled.
-/// Fails if no action is available, or if it is unknown whether kured is installed.
-pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Action, String> {
-    if is_gated(facts, settings) {
-        return Ok(Action::Kured);
-    }
-    // If kured might be installed, a pod could bypass its lock.
-    match find_locks(facts) {
-        LockLocations::Unreadable(why) => Err(why),
-        _ if settings.action.pod.enabled => Ok(Action::Pod),
-        LockLocations::NotInstalled => {
-            Err("kured is not installed and action `pod` is not enabled: set [action.pod] enabled = true, or use \
-                 `maint run`"
-                .to_owned())
-        }
-        LockLocations::Found(_) => {
-            Err("kured does not query maint (check its --prometheus-url) and action `pod` is not enabled".to_owned())
-        }
-    }
-}
-
-/// The action that the node's next run is expected to have. A kured that is installed counts if nothing else could reboot
-/// the node, because the set-up connects it.
-pub(crate) fn expected_action(
-    facts: &Facts,
-    settings: &Settings,
-    node: &str,
-    scope: &Scope,
-    trigger: Trigger,
-    now: Timestamp,
-) -> Option<Action> {
-    if !scope.reboots || scope.name == POWER_OFF_SCOPE {
-        return Some(Action::External);
-    }
-    if facts.daemon_sets.valid().all(|set| kured_container(set).is_none()) {
-        return settings.action.pod.enabled.then_some(Action::Pod);
-    }
-    if let Some(request) = facts.maintenances.valid().find(|run| run.node_name == node && !run.is_finished()) {
-        return request.action.get().ok();
-    }
-
-    let node = facts.nodes.named(node)?;
-    let chosen = if trigger == Trigger::Manual {
-        // `maint reboot` prefers kured if it can create the sentinel, and kured's drain harms no pod.
-        let needs_pod =
-            || !has_sentinel(facts, settings) || keeps_pods(facts, settings, &node.metadata.name, scope, now);
-        unattended_action(facts, settings)
-            .map(|action| if settings.action.pod.enabled && needs_pod() { Action::Pod } else { action })
-    } else if triggers_of(facts, node, settings, now).is_empty() {
-        unattended_action(facts, settings)
-    } else {
-        trigger_action(facts, settings, node)
-    };
-    Some(chosen.unwrap_or(Action::Kured))
-}
-
-/// Whether a reboot with action `pod` would let a pod stay that a move harms. kured evicts such a pod. If the pods are unknown,
-/// one of them may be such a pod.
-pub(crate) fn keeps_pods(facts: &Facts, settings: &Settings, node: &str, scope: &Scope, now: Timestamp) -> bool {
-    let stay = StayInput { scope: Some(scope), ..StayInput::default() };
-    let input = DrainInput { action: Some(Action::Pod), stay, ..DrainInput::new(node, settings, now) };
-    DrainView::of(facts, &input).map_or(true, |view| view.kept().next().is_some())
-}
-
-/// Whether maint can create the sentinel file of a kured.
-fn has_sentinel(facts: &Facts, settings: &Settings) -> bool {
-    settings.kured.sentinel.is_enabled()
-        && facts.daemon_sets.valid().filter_map(kured_container).any(|container| sentinel_of(container).is_ok())
-}
-
 /// Why the node's operating system cannot run the action's command, if so.
-pub(crate) fn unsupported(facts: &Facts, settings: &Settings, node: &Node, action: Action) -> Option<String> {
+fn unsupported(facts: &Facts, settings: &Settings, node: &Node, action: Action) -> Option<String> {
     if node.distribution != Distribution::Talos {
         return None;
     }

@@ -289,9 +289,9 @@ fn a_trigger_gets_an_action_that_can_reboot() {
         (gated(), format!("{pod}{sentinel}"), "kured"),
         (gated(), format!("{pod}{sentinel}requests.action = 'pod'"), "pod"),
         (gated(), pod.to_owned(), "pod"),
-        (gated(), String::new(), "maint cannot create kured's sentinel"),
+        (gated(), String::new(), "set [kured.sentinel] enabled = true; pod: it is not enabled"),
         (other(), format!("{pod}{sentinel}"), "pod"),
-        (other(), format!("{pod}{sentinel}requests.action = 'kured'"), "[requests] action is `kured`, but"),
+        (other(), format!("{pod}{sentinel}requests.action = 'kured'"), "pod: [requests] action is `kured`"),
         (other(), sentinel.to_owned(), "kured does not query maint"),
         (valid(&[]), pod.to_owned(), "pod"),
         (valid(&[]), String::new(), "kured is not installed"),
@@ -305,9 +305,9 @@ fn a_trigger_gets_an_action_that_can_reboot() {
         match action_of("other") {
             Ok(action) => {
                 assert_eq!(action.as_str(), expected, "{text}");
-                assert!(action_of("talos").is_err_and(|why| why.starts_with("Talos has no systemctl")), "{text}");
+                assert!(action_of("talos").is_err_and(|why| why.contains("Talos has no systemctl")), "{text}");
             }
-            Err(why) => assert!(expected.contains(' ') && why.starts_with(expected), "{text}: {why}"),
+            Err(why) => assert!(expected.contains(' ') && why.contains(expected), "{text}: {why}"),
         }
     }
 }

@@ -8,9 +8,9 @@ use crate::code;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Distribution, Facts, Node};
 use crate::kured::{SentinelError, kured_container, sentinel_of};
-use crate::preview::Reboot;
+use crate::preview::pod_of;
 use crate::run::{PodImage, Preflight};
-use crate::scheduling::requests::unattended_action;
+use crate::scheduling::requests::{Reboot, Requested};
 use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {
@@ -92,13 +92,14 @@ fn check_action(input: &Input<'_>) -> Option<CheckResult> {
     // Only Talos restricts the actions of a node.
     let example = facts.nodes.valid().min_by_key(|node| node.distribution == Distribution::Talos);
     let node = example.map_or("", |node| node.metadata.name.as_str());
-    let reboot = Reboot { facts, settings, node, is_queried: false, insists_on_kured: false };
+    let requested = Requested::Manually { is_queried: false, insists_on_kured: false };
+    let reboot = Reboot { facts, settings, node, requested };
     let routes = reboot.routes().ok()?;
     // A route without a pod applies only to this node, and only for now.
-    if !input.is_configured || routes.usable.iter().any(|route| route.pod.is_some()) {
+    if !input.is_configured || routes.usable.iter().any(|route| pod_of(route).is_some()) {
         return None;
     }
-    let message = if unattended_action(facts, settings).is_ok_and(|action| reboot.unsupported(action).is_none()) {
+    let message = if (Reboot { requested: Requested::BySentinel, ..reboot }).action().is_ok() {
         format!("{} has no action, so a node reboots only when kured asks", code!("maint reboot"))
     } else {
         "no action can reboot a node".to_owned()

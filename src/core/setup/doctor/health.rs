@@ -10,7 +10,9 @@ pub(super) const FAMILY: Family =
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let Some(live) = input.live else { return vec![CheckResult::not_applicable("this needs a live cluster")] };
     // Families `kured-lock` and `kured-settings` report these, at no lower level.
-    let is_own = |problem: &&Problem| !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated);
+    let is_own = |problem: &&Problem| {
+        !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated | ProblemKind::KuredDoesNotDrain)
+    };
     let problems = live.health.problems.iter().filter(is_own);
     let results: Vec<CheckResult> = problems.map(result_of).collect();
     if results.is_empty() {

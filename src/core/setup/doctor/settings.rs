@@ -79,7 +79,8 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 
 /// kured's flags are changed after maint is installed, so before that they only warn.
 fn postpone(result: &mut CheckResult) {
-    if result.status == Status::Block && result.reason != Some(Reason::KuredVersionUnsupported) {
+    let is_urgent = matches!(result.reason, Some(Reason::KuredVersionUnsupported | Reason::KuredDoesNotDrain));
+    if result.status == Status::Block && !is_urgent {
         result.status = Status::Warn;
         result.remedy.iter_mut().for_each(|remedy| remedy.insert_str(0, "after installing maint, "));
     }

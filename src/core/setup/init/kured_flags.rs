@@ -11,14 +11,15 @@ use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, KuredPod, Manager};
 use crate::kured::{
-    Flag, FlagKind, FlagOrigin, Flags, kured_container, lint_resolver, pods_of, recommended_period, validate_url,
+    DRAIN_SELECTOR, Flag, FlagKind, FlagOrigin, Flags, append_arguments, kured_container, lint_resolver, patch_command,
+    pods_of, recommended_period, validate_url,
 };
 use crate::setup::rollout;
 
 /// The repository of kured's chart.
 const CHARTS: &str = "https://kubereboot.github.io/charts";
 
-/// The flags of `deploy/kured`, except the URL and the period. `--concurrency` is left alone, because the lock's format
+/// The flags of `deploy/kured`, except the URL, the period and the selector of its drain. `--concurrency` is left alone, because the lock's format
 /// depends on it.
 const FLAGS: [(Flag, &str); 10] = [
     (Flag::DrainTimeout, "15m"),
@@ -41,15 +42,25 @@ enum Change {
     Edit(Vec<String>),
 }
 
-/// The steps for each kured that does not query maint yet.
+/// The steps for each kured that does not query maint yet, or does not leave the drain to it.
 pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
     let step = |set: &DaemonSet| {
         let container = kured_container(set)?;
-        let url = Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl);
-        if url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok()) {
+        let current = Flags::of(container, Some(NODE));
+        let is_connected =
+            current.text(Flag::PrometheusUrl).is_ok_and(|url| validate_url(&url, NODE, settings).is_ok());
+
+        // The selector is set only together with the URL, or after it. Alone, it would let kured reboot undrained nodes.
+        let mut flags = if is_connected { Vec::new() } else { missing(container, settings) };
+        let selector = current.text(Flag::DrainPodSelector).unwrap_or_default();
+        let sets_selector = current.supports_drain_selector() && selector != DRAIN_SELECTOR;
+        if sets_selector {
+            flags.push((Flag::DrainPodSelector, DRAIN_SELECTOR.to_owned()));
+        }
+        if flags.is_empty() {
             return None;
         }
-        let flags = missing(container, settings);
+
         let release = set.metadata.annotations.get(Manager::HELM_ANNOTATION).map(String::as_str);
         let source = reconciler(facts, set, release);
         let (how, change) = change(set, container, &flags, source.as_deref(), release);
@@ -62,7 +73,7 @@ pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
         if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
             // kured's chart has no value for it.
             first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
-            let patch = word(&json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}}).to_string());
+            let patch = json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}});
             // A reconciler would undo the patch.
             if source.is_none() {
                 lines.insert(0, patch_command(set, "merge", &patch));
@@ -79,11 +90,24 @@ pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
             }
         }
 
-        let text = format!(
-            "Connect kured (DaemonSet {}). Until then it reboots nodes without asking maint, and afterwards only in mode \
-             \"auto\" or \"approve\".{first}{how}",
-            set.metadata.full_name()
-        );
+        if sets_selector && !selector.is_empty() {
+            let _ = write!(
+                first,
+                " This replaces its --drain-pod-selector {selector}; set that again if you remove maint."
+            );
+        }
+
+        let name = set.metadata.full_name();
+        let text = if is_connected {
+            format!(
+                "Let kured leave the drain to maint (DaemonSet {name}), so that pods can stay for a reboot.{first}{how}"
+            )
+        } else {
+            format!(
+                "Connect kured (DaemonSet {name}). Until then it reboots nodes without asking maint, and afterwards only in \
+                 mode \"auto\" or \"approve\".{first}{how}"
+            )
+        };
         let finish = rollout::finish(set);
         Some(if is_run {
             vec![Step::new(&text, lines.into_iter().chain([finish]))]
@@ -113,11 +137,6 @@ fn dns_policy(facts: &Facts, set: &DaemonSet, connected: &Container, settings: &
     let pod = pods_of(set, &pods).find(|pod| pod.node_name.is_some())?;
     let issue = lint_resolver(pod, &Flags::of(connected, pod.node_name.as_deref()), settings)?;
     issue.flag.is_none().then_some(issue.expected)
-}
-
-fn patch_command(set: &DaemonSet, kind: &str, patch: &str) -> Command {
-    let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
-    command!("kubectl -n {namespace} patch daemonset {name} --type {kind} -p {patch}")
 }
 
 /// The flags that would change what this kured does.
@@ -212,15 +231,7 @@ fn change(
             Change::Edit(vec![format!("args: {}", json!(arguments))]),
         ),
         (None, None, _) => {
-            // The last occurrence of a flag wins. Appending keeps the others, which may hold secrets, off the screen.
-            let index = set.containers.iter().position(|each| each == container).unwrap_or_default();
-            let path = format!("/spec/template/spec/containers/{index}/args");
-            let patch: Value = if container.args.is_empty() {
-                json!([{"op": "add", "path": path, "value": arguments}])
-            } else {
-                arguments.iter().map(|each| json!({"op": "add", "path": format!("{path}/-"), "value": each})).collect()
-            };
-            let command = patch_command(set, "json", &word(&patch.to_string()));
+            let command = append_arguments(set, container, &arguments);
             (" Make the same change in your copy of its manifest.".to_owned(), Change::Run(command))
         }
     }

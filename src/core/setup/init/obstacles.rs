@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use super::kured::{NODE, all_flags};
 use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, SelfResolving, Status, Trigger};
 use crate::config::{Scope, Settings};
-use crate::drain::{DESCHEDULER_RISK, DrainView, Unpinned, erased_workloads, has_descheduler, pin_advice};
+use crate::drain::{
+    AcceptingRule, DESCHEDULER_RISK, DrainView, Unpinned, accepting_rules, has_descheduler, pin_advice,
+};
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
@@ -29,6 +31,8 @@ pub struct Review {
     pub bypasses: Vec<String>,
     /// The pods that depend on the host data or the address of their nodes, each with the advice to pin it.
     pub unpinned: Vec<Unpinned>,
+    /// The workloads that stay for their data or block their nodes, each with the drain rule that lets it move.
+    pub rules: Vec<AcceptingRule>,
     /// What a reboot can cost pods although no gate warns of it, one sentence for each kind.
     pub risks: Vec<String>,
     /// The nodes that were evaluated.
@@ -142,37 +146,30 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let bypasses = distinct(bypasses.map(|part| &part.message)).cloned().collect();
     let lasting_effects = distinct(effects.map(|part| &part.message)).cloned().collect();
     let risks = risks(&drains, facts);
+    let mut rules: Vec<AcceptingRule> = drains.iter().flat_map(|drain| drain.rules.clone()).collect();
+    rules.sort_by(|a, b| a.workload.cmp(&b.workload));
+    rules.dedup_by(|a, b| a.workload == b.workload);
     let unpinned = drains.into_iter().flat_map(|drain| drain.unpinned).collect();
-    Review { obstacles: found, lasting_effects, bypasses, unpinned, risks, nodes }
+    Review { obstacles: found, lasting_effects, bypasses, unpinned, rules, risks, nodes }
 }
 
 /// What the drain of one node means for its pods, beyond the findings.
 #[derive(Default)]
 struct DrainAdvice {
     unpinned: Vec<Unpinned>,
-    erased: Vec<String>,
+    rules: Vec<AcceptingRule>,
     has_staying_pod: bool,
 }
 
 impl DrainAdvice {
     fn of(view: &DrainView<'_>) -> Self {
         let has_staying_pod = view.kept().next().is_some();
-        Self { unpinned: pin_advice(view), erased: erased_workloads(view), has_staying_pod }
+        Self { unpinned: pin_advice(view), rules: accepting_rules(view), has_staying_pod }
     }
 }
 
 fn risks(drains: &[DrainAdvice], facts: &Facts) -> Vec<String> {
     let mut risks = Vec::new();
-
-    let erased: BTreeSet<&String> = drains.iter().flat_map(|drain| &drain.erased).collect();
-    if !erased.is_empty() {
-        risks.push(format!(
-            "a drain erases the emptyDir volumes of these workloads, which have no other storage: {}; if one has settings \
-             or data there, give it a PersistentVolumeClaim",
-            list(erased, usize::MAX)
-        ));
-    }
-
     if drains.iter().any(|drain| drain.has_staying_pod) && has_descheduler(facts) {
         risks.push(format!("a pod that stays for a reboot {DESCHEDULER_RISK}"));
     }

@@ -279,11 +279,11 @@ fn a_pod_whose_only_state_is_an_empty_dir_keeps_running() {
     let argo = json!({"app.kubernetes.io/name": "argocd-application-controller"});
     let rows = [
         (json!({}), 1, true),
-        (json!({}), 2, false),
+        (json!({}), 2, true),
         (json!({"metadata": {"labels": argo}}), 1, false),
         (json!({"spec": {"tolerations": brief}}), 1, false),
         (json!({"spec": {"volumes": [own, {"name": "a", "nfs": {"server": "nas"}}]}}), 1, false),
-        (json!({"spec": {"volumes": [own, {"name": "a", "ephemeral": {}}]}}), 1, false),
+        (json!({"spec": {"volumes": [own, {"name": "tmp", "ephemeral": {}}]}}), 1, false),
         (json!({"spec": {"volumes": [{"name": "db", "emptyDir": {"medium": "Memory"}}]}}), 1, false),
     ];
     for (change, replicas, keeps_running) in rows {

@@ -48,8 +48,11 @@ fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
 #[test]
 fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
     let mut pods: Vec<Value> = (0..12).map(|at| with_empty_dir(app(&format!("a{at}"), "aaaaa"), "tmp")).collect();
-    pods.push(with_empty_dir(app("wiki", "aaaaa"), "uploads"));
-    pods.push(owned_by("StatefulSet", "mongo", with_empty_dir(pod("mongo-0"), "data")));
+    // One of two replicas has no state of its own, and a pod with so brief a toleration cannot stay.
+    let wiki = with_empty_dir(app("wiki", "aaaaa"), "uploads");
+    pods.extend([with(wiki.clone(), json!({"metadata": {"name": "wiki-2", "uid": "wiki-2"}})), wiki]);
+    let brief = json!({"spec": {"tolerations": [{"operator": "Exists", "tolerationSeconds": 30}]}});
+    pods.push(with(owned_by("StatefulSet", "mongo", with_empty_dir(pod("mongo-0"), "data")), brief));
     let case = world(&pods).case();
 
     let found = plan(&case).warnings(&case.facts, &case.settings, 900);

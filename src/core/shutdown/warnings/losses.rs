@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Warning, name_of};
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, NodeDependencies, Treatment, keeps_state, lost_state, lost_volumes, node_selector};
-use crate::facts::{Facts, Pod, Webhook};
+use crate::drain::{
+    DeletionCheck, NodeDependencies, Treatment, deleted_volumes, node_selector, own_state, workload_of,
+};
+use crate::facts::{Content, Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
 use crate::shutdown::start::needs_scheduler;
@@ -22,10 +24,11 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let is_away =
         |pod: &Pod| facts.is_moved_by_run(pod) || moved.iter().any(|one| one.pod.metadata.uid == pod.metadata.uid);
 
-    let lost = stopped.iter().filter(|pod| keeps_state(pod)).filter_map(|pod| {
-        let volumes = Some(lost_volumes(pod)).filter(|volumes| !volumes.is_empty())?;
-        let volumes = list(volumes, usize::MAX);
-        Some(format!("StatefulSet {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
+    let (stateful, others): (Vec<&Pod>, Vec<&Pod>) =
+        stopped.iter().partition(|pod| own_state(pod, facts, settings).is_some());
+    let lost = stateful.into_iter().filter_map(|pod| {
+        let ((kind, _), volumes) = (workload_of(pod)?, volumes_with(pod, Content::Scratch));
+        Some(format!("{kind} {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
     });
 
     let (unreturned, returned) = dependencies(stopped, is_away, facts, settings);
@@ -33,7 +36,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
 
-    warnings.extend(of_other_volumes(stopped));
+    warnings.extend(of_other_volumes(&others));
     warnings.extend(of_unavailable_webhooks(stopped, facts));
     warnings.extend(of_imported_images(stopped));
     let jobs = stopped.iter().filter(|pod| pod.is_controlled_by("Job")).map(|pod| name_of(pod));
@@ -122,14 +125,20 @@ fn of_imported_images(stopped: &[&Pod]) -> Option<Warning> {
 }
 
 /// The other volumes that are deleted with their pods. The text leaves out scratch space.
-fn of_other_volumes(stopped: &[&Pod]) -> Option<Warning> {
-    let described = |volumes_of: fn(&Pod) -> Vec<&str>| {
-        stopped.iter().filter(|pod| !keeps_state(pod)).filter_map(move |pod| {
-            let volumes = list(volumes_of(pod), usize::MAX);
+fn of_other_volumes(pods: &[&Pod]) -> Option<Warning> {
+    let described = |least: Content| {
+        pods.iter().filter_map(move |pod| {
+            let volumes = volumes_with(pod, least);
             (!volumes.is_empty()).then(|| format!("{} ({volumes})", name_of(pod)))
         })
     };
 
-    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(lost_volumes), " are lost")?;
-    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(lost_state)))
+    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(Content::Scratch), " are lost")?;
+    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(Content::State)))
+}
+
+/// Lists the volumes that are deleted with the pod, and whose content is at least this valuable.
+fn volumes_with(pod: &Pod, least: Content) -> String {
+    let volumes = deleted_volumes(pod).iter().filter(|volume| volume.content >= least);
+    list(volumes.map(|volume| &volume.name), usize::MAX)
 }

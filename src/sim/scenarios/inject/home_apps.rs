@@ -18,6 +18,7 @@ use crate::clock::sleep;
 use crate::cluster::fixture;
 use crate::cluster::needs::{self, Need};
 use crate::faults::FaultKind::{self, HomeApps, LongAbsence};
+use crate::invariants::staying::has_drain_selector;
 use crate::invariants::views::{label, node_of};
 use crate::random::Random;
 use crate::scenarios::{Plan, Simulation, TARGET};
@@ -29,7 +30,11 @@ pub const NOTES: &str = "notes";
 /// The other Deployments that work only on the target.
 const BOUND: [(&str, Need); 2] = [("zigbee", Need::Device), ("homemade", Need::ImportedImage)];
 /// The workloads that lose their history or their address in a move.
-const SETTLED: [(&str, Need); 2] = [("history", Need::EmptyDir), ("assistant", Need::HostNetwork)];
+const SETTLED: [(&str, Need); 3] =
+    [(HISTORY, Need::EmptyDir), ("assistant", Need::HostNetwork), (DASHBOARDS, Need::EmptyDir)];
+/// The StatefulSet and the Deployment among them whose only storage is an `emptyDir`.
+const HISTORY: &str = "history";
+pub const DASHBOARDS: &str = "dashboards";
 /// How long a fault waits for its phase before it is skipped.
 const MAX_WAIT: Duration = Duration::from_secs(400);
 /// Longer than a node's grace period and its pods' toleration together.
@@ -65,10 +70,11 @@ pub fn add_notes(inner: &mut Inner, need: Need, now: Timestamp) {
     inner.store.seed(fixture::application("default", NOTES, &json!({"app": NOTES}), 1).swap_remove(1), now);
 }
 
-fn add(inner: &mut Inner, name: &str, need: Need, now: Timestamp) {
+/// Adds an application that starts on the target.
+pub fn add(inner: &mut Inner, name: &str, need: Need, now: Timestamp) {
     let mut workload = on_node(name, TARGET);
     match need {
-        Need::EmptyDir => workload["kind"] = json!("StatefulSet"),
+        Need::EmptyDir if name == HISTORY => workload["kind"] = json!("StatefulSet"),
         Need::ImportedImage => needs::import_image(&mut inner.store, name, TARGET),
         _ => {}
     }
@@ -95,10 +101,12 @@ pub(super) async fn run(sim: &Simulation) {
         if closes && reaches(sim, closes_in, MAX_WAIT).await {
             close_budget(sim, closed_for).await;
         }
-        // No pod can stay with kured, so the target is blocked until the user follows maint's advice.
-        if sim.doors.is_some() {
+        // No pod can stay if kured evicts it, so the target is blocked until the user changes the applications.
+        let leaves_pods = sim.cluster.lock().store.all("apps", "daemonsets").any(|set| has_drain_selector(set));
+        if sim.doors.is_some() && !leaves_pods {
             sleep(blocked_for).await;
             bound_names().for_each(|name| pin(sim, name));
+            retire_stateful(sim);
         }
     };
     let absence = async {
@@ -133,6 +141,13 @@ pub fn bring_back(sim: &Simulation) {
         if sim.cluster.lock().store.all("", "pods").any(|pod| is_away(pod)) {
             pin(sim, name);
         }
+    }
+}
+
+/// Scales the applications with state in an `emptyDir` to zero.
+pub fn retire_stateful(sim: &Simulation) {
+    for (resource, name) in [("statefulsets", HISTORY), ("deployments", DASHBOARDS)] {
+        edit_spec(sim, &ObjectKey::new("apps", resource, "default", name), |spec| spec["replicas"] = json!(0));
     }
 }
 

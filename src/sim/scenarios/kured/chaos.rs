@@ -37,6 +37,9 @@ impl Chaos {
         flags.concurrency = [1, 1, 1, 2][one_of(4)];
         flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
         flags.annotate_nodes = one_of(5) > 0;
+        if seed.is_multiple_of(2) {
+            defaults::leave_pods(&mut flags);
+        }
         let lock = initial_lock(one_of(12));
         // Enable about a third of the kinds. Those that need a grant while faults are active are twice as likely.
         let thirds = |kind| if matches!(kind, FaultKind::LockWrite | FaultKind::KillHolder) { 2 } else { 1 };

@@ -32,6 +32,11 @@ pub(crate) fn flags() -> Flags {
     }
 }
 
+/// Gives kured the selector with which its drain evicts no pod.
+pub(crate) fn leave_pods(flags: &mut Flags) {
+    maint_core::kured::DRAIN_SELECTOR.clone_into(&mut flags.drain_pod_selector);
+}
+
 /// The DaemonSet that holds the lock.
 pub(super) fn daemon_set_key() -> ObjectKey {
     ObjectKey::new("apps", "daemonsets", NAMESPACE, objects::NAME)
@@ -53,6 +58,9 @@ pub(crate) fn daemon_set(flags: &Flags) -> Value {
     }
     if !flags.drain_delay.is_zero() {
         args.push(format!("--drain-delay={}s", flags.drain_delay.as_secs()));
+    }
+    if !flags.drain_pod_selector.is_empty() {
+        args.push(format!("--drain-pod-selector={}", flags.drain_pod_selector));
     }
     args.extend(flags.pod_selectors.iter().map(|selector| format!("--blocking-pod-selector={selector}")));
     for (flag, labels) in [("pre", &flags.pre_labels), ("post", &flags.post_labels)] {

@@ -88,8 +88,8 @@ fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<S
     let (workload, name) = (&site.workloads[index], name_of(index));
     let is_accepted = |loss: &Loss| match loss {
         Loss::Readiness => false,
-        Loss::NodeContent | Loss::SharedDisk => workload.accepts_move,
-        Loss::EmptyDir | Loss::Address => workload.accepts_move || !site.can_stay(workload),
+        Loss::NodeContent | Loss::SharedDisk | Loss::EmptyDir => workload.accepts_move,
+        Loss::Address => workload.accepts_move || !site.can_stay(workload),
     };
     if let Some(loss) = night.loss(site, index).filter(|loss| !is_accepted(loss)) {
         return Some(format!("{name} has lost its {loss:?}"));
@@ -130,7 +130,7 @@ fn check(site: &Site) -> Result<MaintenanceStatus, String> {
     let is_right = if status.phase.as_str() == "Pending" {
         let reasons = blockers(&status);
         let has_reason = reasons.iter().all(|reason| is_justified(site, &night, reason));
-        let cannot_survive = site.nodes == 1 && site.by_kured && !site.single_node_values;
+        let cannot_survive = site.nodes == 1 && site.is_drained_by_kured() && !site.single_node_values;
         !written(history).any(is_cordoned) && !reasons.is_empty() && (!is_safe || has_reason || cannot_survive)
     } else {
         harms.extend((0..site.workloads.len()).filter_map(|index| harm(site, index, &night, history)));
@@ -153,8 +153,8 @@ fn checked(site: &Site) -> MaintenanceStatus {
 /// Checks generated clusters. `MAINT_SIM_PLAIN_SITES` sets their number, and `MAINT_SIM_FIRST` the first seed.
 fn check_generated(draw: fn(u64) -> Site, sites: u64) {
     let (first, sites) = (env_number("MAINT_SIM_FIRST", 0), env_number("MAINT_SIM_PLAIN_SITES", sites));
-    let (accepted, failures): (Vec<_>, Vec<_>) =
-        (first..first + sites).map(|seed| check(&draw(seed))).partition(Result::is_ok);
+    let results = sample::map_in_parallel(first..first + sites, |seed| check(&draw(seed)));
+    let (accepted, failures): (Vec<_>, Vec<_>) = results.into_iter().partition(Result::is_ok);
 
     let failures: Vec<String> = failures.into_iter().filter_map(Result::err).collect();
     assert!(failures.is_empty(), "{} of {sites} failed\n{}", failures.len(), failures.join("\n\n"));
@@ -186,6 +186,8 @@ fn applications_keep_what_a_plain_drain_takes() {
         (on_target(Need::Device), Some(Loss::NodeContent)),
         (on_target(Need::ImportedImage), Some(Loss::Readiness)),
         (Workload { kind: "StatefulSet", ..on_target(Need::EmptyDir) }, Some(Loss::EmptyDir)),
+        (on_target(Need::EmptyDir), Some(Loss::EmptyDir)),
+        (on_target(Need::Scratch), None),
         (on_target(Need::HostNetwork), Some(Loss::Address)),
         (on_target(Need::HostPort(8123)), Some(Loss::Address)),
         (on_target(Need::LoadBalancer { is_local: true }), Some(Loss::Address)),
@@ -199,6 +201,7 @@ fn applications_keep_what_a_plain_drain_takes() {
         assert_eq!(drain.night.loss(&site, index), *loss, "{workload:?}");
     }
     assert_eq!(checked(&site).phase.as_str(), "Succeeded");
+    assert_eq!(checked(&Site { by_kured: true, kured_leaves_pods: true, ..site }).phase.as_str(), "Succeeded");
 }
 
 #[test]

@@ -31,6 +31,8 @@ struct State {
     /// The node of each pod that serves and has its sidecar. A member of a StatefulSet also has its name.
     serving: Vec<(String, String)>,
     has_volume: bool,
+    /// The UIDs of the pods on nodes, if they are all that has its data.
+    holders: Vec<String>,
 }
 
 /// What a user has seen of a shutdown.
@@ -92,7 +94,10 @@ impl Site {
             let mut serving: Vec<_> = works.map(place).collect();
             serving.sort();
             let volume = ObjectKey::new("", "persistentvolumes", "", &application.name);
-            State { serving, has_volume: store.object(&volume).is_some() }
+            let holders =
+                pods_of(store, &application.name).filter(|pod| application.has_state_in_pod() && is_serving(pod));
+            let holders = holders.map(|pod| object::uid(pod).to_owned()).collect();
+            State { serving, has_volume: store.object(&volume).is_some(), holders }
         };
         self.applications.iter().map(state).collect()
     }
@@ -187,7 +192,8 @@ fn has_survived(application: &Application, before: &State, after: &State) -> boo
         true => before.serving.iter().all(|place| after.serving.contains(place)),
         false => true,
     };
-    has_pods && after.serving.len() >= before.serving.len() && after.has_volume == before.has_volume
+    let has_state = before.holders.iter().all(|uid| after.holders.contains(uid));
+    has_pods && has_state && after.serving.len() >= before.serving.len() && after.has_volume == before.has_volume
 }
 
 /// Checks the property. Returns what is wrong.

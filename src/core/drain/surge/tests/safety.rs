@@ -32,6 +32,11 @@ impl World {
         self
     }
 
+    fn scratch(&mut self) -> &mut Self {
+        self.pod(json!({"spec": {"containers": [{"volumeMounts": [{"name": "v", "mountPath": "/tmp"}]}]}}));
+        self
+    }
+
     /// A claim of a volume with both modes.
     fn claim(&mut self, mode: Option<&str>) -> &mut Self {
         let claim = |mode| json!({"metadata": {"name": "data", "namespace": "shop"}, "spec": {"accessModes": [mode]}});
@@ -76,9 +81,9 @@ fn volumes_must_be_ephemeral_or_read_only_unless_a_rule_accepts_shared_files() {
     type Volume = fn(&mut World) -> &mut World;
     #[rustfmt::skip]
     let rows: &[(&str, Volume, &str, &str)] = &[
-        ("emptyDir", |w| w.inline("emptyDir", json!({})), SURGES, SURGES),
+        ("emptyDir", |w| w.inline("emptyDir", json!({})).scratch(), SURGES, SURGES),
         ("projected", |w| w.inline("projected", json!({})), SURGES, SURGES),
-        ("its own claim", |w| w.inline("ephemeral", json!({})), SURGES, SURGES),
+        ("its own claim", |w| w.inline("ephemeral", json!({})).scratch(), SURGES, SURGES),
         ("inline secrets", |w| w.inline("csi", json!({"driver": "secrets-store.csi.k8s.io"})), SURGES, SURGES),
         ("inline SMB", |w| w.inline("csi", json!({"driver": "smb.csi.k8s.io"})), WRITERS, SURGES),
         ("another inline driver", |w| w.inline("csi", json!({"driver": "example.com"})), UNKNOWN, UNKNOWN),

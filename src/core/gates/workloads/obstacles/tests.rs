@@ -58,7 +58,7 @@ fn tightened(world: &mut World) {
         "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}}));
 }
 
-/// No pod stays for this run, and a move that harms one only warns.
+/// No pod stays for this run.
 fn manual_power_off(case: &mut Case) {
     case.trigger = Trigger::Manual;
     case.scope.name = crate::api::POWER_OFF_SCOPE.to_owned();
@@ -69,6 +69,13 @@ fn without_persistence(world: &mut World) {
     *world.of(StatefulSets) = std::mem::take(world.of(ReplicaSets));
     world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
     world.of(TargetPods)[0]["spec"]["volumes"] = json!([{"name": "db", "emptyDir": {}}]);
+}
+
+/// The only node that the pod selects has got a taint.
+fn tainted(world: &mut World) {
+    world.of(TargetPods)[0]["spec"]["nodeSelector"] = json!({"disk": "ssd"});
+    world.named(Nodes, "worker2")["metadata"]["labels"]["disk"] = json!("ssd");
+    world.named(Nodes, "worker2")["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
 }
 
 fn on_host_network(world: &mut World) {
@@ -141,7 +148,7 @@ pub(in crate::gates) fn table() -> Table {
             "an image on one node",
             node_content::own_image,
             manual_power_off,
-            Warn,
+            Block,
             ImageMissingElsewhere,
             "not listed on worker3",
         ),
@@ -149,10 +156,19 @@ pub(in crate::gates) fn table() -> Table {
             "a host path",
             node_content::host_data,
             manual_power_off,
-            Warn,
+            Block,
             HostPathDataLeftBehind,
             "kubernetes.io/hostname=worker2",
         ),
+        (
+            "a volume of Podman",
+            node_content::system_data,
+            manual_power_off,
+            Warn,
+            SystemPathLeftBehind,
+            "/var/lib/containers/web",
+        ),
+        ("a later taint", tainted, start, Block, TaintNotTolerated, "does not tolerate the taint dedicated"),
         ("only an emptyDir", without_persistence, manual_power_off, Warn, EmptyDirDataLost, "storage (db)"),
         ("the host network", on_host_network, start, Warn, PodAddressChanges, "a volume that may have to detach"),
         ("a shared claim", shared, start, Warn, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
@@ -174,9 +190,10 @@ fn deleted_claim_blocks_only_if_the_maintenance_releases_it() {
         cordon_only(case);
     }
     let skip = || json!({"cluster.x-k8s.io/drain": "skip"});
+    let other_claim = json!({"persistentVolumeClaim": {"claimName": "other"}});
     let rows: [Change; 12] = [
         ("metadata", "namespace", json!("other"), start, false),
-        ("spec", "volumes", json!([{"name": "data", "ephemeral": {}}]), start, false),
+        ("spec", "volumes", json!([{"name": "data", "ephemeral": {}}, other_claim]), start, false),
         ("metadata", "deletionTimestamp", json!(ago(1)), start, false),
         ("status", "phase", json!("Succeeded"), start, false),
         ("status", "phase", json!("Succeeded"), by_kured, true),

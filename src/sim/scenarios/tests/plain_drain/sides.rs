@@ -78,7 +78,7 @@ impl Night {
             (Loss::Readiness, after.len() < before.len()),
             (Loss::NodeContent, workload.bound_by().is_some() && before != after),
             (Loss::SharedDisk, workload.shares_disk() && after.first() != after.last()),
-            (Loss::EmptyDir, workload.has_state_in_pod(site.can_move(workload)) && is_replaced),
+            (Loss::EmptyDir, workload.has_state_in_pod() && is_replaced),
             (Loss::Address, workload.has_node_address() && before != after),
         ];
         losses.into_iter().find_map(|(loss, applies)| applies.then_some(loss))

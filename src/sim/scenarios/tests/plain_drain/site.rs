@@ -19,6 +19,8 @@ pub(super) struct Site {
     pub seed: u64,
     pub nodes: usize,
     pub by_kured: bool,
+    /// kured has the selector with which its drain evicts no pod.
+    pub kured_leaves_pods: bool,
     /// Whether a run with the action pod is unattended. One with kured always is.
     pub is_unattended: bool,
     pub surges: bool,
@@ -37,6 +39,7 @@ impl Site {
             seed: 1,
             nodes,
             by_kured,
+            kured_leaves_pods: false,
             is_unattended: false,
             surges: false,
             single_node_values: nodes == 1,
@@ -48,7 +51,11 @@ impl Site {
         let random = &mut Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00d7_a119);
         let workloads: Vec<Workload> = (0..=random.below(3)).map(|_| Workload::draw(random)).collect();
         let nodes = usize::try_from(seed % 5).expect("few") + 1;
-        Self { seed, ..Self::new(nodes, random.one_of([true, false]), &workloads) }
+        Self {
+            seed,
+            kured_leaves_pods: seed.is_multiple_of(2),
+            ..Self::new(nodes, random.one_of([true, false]), &workloads)
+        }
     }
 
     /// A cluster whose applications can depend on their nodes, and whose user is asleep.
@@ -57,32 +64,41 @@ impl Site {
         let ports = 8000..random.one_of([8001, 8002, 8003, 8004]);
         let workloads: Vec<Workload> = ports.map(|port| Workload::draw_for_home(random, port)).collect();
 
-        let site = Self::new(random.one_of([1, 2, 2, 3, 3, 3, 3, 4]), random.chance(300), &workloads);
-        Self { seed, is_unattended: true, surges: random.chance(500), ..site }
+        let site = Self::new(random.one_of([1, 2, 2, 3, 3, 3, 3, 4]), random.chance(500), &workloads);
+        Self { seed, is_unattended: true, surges: random.chance(500), kured_leaves_pods: random.chance(600), ..site }
     }
 
     pub(super) const fn can_move(&self, workload: &Workload) -> bool {
         self.nodes > 1 && matches!(workload.pin, Pin::None | Pin::Preferred)
     }
 
-    /// kured evicts every pod, and a volume must detach before the reboot.
+    /// Without its selector, kured evicts every pod.
+    pub(super) const fn is_drained_by_kured(&self) -> bool {
+        self.by_kured && !self.kured_leaves_pods
+    }
+
+    /// A volume must detach before the reboot.
     pub(super) fn can_stay(&self, workload: &Workload) -> bool {
-        !self.by_kured && workload.disk == Disk::None
+        workload.kind == "DaemonSet" || (!self.is_drained_by_kured() && workload.disk == Disk::None)
     }
 
     /// Whether the workload's pods are to go down with the target, as in a plain reboot.
     pub(super) fn keeps(&self, workload: &Workload) -> bool {
         let needs_node = workload.bound_by().is_some() || workload.has_node_address();
-        let is_harmed = workload.has_state_in_pod(self.can_move(workload)) || (needs_node && self.can_move(workload));
+        let is_harmed = workload.has_state_in_pod() || (needs_node && self.can_move(workload));
         is_harmed && self.can_stay(workload) && !workload.accepts_move
     }
 
     /// The reason that blocks the run if the workload has a pod on the target that can neither move nor stay.
     pub(super) fn refusal(&self, workload: &Workload) -> Option<&'static str> {
-        if self.can_stay(workload) || !self.can_move(workload) || workload.accepts_move {
+        if self.can_stay(workload) || workload.accepts_move {
             return None;
         }
-        workload.bound_by().or((workload.disk == Disk::Shared && self.nodes > 2).then_some("ClaimShared"))
+        if workload.has_state_in_pod() {
+            return Some("EmptyDirDataLost");
+        }
+        let shared = (workload.disk == Disk::Shared && self.nodes > 2).then_some("ClaimShared");
+        workload.bound_by().or(shared).filter(|_| self.can_move(workload))
     }
 
     pub(super) fn has_share(&self) -> bool {
@@ -130,7 +146,11 @@ impl Site {
 
     pub(super) fn simulation(&self, with_maint: bool) -> Arc<Simulation> {
         let plan = Plan { seed: self.seed, ..Plan::default() };
-        let (flags, daemon_set, mut settings) = kured::installation();
+        let (mut flags, _, mut settings) = kured::installation();
+        if self.kured_leaves_pods {
+            kured::leave_pods(&mut flags);
+        }
+        let daemon_set = kured::defaults::daemon_set(&flags);
         if !self.by_kured {
             settings = defaults::settings(&scenario::SUCCESS);
         }

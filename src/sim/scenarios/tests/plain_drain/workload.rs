@@ -72,7 +72,15 @@ impl Workload {
 
         let need = match random.below(10) {
             ..4 => random.one_of([HostPath, HostPath, HostPathVolume, Device, ImportedImage]),
-            4..7 => random.one_of([EmptyDir, EmptyDir, HostNetwork, HostPort(port), LoadBalancer { is_local: true }]),
+            4..8 => random.one_of([
+                EmptyDir,
+                EmptyDir,
+                EmptyDir,
+                Need::Scratch,
+                HostNetwork,
+                HostPort(port),
+                LoadBalancer { is_local: true },
+            ]),
             _ => random.one_of([Need::Nothing, Need::Nothing, Need::SystemPath, LoadBalancer { is_local: false }]),
         };
         let disk = match need {
@@ -84,9 +92,13 @@ impl Workload {
         // These could not start on several nodes, or not twice on one.
         let is_single = disk != Disk::None || matches!(need, Device | ImportedImage | HostPort(_));
         let unpinned = if is_single { Pin::Preferred } else { Pin::None };
+        if need == EmptyDir && disk == Disk::None && random.chance(100) {
+            return Self { kind: "DaemonSet", need, ..PLAIN };
+        }
+        let several = if need == EmptyDir { [1, 1, 1, 2, 2, 3] } else { [1, 1, 1, 1, 2, 3] };
         Self {
-            kind: if random.chance(if need == EmptyDir { 750 } else { 250 }) { "StatefulSet" } else { "Deployment" },
-            replicas: if is_single { 1 } else { random.one_of([1, 1, 1, 1, 2, 3]) },
+            kind: if random.chance(if need == EmptyDir { 500 } else { 250 }) { "StatefulSet" } else { "Deployment" },
+            replicas: if is_single { 1 } else { random.one_of(several) },
             tolerates_all: disk == Disk::None && random.chance(80),
             pin: random.one_of([Pin::Preferred, Pin::Preferred, Pin::Preferred, unpinned, Pin::Selector]),
             budget: random.chance(300).then(|| random.one_of([0, 1, 1, 1, 2])),
@@ -100,10 +112,9 @@ impl Workload {
         matches!(self.disk, Disk::Shared | Disk::SharedWithAffinity)
     }
 
-    /// Whether its only copy of some state is in an `emptyDir`. That of a Deployment is given up for a move.
-    pub(super) fn has_state_in_pod(&self, can_move: bool) -> bool {
-        let counts = self.kind == "StatefulSet" || (self.kind == "Deployment" && !can_move);
-        self.need == Need::EmptyDir && counts && self.replicas == 1 && self.disk == Disk::None
+    /// Whether its only storage is an `emptyDir` with state. The replicas of a Deployment have none of their own.
+    pub(super) fn has_state_in_pod(&self) -> bool {
+        self.need == Need::EmptyDir && self.disk == Disk::None && (self.kind != "Deployment" || self.replicas == 1)
     }
 
     /// Whether its clients know it by the address of one node.

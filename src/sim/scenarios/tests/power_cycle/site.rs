@@ -32,6 +32,8 @@ pub(super) enum Need {
     HostPathAndScratchVolume,
     Device,
     ImportedImage,
+    /// An `emptyDir` that is its only storage.
+    EmptyDir,
     Claim,
     /// A claim that has been deleted, and that only its pods keep.
     DeletedClaim,
@@ -70,10 +72,15 @@ impl Application {
         let need = match random.below(40) {
             0 => Need::DeletedClaim,
             1 => Need::HostPathAndScratchVolume,
+            2..10 => Need::EmptyDir,
             _ => random.one_of([Nothing, Nothing, HostPath, HostPath, Device, ImportedImage, Claim, Claim]),
         };
         let kinds = [Kind::Deployment, Kind::Deployment, Kind::ParallelSet, Kind::OrderedSet];
-        let kind = if need == HostPath && random.chance(150) { Kind::DaemonSet } else { random.one_of(kinds) };
+        let kind = if matches!(need, HostPath | Need::EmptyDir) && random.chance(150) {
+            Kind::DaemonSet
+        } else {
+            random.one_of(kinds)
+        };
         let is_placed = kind != Kind::DaemonSet && need != Need::HostPathAndScratchVolume;
 
         Self {
@@ -90,6 +97,11 @@ impl Application {
     /// Whether it works only on the nodes on which it has run.
     pub(super) const fn depends_on_node(&self) -> bool {
         matches!(self.need, Need::HostPath | Need::HostPathAndScratchVolume | Need::Device | Need::ImportedImage)
+    }
+
+    /// Whether a replacement of its pod has lost its data. The replicas of a Deployment have none of their own.
+    pub(super) fn has_state_in_pod(&self) -> bool {
+        self.need == Need::EmptyDir && (self.kind != Kind::Deployment || self.replicas == 1)
     }
 
     pub(super) const fn has_claim(&self) -> bool {
@@ -129,6 +141,7 @@ impl Application {
         let host_path = json!({"name": "data", "hostPath": {"path": self.on_node()}});
         match self.need {
             Need::Nothing => {}
+            Need::EmptyDir => mount(spec, &[json!({"name": "data", "emptyDir": {}})]),
             Need::HostPath | Need::Device => mount(spec, &[host_path]),
             Need::HostPathAndScratchVolume => mount(spec, &[host_path, json!({"name": "tmp", "ephemeral": {}})]),
             Need::ImportedImage => {

@@ -35,6 +35,11 @@ pub(super) fn host_data(world: &mut World) {
     spec(world)["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/web"}}]);
 }
 
+pub(super) fn system_data(world: &mut World) {
+    host_data(world);
+    spec(world)["volumes"][0]["hostPath"]["path"] = json!("/var/lib/containers/web");
+}
+
 #[test]
 fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
     fn without_registry(world: &mut World) {
@@ -47,15 +52,15 @@ fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
         world.named(Nodes, "worker3")["status"]["images"] = json!(vec![other; 50]);
     }
     let variants: &[Variant] = &[
-        (|w| full_list(w, 99), Warn),
-        (|w| full_list(w, 100), Warn),
-        (same, Warn),
-        (in_init_container, Warn),
-        (without_registry, Warn),
+        (|w| full_list(w, 99), Block),
+        (|w| full_list(w, 100), Block),
+        (same, Block),
+        (in_init_container, Block),
+        (without_registry, Block),
         (|w| container(w)["imagePullPolicy"] = json!("IfNotPresent"), Pass),
         (|w| list(w, "worker3", "docker.io/library/web:1", 1), Pass),
-        (|w| list(w, "worker3", "other:1", 50), Warn),
-        (|w| list(w, "worker2", "other:1", 50), Warn),
+        (|w| list(w, "worker3", "other:1", 50), Block),
+        (|w| list(w, "worker2", "other:1", 50), Block),
         (|w| list(w, "worker2", "other:1", 5), Pass),
         (cordon_worker3, Pass),
     ];
@@ -78,12 +83,12 @@ fn a_host_path_counts_if_a_pod_that_moves_has_data_in_it() {
         container(world)["volumeMounts"][0]["subPath"] = json!("web");
     }
     let variants: &[Variant] = &[
-        (same, Warn),
-        (in_init_container, Warn),
-        (below_a_system_path, Warn),
-        (|w| claimed(w, false), Warn),
-        (|w| claimed(w, true), Warn),
-        (|w| container(w)["volumeMounts"][0]["readOnly"] = json!(true), Warn),
+        (same, Block),
+        (in_init_container, Block),
+        (below_a_system_path, Block),
+        (|w| claimed(w, false), Block),
+        (|w| claimed(w, true), Block),
+        (|w| container(w)["volumeMounts"][0]["readOnly"] = json!(true), Block),
         (|w| spec(w)["volumes"][0]["hostPath"]["type"] = json!("Socket"), Pass),
         (selects_its_node, Pass),
     ];
@@ -102,8 +107,9 @@ fn the_paths_of_the_system_hold_no_data() {
         "/var/lib/mysql",
         "/var/lib/rancher/k3s/storage/a",
     ];
+    let doubtful = ["/var/lib/containers/storage/volumes/a", "/var/lib/longhorn/media", "/var/lib/kubelet/photos"];
     let system = ["/", "/dev/dri", "/etc/localtime", "/run/dbus", "/srv/a.sock", "/var/lib/k0s/kubelet/plugins"];
-    for (paths, expected) in [(data.as_slice(), Warn), (&system, Pass)] {
+    for (paths, expected) in [(data.as_slice(), Block), (&doubtful, Warn), (&system, Pass)] {
         for path in paths {
             let mut world = world();
             host_data(&mut world);
@@ -123,9 +129,9 @@ fn a_serial_or_usb_device_counts_if_its_pod_can_move() {
         spec(world)["nodeSelector"] = json!({"usb": "zigbee"});
     }
     let variants: &[Variant] = &[
-        (same, Warn),
-        (|w| device(w, "/dev/serial/by-id/usb-stick"), Warn),
-        (|w| device(w, "/dev/bus/usb"), Warn),
+        (same, Block),
+        (|w| device(w, "/dev/serial/by-id/usb-stick"), Block),
+        (|w| device(w, "/dev/bus/usb"), Block),
         (|w| device(w, "/dev/net/tun"), Pass),
         (|w| device(w, "/dev"), Pass),
         (selects_its_node, Pass),

@@ -1,0 +1,155 @@
+//! The volumes that a reboot keeps and that are deleted with their pod. Where the containers mount one tells what it holds.
+
+use std::path::Path;
+
+use crate::facts::{Fields, Malformed};
+
+/// Directories whose content need not last, wherever they are in a path.
+#[rustfmt::skip]
+const SCRATCH_WORDS: [&str; 15] = [
+    "tmp", "temp", "cache", "scratch", "run", "socket", "sockets", "csi", "log", "logs", "shm", "certs", "lock", "transcode",
+    "transcodes",
+];
+
+/// Words in the name of a volume that show state, wherever it is mounted. Kafka's data is in a directory `log`.
+const STATE_WORDS: [&str; 5] = ["data", "datadir", "storage", "db", "database"];
+
+/// An `emptyDir` on the node's disk, or an `ephemeral` volume. One in memory does not survive a reboot either.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnVolume {
+    /// Its name in the pod.
+    pub name: String,
+    /// What it holds.
+    pub content: Content,
+}
+
+/// What a volume holds, from the least to the most valuable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Content {
+    /// Nothing that needs to last.
+    Scratch,
+    /// A home directory. An image with a read-only root needs one, but it can also be a user's workspace.
+    Home,
+    /// The state of an application.
+    State,
+}
+
+impl OwnVolume {
+    /// Reads a pod's `spec`.
+    pub(super) fn list(spec: &Fields<'_>) -> Result<Box<[Self]>, Malformed> {
+        let mut found = Vec::new();
+        for volume in spec.objects("volumes")? {
+            let is_on_disk = match volume.optional_object("emptyDir")? {
+                Some(directory) => directory.optional_str("medium")? != Some("Memory"),
+                None => volume.optional_object("ephemeral")?.is_some(),
+            };
+            if is_on_disk {
+                let name = volume.optional_str("name")?.unwrap_or_default();
+                found.push(Self { name: name.to_owned(), content: Content::of(name, spec)? });
+            }
+        }
+        Ok(found.into())
+    }
+}
+
+impl Content {
+    /// Without a mount path, as in a reduced dump, the name of the volume decides.
+    fn of(volume: &str, spec: &Fields<'_>) -> Result<Self, Malformed> {
+        let (mut paths, mut has_writer) = (Vec::new(), false);
+        for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
+            for mount in container.objects("volumeMounts")? {
+                if mount.optional_str("name")? == Some(volume) {
+                    paths.extend(mount.optional_str("mountPath")?);
+                }
+            }
+        }
+        for container in lasting_containers(spec)? {
+            for mount in container.objects("volumeMounts")? {
+                has_writer |=
+                    mount.optional_str("name")? == Some(volume) && mount.optional_bool("readOnly")? != Some(true);
+            }
+        }
+
+        let is_named = |words: &[&str]| volume.split(['-', '_']).any(|word| words.contains(&word));
+        Ok(if paths.is_empty() {
+            if is_named(&SCRATCH_WORDS) { Self::Scratch } else { Self::State }
+        } else if !has_writer {
+            // An init container fills it, and does so again in the replacement.
+            Self::Scratch
+        } else if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
+            Self::State
+        } else {
+            paths.into_iter().map(Self::at).fold(Self::Scratch, Self::max)
+        })
+    }
+
+    /// A directory below a home directory is the application's own.
+    fn at(path: &str) -> Self {
+        if path.split('/').any(|directory| SCRATCH_WORDS.contains(&directory.trim_start_matches('.'))) {
+            Self::Scratch
+        } else if Path::new(path).parent() == Some(Path::new("/home")) || Path::new(path) == Path::new("/home") {
+            Self::Home
+        } else {
+            Self::State
+        }
+    }
+}
+
+/// The containers that run as long as the pod, including its sidecars.
+fn lasting_containers<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
+    let mut containers = spec.objects("containers")?;
+    for container in spec.objects("initContainers")? {
+        if container.optional_str("restartPolicy")? == Some("Always") {
+            containers.push(container);
+        }
+    }
+    Ok(containers)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::Content::{Home, Scratch, State};
+    use super::*;
+
+    #[test]
+    fn the_mount_path_decides_and_else_the_name() {
+        let rows: [(&str, &[&str], Content); 16] = [
+            ("argocd-application-controller-tmp", &["/tmp"], Scratch),
+            ("argocd-home", &["/home/argocd"], Home),
+            ("socket-dir", &["/var/lib/csi/sockets/pluginproxy/"], Scratch),
+            ("a", &["/var/run/app", "/var/cache/nginx"], Scratch),
+            ("models", &["/root/.cache"], Scratch),
+            ("home-assistant", &["/config"], State),
+            ("data", &["/home/node/.n8n"], State),
+            ("cache", &["/var/lib/grafana"], State),
+            ("data", &["/var/lib/tempo"], State),
+            ("both", &["/tmp", "/data"], State),
+            ("root", &["/"], State),
+            ("data", &["/var/lib/kafka/log"], State),
+            ("storage", &["/tmp/loki"], State),
+            ("tmp-data", &["/tmp"], Scratch),
+            ("nginx-cache", &[], Scratch),
+            ("storage", &[], State),
+        ];
+        for (name, paths, expected) in rows {
+            let mounts: Vec<_> = paths.iter().map(|path| json!({"name": name, "mountPath": path})).collect();
+            let spec = json!({"containers": [{"volumeMounts": mounts}]});
+            let spec = Fields::root("Pod", &spec).expect("an object");
+            assert_eq!(Content::of(name, &spec).ok(), Some(expected), "{name} at {paths:?}");
+        }
+    }
+
+    #[test]
+    fn what_only_an_init_container_writes_is_scratch() {
+        let container = |policy: Option<&str>, is_read_only: bool| json!({"restartPolicy": policy, "volumeMounts": [{"name": "data", "mountPath": "/data", "readOnly": is_read_only}]});
+        let rows = [(None, true, Scratch), (None, false, State), (Some("Always"), true, State)];
+        for (policy, only_reads, expected) in rows {
+            let spec =
+                json!({"initContainers": [container(policy, false)], "containers": [container(None, only_reads)]});
+            let spec = Fields::root("Pod", &spec).expect("an object");
+            assert_eq!(Content::of("data", &spec).ok(), Some(expected), "{policy:?} {only_reads}");
+        }
+    }
+}
