@@ -15,7 +15,10 @@ use crate::trace::Step;
 /// start and `findings` from the latest check.
 fn blocking_finding(maintenance: &Value, field: &str) -> Option<String> {
     let list = maintenance.at(&format!("/status/{field}")).and_then(Value::as_array)?;
-    let blocking = list.iter().find(|finding| object::text(finding, "/status") != "warn")?;
+    // The baseline keeps the status of a finding that a user has overridden. `overrides-limited` judges those.
+    let is_overridden =
+        |finding: &Value| field == "baseline" && views::overrides_gate(maintenance, object::text(finding, "/gate"));
+    let blocking = list.iter().find(|finding| object::text(finding, "/status") != "warn" && !is_overridden(finding))?;
     Some(format!("gate {} was {}", object::text(blocking, "/gate"), object::text(blocking, "/status")))
 }
 
