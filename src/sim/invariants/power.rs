@@ -250,8 +250,17 @@ pub(super) mod tests {
             keep_state(history, 1);
             stop_with_nodes_down(history);
         }),
-        ("one of two remains", true, |history| {
+        ("one of two members remains", false, |history| {
             keep_state(history, 2);
+            stop_with_nodes_down(history);
+        }),
+        ("it is deleted", true, |history| {
+            keep_state(history, 2);
+            history.delete("web-n1");
+        }),
+        ("a pod with only scratch space remains", true, |history| {
+            keep_state(history, 1);
+            history.change_pod("world", "web-n1", |pod| pod["spec"]["volumes"][0]["name"] = json!("tmp"));
             stop_with_nodes_down(history);
         }),
         ("the only one is deleted", true, |history| {

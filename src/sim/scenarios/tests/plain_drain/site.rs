@@ -29,8 +29,9 @@ pub(super) struct Site {
     pub workloads: Vec<Workload>,
 }
 
+/// One digit, so that no name is the start of another.
 pub(super) fn name_of(index: usize) -> String {
-    format!("app{index}")
+    format!("app{index:x}")
 }
 
 impl Site {
