@@ -48,6 +48,24 @@ pub(crate) fn without_cleanup(message: &str) -> &str {
     message.split_once(CLEANUP_SEPARATOR).map_or(message, |(result, _)| result)
 }
 
+/// A text without the termination messages that releases up to 0.7.0 have quoted, as `exit code 1: Error (MESSAGE)`. Such a
+/// message has no line break, but it can have parentheses, so the rest of its line goes too.
+pub(crate) fn without_logs(text: &str) -> String {
+    text.split('\n').map(before_log).collect::<Vec<_>>().join("\n")
+}
+
+fn before_log(line: &str) -> &str {
+    for (start, label) in line.match_indices("exit code ") {
+        let rest = line.split_at(start + label.len()).1;
+        let Some((code, cause)) = rest.split_once(": ") else { continue };
+        let after_reason = cause.trim_start_matches(|letter: char| letter.is_ascii_alphanumeric());
+        if code.parse::<i64>().is_ok() && after_reason.starts_with(" (") {
+            return line.split_at(line.len() - after_reason.len()).0;
+        }
+    }
+    line
+}
+
 /// Whether a run's message names this finding. It stands in for the stored cause of a timeout.
 pub(crate) fn names_finding(message: &str, finding: &FindingStatus) -> bool {
     let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];

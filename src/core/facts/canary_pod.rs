@@ -1,5 +1,6 @@
 //! The pods in the canary's namespace, with their phase and termination message.
 
+use super::pod::Messages;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Diagnosis, Fields, Malformed, Metadata, Pod, PodPhase};
 use crate::api::{Lenient, SourceId, names};
@@ -50,7 +51,8 @@ impl Source for CanaryPod {
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             output: output.unwrap_or_default().to_owned(),
             reasons,
-            diagnosis: Diagnosis::of(&status, false)?,
+            // A pod that pulls has an application's image.
+            diagnosis: Diagnosis::of(&status, Messages::Never)?,
         })
     }
 }

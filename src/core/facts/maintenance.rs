@@ -168,7 +168,7 @@ fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unre
         let workload = workloads.iter().find(|workload| name_of(workload).as_deref() == Some(object));
         Ok(Unrecovered {
             object: object.to_owned(),
-            message: entry.str("message")?.to_owned(),
+            message: stored_text::without_logs(entry.str("message")?),
             needs: entry.optional_str("needs")?.unwrap_or_default().to_owned(),
             is_away_from_data: entry.optional_str("reason")? == Some(Reason::PodAwayFromData.as_str()),
             pod_nodes: workload.map(|workload| workload.string_map("podNodes")).transpose()?.unwrap_or_default(),

@@ -19,6 +19,7 @@ use super::{
 use crate::api::{Lenient, SourceId, names};
 
 pub use constraints::{Constraints, Taints};
+pub(super) use diagnosis::Messages;
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use node_content::NodeContent;
 pub(super) use node_content::{host_path, plugged_device};
@@ -244,7 +245,7 @@ impl Pod {
         self.metadata.created.max(bound)
     }
 
-    /// Describes why the pod is not Ready.
+    /// Describes why the pod is not Ready. It never quotes a container.
     pub fn not_ready_reason(&self) -> String {
         if let Some(message) = self.unschedulable() {
             return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
@@ -252,14 +253,14 @@ impl Pod {
         match self.diagnosis.as_deref() {
             _ if self.is_terminating() => "Terminating".to_owned(),
             Some(Diagnosis { waiting: Some(cause), exit: Some(exit), .. }) if cause.reason == "CrashLoopBackOff" => {
-                format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause)
+                format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause.reason)
             }
             Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }) => cause.to_string(),
             // After a power cut, every container has a last exit, which is not why it fails now.
             Some(Diagnosis { exit: Some(exit), .. }) if exit.has_restarted && self.phase == PodPhase::Running => {
-                format!("{UNREADY}; last exit code {}: {}", exit.code, exit.cause)
+                format!("{UNREADY}; last exit code {}: {}", exit.code, exit.cause.reason)
             }
-            Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause),
+            Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause.reason),
             _ if self.phase == PodPhase::Running => UNREADY.to_owned(),
             _ => format!("phase {}", self.phase),
         }
@@ -384,14 +385,10 @@ impl Source for Pod {
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             node_content: NodeContent::of(&spec)?,
-            diagnosis: Diagnosis::of(&status, is_preflight(&own))?,
+            diagnosis: Diagnosis::of(&status, Messages::of(&own))?,
             metadata: own,
         })
     }
-}
-
-fn is_preflight(metadata: &Metadata) -> bool {
-    metadata.labels.get("maint.dev/action").is_some_and(|action| action == "preflight")
 }
 
 /// A ReplicaSet removes its reference from a released pod. The pod's `generateName` still names it.

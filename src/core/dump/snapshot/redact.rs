@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::api::names;
+use crate::api::{names, stored_text};
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, Manager, Metadata,
-    NetworkIdentity, Node, Pod, Source, SourceSpec, Violations, cnpg, fields_read,
+    CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceSummary, Manager,
+    Metadata, NetworkIdentity, Node, Pod, Source, SourceSpec, Violations, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -60,6 +60,13 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
             }
         }
     }
+    // No decision reads these, and they repeat whatever a finding has said.
+    if spec.is_same_kind(&MaintenanceSummary::SPEC) {
+        for condition in entries(saved.pointer_mut("/status/conditions")) {
+            remove(Some(condition), "message");
+        }
+    }
+    quoted_logs(&mut saved);
     // The other subjects of a binding are the names of users.
     if let Some(subjects) = saved.get_mut("subjects").and_then(Value::as_array_mut) {
         subjects.retain(|subject| {
@@ -127,6 +134,24 @@ pub(super) fn urls(value: &mut Value) {
         Value::String(text) if text.contains("://") => *text = redact_urls(text),
         Value::Array(list) => list.iter_mut().for_each(urls),
         Value::Object(map) => map.values_mut().for_each(urls),
+        _ => {}
+    }
+}
+
+/// Removes the logs that an earlier release has quoted in its records, also in the documents that a ConfigMap holds.
+fn quoted_logs(value: &mut Value) {
+    match value {
+        Value::String(text) if stored_text::without_logs(text) != *text => {
+            *text = match serde_json::from_str::<Value>(text) {
+                Ok(mut document) => {
+                    quoted_logs(&mut document);
+                    document.to_string()
+                }
+                Err(_) => stored_text::without_logs(text),
+            };
+        }
+        Value::Array(list) => list.iter_mut().for_each(quoted_logs),
+        Value::Object(map) => map.values_mut().for_each(quoted_logs),
         _ => {}
     }
 }

@@ -74,6 +74,35 @@ fn no_secret_is_saved() {
 }
 
 #[test]
+fn a_log_that_an_earlier_release_has_quoted_is_not_saved() {
+    let cause = "pod api-1: CrashLoopBackOff, exit code 1: Error";
+    let text = format!("{cause} (connect() failed (\"password={SECRET}\"))\nlast exit code -1:  ({SECRET})");
+    let finding = json!({"gate": "pods", "status": "block", "reason": "WorkloadNotRecovered", "message": text,
+        "evidence": [{"object": "Pod shop/api-1", "value": text}]});
+    let status = json!({"phase": "Pending", "message": text, "findings": [finding], "check": {"findings": [finding]},
+        "conditions": [{"type": "Drained", "status": "False", "message": SECRET}], "warnings": [text],
+        "timeline": [{"phase": "Held", "message": text}], "outbox": [{"text": text}],
+        "unrecovered": [{"object": "Deployment shop/api", "message": text, "needs": text}]});
+    let record = |kind: &str| {
+        json!({"kind": kind, "metadata": {"name": "a", "creationTimestamp": "2026-01-01T00:00:00Z"},
+            "spec": {"nodeName": "n1", "kind": "PostCheck"}, "status": status})
+    };
+    let data = json!({"document": json!([{"message": text, "node": "n1"}]).to_string(), "text": text});
+    let items = saved(&[
+        record("Maintenance"),
+        record("MaintenanceReport"),
+        json!({"kind": "ConfigMap", "metadata": metadata("maint-state"), "data": data}),
+    ]);
+
+    assert_eq!(items.len(), 3);
+    for item in items.iter().map(Value::to_string) {
+        assert!(item.contains(cause) && !item.contains(SECRET), "{item}");
+    }
+    let document: Value = serde_json::from_str(items[0]["data"]["document"].as_str().expect("a text")).expect("JSON");
+    assert_eq!(document[0]["node"], "n1");
+}
+
+#[test]
 fn a_malformed_object_keeps_its_error() {
     for (spec, status) in [(json!(null), json!({})), (json!({"priority": "high"}), json!({})), (json!({}), json!([1]))]
     {

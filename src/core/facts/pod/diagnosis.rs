@@ -1,13 +1,45 @@
 //! What the kubelet reports about a pod that does not run, or that has failed before.
+//!
+//! What a container has written can hold secrets, and maint's messages reach people who may not read that pod. It is therefore
+//! read only from maint's own pods.
 
 use std::fmt;
 
 use jiff::Timestamp;
 
-use crate::facts::{Fields, Malformed};
+use crate::api::names;
+use crate::facts::{Fields, Malformed, Metadata};
 
 /// Waiting reasons of a container that is starting normally.
 const STARTING: &[&str] = &["", "ContainerCreating", "PodInitializing"];
+/// The waiting reason whose message quotes the command of a hook and its output.
+const FAILED_HOOK: &str = "PostStartHookError";
+
+/// Which termination messages of a pod are read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::facts) enum Messages {
+    Never,
+    OfFailures,
+    All,
+}
+
+impl Messages {
+    /// Anyone can set these labels, so only code that has found a pod in maint's namespaces may show its messages.
+    pub(in crate::facts) fn of(pod: &Metadata) -> Self {
+        let label = |key| pod.labels.get(key).map(String::as_str);
+        let (name_label, service) = names::LABEL_OWN_PODS;
+        // A hook runs the user's program.
+        let is_step = label("app.kubernetes.io/managed-by") == Some("maint") && label("maint.dev/hook").is_none();
+
+        if label("maint.dev/action") == Some("preflight") {
+            Self::All
+        } else if is_step || label(name_label) == Some(service) {
+            Self::OfFailures
+        } else {
+            Self::Never
+        }
+    }
+}
 
 /// The causes in a pod's status.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -38,7 +70,7 @@ pub struct Cause {
 pub struct Exit {
     /// `exitCode`
     pub code: i64,
-    /// The reason and the termination message.
+    /// The reason, and for a pod of maint the termination message.
     pub cause: Cause,
     /// `finishedAt`
     pub at: Option<Timestamp>,
@@ -57,22 +89,24 @@ impl Exit {
 
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
-    pub(in crate::facts) fn of(status: &Fields<'_>, is_preflight: bool) -> Result<Option<Box<Self>>, Malformed> {
+    pub(in crate::facts) fn of(status: &Fields<'_>, messages: Messages) -> Result<Option<Box<Self>>, Malformed> {
         let mut found =
             Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
         for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
             let current = container.object_or_empty("state")?;
-            found.add(&current, false, is_preflight)?;
+            found.add(&current, false, messages)?;
             if let Some(last) = container.optional_object("lastState")? {
-                found.add(&last, current.optional_object("running")?.is_some(), is_preflight)?;
+                found.add(&last, current.optional_object("running")?.is_some(), messages)?;
             }
         }
         Ok((found != Self::default()).then(|| Box::new(found)))
     }
 
-    fn add(&mut self, state: &Fields<'_>, has_restarted: bool, is_preflight: bool) -> Result<(), Malformed> {
+    fn add(&mut self, state: &Fields<'_>, has_restarted: bool, messages: Messages) -> Result<(), Malformed> {
         if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
-            self.waiting = Some(Cause::of(&waiting)?).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
+            let is_of_hook = waiting.optional_str("reason")? == Some(FAILED_HOOK);
+            let cause = if is_of_hook { Cause::without_message(&waiting)? } else { Cause::of(&waiting)? };
+            self.waiting = Some(cause).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
         }
         if let Some(terminated) = state.optional_object("terminated")? {
             let (code, at) =
@@ -80,9 +114,13 @@ impl Diagnosis {
             self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
                 let started = terminated.optional_time("startedAt")?;
-                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at, started, has_restarted });
+                let cause = match messages {
+                    Messages::Never => Cause::without_message(&terminated)?,
+                    Messages::OfFailures | Messages::All => Cause::of(&terminated)?,
+                };
+                self.exit = Some(Exit { code, cause, at, started, has_restarted });
             }
-            if code == 0 && is_preflight {
+            if code == 0 && messages == Messages::All {
                 self.output = Cause::of(&terminated)?.message;
             }
         }
@@ -109,6 +147,10 @@ impl Cause {
         let text = |key| Ok(fields.optional_str(key)?.unwrap_or_default().to_owned());
         Ok(Self { reason: text("reason")?, message: text("message")? })
     }
+
+    fn without_message(fields: &Fields<'_>) -> Result<Self, Malformed> {
+        Ok(Self { reason: fields.optional_str("reason")?.unwrap_or_default().to_owned(), message: String::new() })
+    }
 }
 
 impl fmt::Display for Cause {
@@ -125,6 +167,35 @@ mod tests {
     use serde_json::json;
 
     use crate::facts::{Item, Pod, Source as _};
+
+    #[test]
+    fn what_a_container_has_written_is_read_only_from_a_pod_of_maint_and_is_in_no_reason() {
+        let ended = json!({"terminated": {"exitCode": 1, "reason": "Error", "message": "password=hunter2"}});
+        let states = [
+            ended.clone(),
+            json!({"running": {}}),
+            json!({"waiting": {"reason": "CrashLoopBackOff"}}),
+            json!({"waiting": {"reason": "PostStartHookError", "message": "login hunter2: denied"}}),
+        ];
+        let owners = [
+            (json!({"app": "api"}), false),
+            (json!({"app.kubernetes.io/managed-by": "maint", "maint.dev/hook": "flush"}), false),
+            (json!({"app.kubernetes.io/managed-by": "maint"}), true),
+            (json!({"app.kubernetes.io/name": "maint"}), true),
+        ];
+        for (labels, is_read) in &owners {
+            for list in ["containerStatuses", "initContainerStatuses"] {
+                for state in &states {
+                    let status =
+                        json!({"phase": "Running", list: [{"restartCount": 1, "state": state, "lastState": ended}]});
+                    let document = json!({"metadata": {"name": "a", "labels": labels}, "spec": {}, "status": status});
+                    let Item::Valid(pod) = Pod::item(&document) else { panic!("a valid pod") };
+                    assert_eq!(format!("{pod:?}").contains("hunter2"), *is_read, "{document}");
+                    assert!(!pod.not_ready_reason().contains("hunter2"), "{document}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn the_last_exit_is_not_the_cause_for_a_container_that_runs_again() {
