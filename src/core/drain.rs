@@ -61,7 +61,7 @@ pub use acceptance::{AcceptingRule, accepting_rules};
 pub(crate) use budgets::check_eviction;
 pub(crate) use budgets::csi::volumes_that_decide_sidecar_budgets;
 pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
-pub use capacity::{FreeCapacity, MEMORY_READS, is_small_cluster, memory_in_use};
+pub use capacity::{FreeCapacity, MEMORY_READS, checks_capacity, is_small_cluster, memory_in_use};
 pub use classify::{Disposition, StayReason, UnevictableReason, allow_eviction};
 pub use database::{DATABASE_READS, DatabaseWait, commits_wait_until, has_successor};
 pub use dead_end::{DeadEnd, PERMANENTLY_STUCK_SECONDS};

@@ -105,6 +105,19 @@ pub struct CheckEntry {
     pub parts: Vec<FindingPart>,
 }
 
+impl CheckEntry {
+    /// Whether the check could not be made, so that it has neither passed nor failed.
+    pub fn is_skipped(&self) -> bool {
+        self.reason == Reason::NotAsked && self.status < Status::Unknown
+    }
+}
+
+/// `; not checked: pods, hosts`, or nothing if no check was skipped.
+pub fn not_checked(lines: &[CheckEntry]) -> String {
+    let skipped: Vec<&str> = lines.iter().filter(|line| line.is_skipped()).map(|line| line.id.as_str()).collect();
+    if skipped.is_empty() { String::new() } else { format!("; not checked: {}", skipped.join(", ")) }
+}
+
 /// The result of a post-check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostCheck {
@@ -166,11 +179,19 @@ struct ExtraCheck {
 struct PassResult {
     pass: String,
     evidence: Vec<Evidence>,
+    /// The message says why the check was not made.
+    is_skipped: bool,
+}
+
+impl PassResult {
+    fn skipped(why: impl Into<String>) -> Self {
+        Self { is_skipped: true, ..why.into().into() }
+    }
 }
 
 impl From<String> for PassResult {
     fn from(pass: String) -> Self {
-        Self { pass, evidence: Vec::new() }
+        Self { pass, evidence: Vec::new(), is_skipped: false }
     }
 }
 
@@ -418,8 +439,9 @@ fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<
 fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> CheckEntry {
     // The draft needs a gate ID, but the result does not use it.
     let mut draft = Draft::new(GateId::NodesReady, input);
-    let PassResult { pass, evidence } = (check.evaluate)(&mut draft, request, input);
-    let mut found = line(check.id, draft.finish(pass));
+    let PassResult { pass, evidence, is_skipped } = (check.evaluate)(&mut draft, request, input);
+    let finding = if is_skipped { draft.not_applicable(Reason::NotAsked, pass) } else { draft.finish(pass) };
+    let mut found = line(check.id, finding);
     if found.status == Status::Pass {
         found.evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         found.evidence = evidence.into_iter().take(Finding::MAX_EVIDENCE).collect();

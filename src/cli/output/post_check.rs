@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use maint_core::api::{Moment, Status, Verdict};
 use maint_core::command;
-use maint_core::post_check::{CheckEntry, PostCheck, ids};
+use maint_core::post_check::{CheckEntry, PostCheck, ids, not_checked};
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 
@@ -104,7 +104,9 @@ impl PostCheckReport {
                 (Status::Warn, "CLEAR", summary)
             }
             Verdict::Clear => {
-                let passed = maint_core::text::count(tally.count(Status::Pass) + tally.count(Status::Warn), "check");
+                let has_passed =
+                    |line: &&CheckEntry| matches!(line.status, Status::Pass | Status::Warn) && !line.is_skipped();
+                let passed = maint_core::text::count(self.lines.iter().filter(has_passed).count(), "check");
                 let stable = match self.waited.clear_seconds {
                     Some(seconds) if seconds > 0 => format!(", stable for {}", maint_core::text::duration(seconds)),
                     _ => String::new(),
@@ -113,7 +115,8 @@ impl PostCheckReport {
             }
         };
         let unclean_stop = self.unclean_stop.as_ref().map_or_else(String::new, |warning| format!("; {warning}"));
-        (status, label, summary + &tally.warnings() + &unclean_stop)
+        let skipped = if self.verdict == Verdict::Clear { not_checked(&self.lines) } else { String::new() };
+        (status, label, summary + &tally.warnings() + &unclean_stop + &skipped)
     }
 
     fn context(&self) -> String {
@@ -150,7 +153,8 @@ pub(super) fn push_lines(text: &mut String, lines: &[CheckEntry], style: Style, 
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let fold = crate::cli::terminal::folds();
-    let (folded, listed): (Vec<_>, Vec<_>) = lines.iter().partition(|line| fold && is_passing(line.status));
+    let (folded, listed): (Vec<_>, Vec<_>) =
+        lines.iter().partition(|line| fold && is_passing(line.status) && !line.is_skipped());
     for line in listed {
         let reason = if is_passing(line.status) { String::new() } else { format!("{}: ", line.reason) };
         let message = sanitize(&format!("{reason}{}{}", line.message, timing(line, now)));

@@ -14,6 +14,10 @@ pub struct Workloads {
     pub identity_providers: Vec<PodSelection>,
     /// Maximum cluster size for the capacity check, which lists all pods.
     pub capacity_max_nodes: usize,
+    /// The size up to which all pods are listed even without that check, because other checks need them. It is not a key of
+    /// the configuration.
+    #[serde(skip)]
+    pub small_cluster_nodes: usize,
 }
 
 impl Default for Workloads {
@@ -25,7 +29,14 @@ impl Default for Workloads {
             "app.kubernetes.io/name=keycloak",
         ];
         let identity_providers = known.iter().filter_map(|labels| labels.parse().ok()).collect();
-        Self { jobs: Vec::new(), identity_providers, capacity_max_nodes: 50 }
+        Self { jobs: Vec::new(), identity_providers, capacity_max_nodes: 50, small_cluster_nodes: 50 }
+    }
+}
+
+impl Workloads {
+    /// Treats a cluster with more nodes than this as large, so that a test needs only a few.
+    pub const fn set_large_above(&mut self, nodes: usize) {
+        (self.capacity_max_nodes, self.small_cluster_nodes) = (nodes, nodes);
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::capacity::is_small_cluster;
+use super::capacity::checks_capacity;
 use super::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
 use super::eviction::EvictionQueue;
 use super::obstacle::Obstacle;
@@ -120,7 +120,7 @@ impl<'a> DrainView<'a> {
             databases: DatabaseBaseline::predicted(facts),
             facts,
             settings: input.settings,
-            checks_capacity: is_small_cluster(facts, input.settings),
+            checks_capacity: checks_capacity(facts, input.settings),
             workloads,
             unscheduled,
         };

@@ -12,8 +12,14 @@ use crate::facts::{Constraints, Facts, Node, Pod, Resources, Room, Taints};
 /// and a failing metrics server cannot delay a run.
 pub const MEMORY_READS: [SourceId; 2] = [SourceId::NodeMetrics, SourceId::PodMetrics];
 
-/// Whether the cluster is small enough to list all of its pods.
+/// Whether the cluster is small enough to list all of its pods. The configuration can only raise that limit.
 pub fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
+    checks_capacity(facts, settings)
+        || facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.small_cluster_nodes)
+}
+
+/// Whether the room on other nodes is estimated.
+pub fn checks_capacity(facts: &Facts, settings: &Settings) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 

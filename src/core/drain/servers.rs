@@ -118,7 +118,7 @@ pub fn remote_clients<'v, 'a>(
 /// Returns the pods, on any node, that mount a volume from the node itself: its server has the node's address, and no
 /// pod listens there. Only a small cluster checks that.
 pub fn clients_of_node<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
-    if !view.checks_capacity {
+    if !super::is_small_cluster(view.facts, view.settings) {
         return Vec::new();
     }
 

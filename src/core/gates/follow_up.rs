@@ -170,7 +170,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             everything()
         }
         SourceId::NodeMetrics | SourceId::PodMetrics
-            if is_small_cluster(facts, settings) && pods().any(Pod::would_move) =>
+            if crate::drain::checks_capacity(facts, settings) && pods().any(Pod::would_move) =>
         {
             everything()
         }

@@ -22,7 +22,8 @@ use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
 use crate::notification::{self, Calls, Notification, OtherProblem, ProblemKey};
 use crate::post_check::{
-    CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, pods_away_from_data,
+    CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, not_checked,
+    pods_away_from_data,
 };
 use crate::text::{list, plural};
 use crate::working::Fault;
@@ -148,16 +149,18 @@ fn evaluate(
     }
     let (since, settle) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
     let (matrix, except) = (input.facts.matrix.known(), exceptions(accepted, &found));
+    let skipped = not_checked(&found.lines);
+    let all = if skipped.is_empty() { "all checks" } else { "the checks that ran" };
     if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.reuses_results_from(since)) {
         let period = crate::text::duration(settle);
         update.status.message =
-            format!("post-check ({}): all checks passed and must keep passing for {period}{except}", check.cause);
+            format!("post-check ({}): {all} passed and must keep passing for {period}{except}{skipped}", check.cause);
         return Some(since);
     }
     let paths = matrix.map(|matrix| format!("{WORKING_PATHS}: {}", matrix.summary()));
     update.status.verdict = Verdict::Clear.to_string();
     let period = crate::text::duration(settle);
-    update.status.message = format!("post-check ({}): all checks passed for {period}{except}", check.cause);
+    update.status.message = format!("post-check ({}): {all} passed for {period}{except}{skipped}", check.cause);
     update.status.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.status.outbox.is_empty() {
@@ -175,7 +178,7 @@ fn evaluate(
         let passed = passed
             .lines(has_recovered.then(|| "resolved: what the post-check had reported".to_owned()))
             .line(format!("trigger: {}", check.cause))
-            .line(format!("all checks passed for {period}{except}"))
+            .line(format!("{all} passed for {period}{except}{skipped}"))
             .lines(paths)
             .lines(found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned))
             .lines(found.possible_losses().map(|line| format!("warning: {}", line.message)));

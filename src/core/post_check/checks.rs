@@ -206,5 +206,5 @@ pub(super) fn boots<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
             crate::text::list(names, SHOWN)
         ),
     };
-    PassResult { pass, evidence: boot_evidence }
+    PassResult { evidence: boot_evidence, ..pass.into() }
 }

@@ -18,11 +18,11 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
         return "no host is on an unverified boot".to_owned().into();
     }
     if let Some(why) = why_disabled(input.settings) {
-        return format!("hosts not examined ({why})").into();
+        return PassResult::skipped(format!("hosts not examined ({why})"));
     }
 
     if GATE.policy(input.settings) == Policy::Require {
-        return compare_all(draft, &nodes, request, input).into();
+        return compare_all(draft, &nodes, request, input);
     }
     let mut required = Draft::new(GateId::Host, input);
     let summary = compare_all(&mut required, &nodes, request, input);
@@ -30,11 +30,16 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     if let Some(evidence) = finding.evidence.first().cloned() {
         draft.warn(finding.reason, finding.message, evidence);
     }
-    summary.into()
+    summary
 }
 
 /// Returns which hosts were examined, and why the others were not.
-fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], request: &PostCheckInput<'_>, input: &GateInput<'_>) -> String {
+fn compare_all(
+    draft: &mut Draft<'_>,
+    nodes: &[&Node],
+    request: &PostCheckInput<'_>,
+    input: &GateInput<'_>,
+) -> PassResult {
     let records = input.facts.host_records(input.settings);
     let (mut examined, mut others) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
     for node in nodes {
@@ -61,9 +66,11 @@ fn compare_all(draft: &mut Draft<'_>, nodes: &[&Node], request: &PostCheckInput<
         }
     }
 
+    let is_skipped = examined.is_empty();
     let examined = (!examined.is_empty()).then(|| format!("hosts with their mounts again: {}", list(examined, SHOWN)));
     let others = others.into_iter().map(|(why, names)| format!("hosts not examined ({why}): {}", list(names, SHOWN)));
-    examined.into_iter().chain(others).collect::<Vec<_>>().join("; ")
+    let summary = examined.into_iter().chain(others).collect::<Vec<_>>().join("; ");
+    PassResult { is_skipped, ..summary.into() }
 }
 
 fn report_missing(draft: &mut Draft<'_>, node: &str, record: &HostRecord) {

@@ -25,8 +25,8 @@ pub(super) fn load_balancers<'a>(
         draft.warn(Reason::LoadBalancerWithoutAddress, message, evidence);
     }
 
-    let is_checked = services.is_complete() && is_small_cluster(input.facts, input.settings);
-    if is_checked { "no Service lacks the address of its load balancer" } else { "not all Services were read" }
-        .to_owned()
-        .into()
+    if !services.is_complete() || !is_small_cluster(input.facts, input.settings) {
+        return PassResult::skipped("not all Services were read");
+    }
+    "no Service lacks the address of its load balancer".to_owned().into()
 }

@@ -45,7 +45,9 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
         return String::new().into();
     }
     if !is_small_cluster(input.facts, input.settings) {
-        return "pods were not checked, because the cluster has more nodes than capacity_max_nodes".to_owned().into();
+        return PassResult::skipped(
+            "pods were not checked, because the cluster has more nodes than capacity_max_nodes",
+        );
     }
     require_readable(draft, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
     let read = if request.is_dump { read_dump(draft, input) } else { recovery::read(draft, input) };

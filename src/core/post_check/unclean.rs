@@ -118,7 +118,7 @@ pub(super) fn unclean_stop<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, in
         return String::new().into();
     }
     if !is_small_cluster(input.facts, input.settings) {
-        return "not checked, because the cluster has more nodes than capacity_max_nodes".to_owned().into();
+        return PassResult::skipped("not checked, because the cluster has more nodes than capacity_max_nodes");
     }
 
     let Damage { volumes, databases } = Damage::of(input);

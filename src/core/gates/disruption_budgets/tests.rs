@@ -386,7 +386,7 @@ fn lists_the_other_replicas_of_a_pod_without_a_budget() {
     let mut world = world();
     world.of(PodDisruptionBudgets).clear();
     let mut case = world.case();
-    case.settings.workloads.capacity_max_nodes = 0;
+    case.settings.workloads.set_large_above(0);
     let found = crate::gates::follow_up::selections(OtherPods, &case.facts, &case.settings);
     assert_eq!(found, [("shop".to_owned(), String::new())]);
 }
@@ -401,7 +401,7 @@ fn a_large_cluster_lists_other_replicas_only_if_one_is_not_ready() {
         *world.of(ReplicaSets) = vec![json!({"metadata": {"name": "web-1", "namespace": "shop", "uid": "uid-web-1"},
             "spec": {"replicas": 2}, "status": {"readyReplicas": ready}})];
         let mut case = world.case();
-        case.settings.workloads.capacity_max_nodes = max_nodes;
+        case.settings.workloads.set_large_above(max_nodes);
         let found = crate::gates::follow_up::selections(OtherPods, &case.facts, &case.settings);
         assert_eq!(!found.is_empty(), is_listed, "{max_nodes} nodes, {ready} Ready");
     }

@@ -7,7 +7,7 @@ use super::impact::read_or_warn;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{DrainView, FreeCapacity, memory_in_use};
 use crate::facts::Pod;
-use crate::gates::support::other_pods::{is_small_cluster, needs_capacity};
+use crate::gates::support::other_pods::needs_capacity;
 use crate::gates::{Draft, GateInput};
 
 /// Returns `None` if capacity cannot be computed.
@@ -69,7 +69,7 @@ fn check_memory(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'
 }
 
 fn free_capacity<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<FreeCapacity<'a>> {
-    if !is_small_cluster(input.facts, input.settings) {
+    if !crate::drain::checks_capacity(input.facts, input.settings) {
         return None;
     }
     let free = FreeCapacity::of(read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)?, input.target)?;

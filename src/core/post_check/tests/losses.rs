@@ -170,8 +170,21 @@ fn pods_that_were_not_read_are_never_called_healthy() {
     assert_eq!(line(&check(&case, &[], false), "pods").status, Status::Unknown);
     let dump = check(&case, &[], true);
     assert!(dump.possible_losses().any(|line| line.message.starts_with("pods were not checked")), "{dump:?}");
-    case.settings.workloads.capacity_max_nodes = 2;
-    assert!(line(&check(&case, &[], false), "pods").message.starts_with("pods were not checked"));
+    case.settings.workloads.set_large_above(2);
+    let large = check(&case, &[], false);
+    assert!(line(&large, "pods").message.starts_with("pods were not checked"));
+    for id in ["pods", "unclean-stop", "load-balancers"] {
+        assert_eq!(line(&large, id).status, Status::NotApplicable, "{id}");
+        assert!(crate::post_check::not_checked(&large.lines).contains(id), "{id}");
+    }
+    assert!(line(&dump, "pods").is_skipped());
+}
+
+#[test]
+fn a_broken_workload_blocks_although_the_capacity_check_is_off() {
+    let mut case = with_pods(Some("ReplicaSet"), &[failing(WEEK, BOOT, 8)]).case();
+    case.settings.workloads.capacity_max_nodes = 0;
+    assert_eq!(line(&check(&case, &[], false), "pods").status, Block);
 }
 
 #[test]

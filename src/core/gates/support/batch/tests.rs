@@ -68,7 +68,7 @@ fn targets() -> Vec<String> {
 /// The cluster counts as large, because only then are there shortcuts.
 fn assert_same_findings(row: &str, mut case: Case) -> Vec<Vec<Finding>> {
     let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case;
-    settings.workloads.capacity_max_nodes = 0;
+    settings.workloads.set_large_above(0);
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
     let results = batch.findings(facts, &targets());
     for (target, together) in targets().iter().zip(&results) {
@@ -244,7 +244,7 @@ fn a_node_sees_only_the_jobs_and_services_of_its_pods() {
         world.of(VolumeServices).push(json!({"metadata": metadata, "spec": {"selector": {"app": app}}}));
     }
     let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case(&mut world, PathVerdict::Reachable);
-    settings.workloads.capacity_max_nodes = 0;
+    settings.workloads.set_large_above(0);
     let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
     let count = |facts: &Facts| (facts.jobs.valid().count(), facts.volume_services.valid().count());
     assert_eq!(batch.map(facts, &targets(), |facts, _, _| count(facts))[NODES.len()], (1, 1));

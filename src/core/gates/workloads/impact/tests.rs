@@ -141,7 +141,7 @@ fn an_identity_provider_without_a_replica_elsewhere() {
     warns(&with(&spread, OtherPods, "/metadata/namespace", json!("staging")), "", reason, &[]);
     assert_depends_on(&world, OtherPods, "", "");
     let mut large = world.case();
-    large.settings.workloads.capacity_max_nodes = 0;
+    large.settings.workloads.set_large_above(0);
     let own = ("shop".to_owned(), "app.kubernetes.io/name=dex".to_owned());
     assert!(selections(OtherPods, &large.facts, &large.settings).contains(&own));
 }

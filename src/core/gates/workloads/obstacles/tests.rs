@@ -320,7 +320,7 @@ fn small_cluster_lists_the_other_users_of_a_claim() {
             world.of(TargetPods)[0]["spec"]["volumes"] = json!([]);
         }
         let mut case = world.case();
-        case.settings.workloads.capacity_max_nodes = max_nodes;
+        case.settings.workloads.set_large_above(max_nodes);
         let is_listed = selections(OtherPods, &case.facts, &case.settings).contains(&(String::new(), String::new()));
         assert_eq!(is_listed, expected, "{has_claim} {max_nodes}");
     }

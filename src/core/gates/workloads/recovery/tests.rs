@@ -290,7 +290,7 @@ fn unsettled_run_blocks_regardless_of_the_limit() {
 #[test]
 fn a_large_cluster_is_listed_only_in_the_affected_namespaces() {
     let mut case = with_unsettled_run();
-    case.settings.workloads.capacity_max_nodes = 2;
+    case.settings.workloads.set_large_above(2);
     let selections = crate::gates::follow_up::selections(WorkloadPods, &case.facts, &case.settings);
     assert_eq!(selections, ["media", "shop"].map(|namespace| (namespace.to_owned(), String::new())));
 }

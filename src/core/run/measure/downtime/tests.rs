@@ -416,7 +416,7 @@ fn a_run_without_stored_figures_is_not_measured() {
 #[test]
 fn a_list_without_the_namespace_shows_nothing() {
     let mut settings = Settings::default();
-    settings.workloads.capacity_max_nodes = 0;
+    settings.workloads.set_large_above(0);
     let mut measurement = Measurement::new(&["web"], &Facts::default());
     let Measurement { maintenance, tracker, evictions, .. } = &mut measurement;
     tracker.observe((maintenance, 0), &facts(9, &[]), &settings, evictions, at(9));

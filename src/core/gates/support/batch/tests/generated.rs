@@ -180,7 +180,7 @@ proptest! {
             (case.facts.daemon_sets, case.facts.kured_pods) = (valid(&[]), valid(&[]));
         }
         if is_large {
-            case.settings.workloads.capacity_max_nodes = 0;
+            case.settings.workloads.set_large_above(0);
         }
         assert_agreement(&mut case);
     }
@@ -191,7 +191,7 @@ fn a_single_attacher_blocks_its_node_and_gets_a_second_replica() {
     let apps = ["w1", "w1", "w2"].map(|node| App { node, data: Data::Longhorn(vec!["w1", "w2"]), is_pinned: false });
     for limit in [0, 50] {
         let mut case = cluster(&apps, &["w1"], POLICIES[0]);
-        case.settings.workloads.capacity_max_nodes = limit;
+        case.settings.workloads.set_large_above(limit);
         assert_agreement(&mut case);
 
         let review = review(&mut case.facts, &case.settings, case.now);
