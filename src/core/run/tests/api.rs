@@ -220,7 +220,8 @@ impl Scene {
         let boot = self.find(node).map(|node| node["status"]["nodeInfo"]["bootID"].clone());
         self.pods_created.push(boot_id.to_owned());
         self.world.of(SourceId::ActionPods).push(json!({
-            "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now},
+            "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now,
+                "labels": {"app.kubernetes.io/managed-by": "maint"}},
             "spec": {"nodeName": node}, "status": {"phase": "Running"},
         }));
         if boot == Some(json!(boot_id)) {
