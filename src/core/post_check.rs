@@ -232,7 +232,11 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         reads: &[SourceId::Nodes, SourceId::LoadBalancers],
         evaluate: load_balancers::load_balancers,
     },
-    ExtraCheck { id: HOSTS, reads: &[SourceId::Nodes, SourceId::ConfigMaps], evaluate: hosts::hosts },
+    ExtraCheck {
+        id: HOSTS,
+        reads: &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::WorkloadPods],
+        evaluate: hosts::hosts,
+    },
     ExtraCheck { id: "runs", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: runs::runs },
     ExtraCheck {
         id: "cordons",

@@ -112,7 +112,7 @@ pub fn creation(
             let request = sentinel_pod::SentinelRequest { name, node, path, mark, wanted_on: wanted_on.as_deref() };
             sentinel_pod::manifest(settings, &request)
         }
-        Effect::CreatePreflightPod { name, node, of } => preflight_pod::manifest(settings, of, name, node),
+        Effect::CreatePreflightPod { name, node, of } => preflight_pod::of_run(settings, maintenance, of, name, node),
         Effect::CreateCanaryPod { name, node, mark } => canary_pod::manifest(settings, name, node, mark),
         Effect::CreateHookJob(attempt) => {
             let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));

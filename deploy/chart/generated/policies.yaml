@@ -276,7 +276,7 @@ spec:
     - name: ownEnv
       expression: >-
         {'MAINT_ON_NODE': '^true$', 'EXPECTED_BOOT_ID': '^[-\\w]*$', 'MARK': '^(maint [-0-9a-f]+)?$',
-        'FILE': '^/sentinel/[^/$]+$'}
+        'FILE': '^/sentinel/[^/$]+$', 'MAINT_DIRECTORIES': '^/[^$]*$'}
     - name: refusedEnv
       expression: >-
         variables.env.filter(variable, variable.name in variables.ownEnv

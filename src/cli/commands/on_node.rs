@@ -14,7 +14,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
-use maint_core::api::names::ENV_ON_NODE;
+use maint_core::api::names::{ENV_DIRECTORIES, ENV_ON_NODE};
 use maint_core::api::v1alpha1::HostReport;
 use maint_core::const_code;
 use nix::unistd::{AccessFlags, access};
@@ -74,7 +74,10 @@ impl OnNode {
             boot_id: Path::new(BOOT_ID),
             result: Path::new(TERMINATION_LOG),
             enter: &enter_node,
-            examine: &|search_path| host::examine(|program| is_installed(program, search_path)),
+            examine: &|search_path| {
+                let directories = std::env::var(ENV_DIRECTORIES).unwrap_or_default();
+                host::examine(|program| is_installed(program, search_path), &directories)
+            },
             exec: &|program, arguments| Command::new(program).args(arguments).exec(),
         })?;
         terminal::stdout(&format!("{result}\n"))?;

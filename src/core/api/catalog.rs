@@ -505,7 +505,7 @@ macro_rules! reason_table {
             concat!("the run's cause to be fixed, then ", const_code!("maint resume"));
         /// `maint shutdown` keeps the applications from starting.
         ClusterShutDown: Cluster, Perhaps, Protected, [], concat!("the nodes to boot, or ", const_code!("maint start"));
-        /// A pod has started on a node that lacks the data in its host path.
+        /// A pod has started without the data that it had on its node.
         PodAwayFromData: Cluster, No, Protected, [], "the pod to return to the node that has its data";
         /// A Service of type LoadBalancer has no address.
         LoadBalancerWithoutAddress: Cluster, Perhaps, Protected, [], "the load balancer to assign an address";

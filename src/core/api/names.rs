@@ -126,6 +126,8 @@ pub const CANARY: &str = "maint-canary";
 pub const HOOKS: &str = "maint-hooks";
 /// The environment variable, set to "true", without which `maint on-node` does nothing.
 pub const ENV_ON_NODE: &str = "MAINT_ON_NODE";
+/// The environment variable with the directories that the examination of a host reads, one on each line.
+pub const ENV_DIRECTORIES: &str = "MAINT_DIRECTORIES";
 /// The leader's Lease in maint's namespace.
 pub const LEASE: &str = "maint";
 /// The service's account, and its ClusterRoleBinding, which tells the command line maint's namespace.

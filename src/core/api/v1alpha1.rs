@@ -50,7 +50,7 @@ pub use downtime::{DowntimeStatus, WorkloadDowntime};
 pub use drain::{DrainStatus, KernelWait, PodWait, RemainingPod, SurgeStatus};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
-pub use host::{HostFile, HostReport, HostStatus};
+pub use host::{HostDirectory, HostFile, HostReport, HostStatus, MissedMount};
 pub use incident::{Incident, IncidentKind};
 pub use message::MessageTopic;
 pub use other_workloads::OtherWorkloads;

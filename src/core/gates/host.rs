@@ -6,6 +6,8 @@
 //!   warns if a boot does not mount it, or if it was removed from fstab.
 //!   A unit that storage needs is active again, and any other one warns if it has
 //!   failed. A newer kernel than the one that runs warns, and so does an automount that has lost its device.
+//! - Verify: no application runs without a disk that was mounted after its start, and no pod that stayed has an emptied
+//!   data directory.
 //!
 //! Why: a node is Ready without its data disk, and a pod that starts there writes to the empty directory beneath it.
 //!
@@ -14,12 +16,13 @@
 //!
 //! When unknown: the latest examination failed, or a unit that storage needs is still starting.
 
+pub(crate) mod pods;
 #[cfg(test)]
 pub(super) mod tests;
 
 use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::v1alpha1::{HostReport, HostStatus};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::host::{is_available, is_storage_unit};
@@ -30,7 +33,7 @@ use crate::text::{count, list};
 pub(crate) const GATE: GateSpec = GateSpec {
     id: GateId::Host,
     moments: &[Moment::Cordoned, Moment::Handover, Moment::Verify],
-    reads: &[],
+    reads: &[SourceId::TargetPods],
     reasons: &[
         Reason::ShutdownInhibited,
         Reason::PackageManagerRunning,
@@ -39,6 +42,7 @@ pub(crate) const GATE: GateSpec = GateSpec {
         Reason::HostUnitFailed,
         Reason::NewerKernelInstalled,
         Reason::HostNotExamined,
+        Reason::PodAwayFromData,
     ],
     default_policy: Policy::Require,
     doc: "during a run, the host may shut down, and returns with its mounts and systemd units",
@@ -68,6 +72,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         (Moment::Verify, Some(before), Some(after)) => {
             compare(&mut draft, node, host, before, after);
+            pods::check(&mut draft, node, host, (SourceId::TargetPods, &input.facts.target_pods));
             draft.finish(format!("node {node} has its {} again", count(before.mounts.len(), "mount")))
         }
         (Moment::Cordoned | Moment::Handover, Some(report), _) if input.scope.reboots => {
@@ -127,12 +132,14 @@ pub(crate) fn lost_paths<'a>(before: &'a HostReport, after: &'a HostReport) -> V
     lost_mounts(before, after).chain(newly_read_only(before, after)).collect()
 }
 
-/// Whether a mount or a storage unit is not as it was.
+/// Whether a mount or a storage unit is not as it was, for the host or for a pod.
 pub(crate) fn has_lost_storage(before: &HostReport, after: &HostReport) -> bool {
     let is_lost = |unit: &String| {
         !is_available(unit, &after.active) || after.failed.contains(unit) || after.starting.contains(unit)
     };
-    !lost_paths(before, after).is_empty() || before.active.iter().any(|unit| is_storage_unit(unit) && is_lost(unit))
+    !lost_paths(before, after).is_empty()
+        || pods::newly_missed(before, after).next().is_some()
+        || before.active.iter().any(|unit| is_storage_unit(unit) && is_lost(unit))
 }
 
 /// The object is the process, mount or unit, because a run stores a finding again only if its objects change.

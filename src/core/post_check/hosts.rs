@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
-use crate::api::{Evidence, GateId, HostRecord, Policy, Reason};
+use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId};
 use crate::facts::Node;
-use crate::gates::host::{GATE, compare, why_disabled};
+use crate::gates::host::{GATE, compare, pods, why_disabled};
 use crate::gates::{Draft, GateInput};
 use crate::run::is_verified;
 use crate::text::list;
@@ -34,11 +34,11 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
 }
 
 /// Returns which hosts were examined, and why the others were not.
-fn compare_all(
-    draft: &mut Draft<'_>,
+fn compare_all<'a>(
+    draft: &mut Draft<'a>,
     nodes: &[&Node],
     request: &PostCheckInput<'_>,
-    input: &GateInput<'_>,
+    input: &GateInput<'a>,
 ) -> PassResult {
     let records = input.facts.host_records(input.settings);
     let (mut examined, mut others) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
@@ -51,6 +51,7 @@ fn compare_all(
                 (Some((before, after)), _) => {
                     draft.set_host(name);
                     compare(draft, name, &record.status, before, after);
+                    pods::check(draft, name, &record.status, (SourceId::WorkloadPods, &input.facts.workload_pods));
                     examined.push(name);
                 }
                 (None, "") => others.entry("there is no report from before the boot").or_default().push(name),

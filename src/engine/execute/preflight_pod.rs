@@ -1,7 +1,9 @@
 //! The preflight pod. It is the action pod, the sentinel pod or the canary with a program that only checks, or it only
 //! pulls an image.
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{EnvVar, Pod};
+use maint_core::api::names::ENV_DIRECTORIES;
+use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::run::Preflight;
 
@@ -14,6 +16,22 @@ nsenter --target 1 --mount --uts --ipc --net --pid -- \
   /bin/sh -c 'command -v "$1" || { echo "$1 was not found on the node"; exit 1; }' sh "$1" || [ $? = 127 ]"#;
 
 const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's directory is not writable"; exit 1; }"#;
+
+/// Builds the pod of a run, whose examination of the host also reads the data directories of the node's pods.
+pub(super) fn of_run(settings: &Settings, run: &Maintenance, of: &Preflight, name: &str, node: &str) -> Pod {
+    let mut pod = manifest(settings, of, name, node);
+    let host = run.status.as_ref().and_then(|status| status.host.as_ref()).filter(|_| *of == Preflight::Host);
+    let paths: Vec<&str> = host.iter().flat_map(|host| host.directories.keys()).map(String::as_str).collect();
+    if paths.is_empty() {
+        return pod;
+    }
+
+    for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
+        let variable = EnvVar { name: ENV_DIRECTORIES.into(), value: Some(paths.join("\n")), value_from: None };
+        container.env.get_or_insert_default().push(variable);
+    }
+    pod
+}
 
 /// Builds the pod. Admission and the kubelet treat it like the real one.
 pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Pod {
@@ -53,6 +71,21 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_the_examination_gets_the_directories_of_the_run() {
+        let status = json!({"host": {"directories": {"/srv/a": "1", "/srv/b c": "2"}}});
+        let run = Maintenance {
+            status: serde_json::from_value(status).expect("a status"),
+            ..Maintenance::new("a", maint_core::api::v1alpha1::MaintenanceSpec::default())
+        };
+        let variable = json!({"name": ENV_DIRECTORIES, "value": "/srv/a\n/srv/b c"});
+        for of in [Preflight::Host, Preflight::ActionPod] {
+            let pod = json!(of_run(&Settings::default(), &run, &of, "a", "n1"));
+            let env = pod["spec"]["containers"][0]["env"].as_array().expect("variables");
+            assert_eq!(env.contains(&variable), of == Preflight::Host);
+        }
+    }
 
     #[test]
     fn differs_from_the_action_pod_only_in_its_program() {

@@ -1,5 +1,7 @@
 //! Reads the state of the host whose namespaces the thread has entered. It changes nothing.
 
+mod containers;
+mod directories;
 mod mounts;
 mod parse;
 
@@ -10,7 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
-use maint_core::api::v1alpha1::{HostFile, HostReport};
+use maint_core::api::v1alpha1::{HostDirectory, HostFile, HostReport};
 use maint_core::host::{DEFAULT_DATA_PATHS, REBOOT_REQUIRED, newer_kernel};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
@@ -33,8 +35,8 @@ const LIST_UNITS: [&str; 7] =
 const LIST_INHIBITORS: [&str; 5] =
     ["call", "org.freedesktop.login1", "/org/freedesktop/login1", "org.freedesktop.login1.Manager", "ListInhibitors"];
 
-/// Examines the host. `has_program` searches its PATH.
-pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<HostReport> {
+/// Examines the host. `has_program` searches its PATH. `data` has the paths of the pods' directories, one on each line.
+pub(super) fn examine(has_program: impl Fn(&str) -> bool, data: &str) -> anyhow::Result<HostReport> {
     let unsupported = |why: &str| Ok(HostReport { unsupported: why.to_owned(), ..HostReport::default() });
     // This is the test of sd_booted(3).
     if !Path::new("/run/systemd/system").is_dir() {
@@ -53,7 +55,9 @@ pub(super) fn examine(has_program: impl Fn(&str) -> bool) -> anyhow::Result<Host
         report.graceful_shutdown = parse::has_kubelet_inhibitor(&listed)?;
     }
     report.package_locks = package_locks(&PACKAGE_LOCKS)?;
-    add_mounts(&mut report)?;
+    let mountinfo = read("/proc/1/mountinfo")?;
+    add_mounts(&mountinfo, &mut report)?;
+    add_pods(&mountinfo, data, &mut report);
     report.kernel = read("/proc/sys/kernel/osrelease")?.trim().to_owned();
     let images = file_names("/boot");
     let installed = images.iter().filter_map(|name| name.strip_prefix("vmlinuz-"));
@@ -88,7 +92,18 @@ fn file_names(directory: &str) -> Vec<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
+fn add_pods(mountinfo: &str, data: &str, report: &mut HostReport) {
+    let (host, running) = (mounts::Mount::list(mountinfo), containers::running());
+    report.missed_mounts = containers::missed_mounts(&host, &report.mounts, &running);
+
+    let first_pod_at = running.iter().filter_map(|container| container.started_at).min();
+    for path in data.lines() {
+        let state = directories::state(path, &host, first_pod_at);
+        report.directories.extend(state.map(|state| (HostDirectory::key(path), state)));
+    }
+}
+
+fn add_mounts(mountinfo: &str, report: &mut HostReport) -> anyhow::Result<()> {
     let table = if Path::new(FSTAB).try_exists()? { read(FSTAB)? } else { String::new() };
     let mut configured = mount_units();
     let mut in_fstab = BTreeSet::new();
@@ -101,7 +116,7 @@ fn add_mounts(report: &mut HostReport) -> anyhow::Result<()> {
         in_fstab.insert(point.clone());
         *configured.entry(point).or_default() |= entry.is_mounted_at_boot;
     }
-    mounts::add(&read("/proc/1/mountinfo")?, &configured, report);
+    mounts::add(mountinfo, &configured, report);
     mounts::add_listed(&in_fstab, &configured, report);
 
     require_linked_mounts(&DEFAULT_DATA_PATHS, &mut report.manual);

@@ -41,6 +41,9 @@ pub struct HostStatus {
     /// The mounts in `before.removable` that are known to hold no data of the cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unused: Vec<String>,
+    /// The data directories of the applications that were on the node at the start, each with the UID of a pod that uses it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub directories: BTreeMap<String, String>,
     /// How often the action was repeated because the host was busy.
     pub retries: i64,
     /// The installed kernel that this run or an earlier one has warned of.
@@ -97,6 +100,12 @@ pub struct HostReport {
     /// The automounts of fstab whose block device does not exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub without_device: Vec<String>,
+    /// The mounts that a pod does not see, because it started before them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missed_mounts: Vec<MissedMount>,
+    /// The state of the run's data directories that are on a local disk, by a digest of their path.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub directories: BTreeMap<String, HostDirectory>,
     /// The active systemd units.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub active: Vec<String>,
@@ -123,6 +132,44 @@ pub struct HostReport {
     pub omits_mounts: bool,
 }
 
+/// A mount of the host that a pod does not see.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MissedMount {
+    /// The UID of the pod.
+    pub pod: String,
+    /// The start of the container's ID. Empty for a `local` volume, which the kubelet binds once for the pod.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub container: String,
+    /// The mount point.
+    pub mount: String,
+}
+
+/// A directory in which a pod keeps data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct HostDirectory {
+    /// When it was created, if its file system tells. It only tells one directory from another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub created_at: Option<i64>,
+    /// Whether it is empty or missing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub empty: bool,
+    /// Whether an empty one has changed since the first pod of this boot started.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub changed_by_pods: bool,
+}
+
+impl HostDirectory {
+    /// The most directories of a run.
+    pub const MAX: usize = 20;
+
+    /// The key of a path in a report, which has no room for the path.
+    pub fn key(path: &str) -> String {
+        format!("{:08x}", crate::text::hash(path) >> 32)
+    }
+}
+
 /// A file of a host that may exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -140,12 +187,18 @@ impl HostReport {
     const MAX_TEXT_CHARS: usize = 120;
     /// The most inhibitors, and the most package locks.
     const MAX_HOLDERS: usize = 2;
+    const MAX_MISSED_MOUNTS: usize = 12;
 
     /// Limits the report to plain text that fits into a termination message. Lists lose their last entries.
     #[must_use]
     pub fn bounded(mut self) -> Self {
         self.inhibitors.truncate(Self::MAX_HOLDERS);
         self.package_locks.truncate(Self::MAX_HOLDERS);
+        self.missed_mounts.truncate(Self::MAX_MISSED_MOUNTS);
+        let is_key = |key: &String| key.len() <= 8 && key.chars().all(|digit| digit.is_ascii_hexdigit());
+        self.directories =
+            self.directories.into_iter().filter(|(key, _)| is_key(key)).take(HostDirectory::MAX).collect();
+        let missed = self.missed_mounts.iter_mut().flat_map(|one| [&mut one.pod, &mut one.container, &mut one.mount]);
         let lists = [
             &mut self.inhibitors,
             &mut self.package_locks,
@@ -159,7 +212,7 @@ impl HostReport {
             &mut self.failed,
         ];
         let texts = [&mut self.boot_id, &mut self.unsupported, &mut self.kernel, &mut self.newer_kernel];
-        for text in lists.into_iter().chain(self.unmounted.as_mut()).flatten().chain(texts) {
+        for text in lists.into_iter().chain(self.unmounted.as_mut()).flatten().chain(texts).chain(missed) {
             *text = shorten(&sanitize(text), Self::MAX_TEXT_CHARS);
         }
         let is_digest = |text: &str| text.len() <= 16 && text.chars().all(|digit| digit.is_ascii_hexdigit());
@@ -181,7 +234,7 @@ impl HostReport {
             self.omits_units = true;
             return units.pop().is_some();
         }
-        let Some(last) = self.mounts.pop() else { return false };
+        let Some(last) = self.mounts.pop() else { return self.missed_mounts.pop().is_some() };
         self.omits_mounts = true;
         self.shares.remove(&last);
         for paths in [&mut self.read_only, &mut self.manual, &mut self.without_device] {

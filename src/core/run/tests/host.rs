@@ -6,7 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::{Scene, TARGET};
 use crate::api::Phase::{Acting, Draining, Held, Pending, Returning, Verifying};
-use crate::api::v1alpha1::{HostReport, MaintenanceSpec};
+use crate::api::v1alpha1::{HostDirectory, HostReport, MaintenanceSpec, MissedMount};
 use crate::api::{Policy, SourceId};
 use crate::run::Rejection;
 
@@ -185,6 +185,90 @@ fn a_disk_that_is_removed_from_fstab_must_return_only_if_it_holds_data() {
         sim.run();
         assert_eq!(sim.phase() == Held, is_held, "{path}: {}", sim.describe());
         assert_eq!(sim.status().warnings.concat().contains("fstab no longer lists it"), !is_held, "{}", sim.describe());
+    }
+}
+
+/// The directory of the pod that [`with_staying_pod`] adds.
+const NOTES: &str = "/data/notes";
+
+/// Runs until the node is down, with a pod that stays on it for its host path.
+fn with_staying_pod(before: HostDirectory) -> Simulation {
+    let pod = json!({
+        "metadata": {"name": "notes-0", "namespace": "home", "uid": "notes",
+            "ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "notes", "uid": "n", "controller": true}]},
+        "spec": {"nodeName": TARGET, "restartPolicy": "Always", "volumes": [{"name": "data", "hostPath": {"path": NOTES}}],
+            "containers": [{"name": "notes", "volumeMounts": [{"name": "data", "mountPath": "/notes"}]}]},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
+    });
+    let mut sim = examining(reboot());
+    sim.scene.world.of(SourceId::TargetPods).push(pod);
+    report(&mut sim).directories.insert(HostDirectory::key(NOTES), before);
+    sim.run_until(Returning, 0);
+    sim
+}
+
+fn started_early(sim: &mut Simulation, container: &str) {
+    report(sim).missed_mounts =
+        vec![MissedMount { pod: "notes".into(), container: container.into(), mount: "/data".into() }];
+}
+
+#[test]
+fn a_pod_that_started_without_its_disk_holds_the_run_until_it_sees_the_disk() {
+    for (container, remedy) in [("ab12", "crictl stop ab12"), ("", "kubectl -n home delete pod notes-0")] {
+        let mut sim = with_staying_pod(HostDirectory::default());
+        report(&mut sim).mounts.pop();
+        sim.run_until(Held, 0);
+
+        report(&mut sim).mounts.push("/data".into());
+        started_early(&mut sim, container);
+        for _ in 0..300 {
+            sim.advance();
+        }
+        assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, "PodAwayFromData"), "{}", sim.describe());
+        let is_told = |text: &str| text.contains("before /data was mounted") && text.contains(remedy);
+        assert!(sim.status().outbox.iter().any(|entry| is_told(&entry.text)), "{:#?}", sim.status().outbox);
+
+        report(&mut sim).missed_mounts.clear();
+        sim.run_until(crate::api::Phase::Succeeded, 0);
+    }
+}
+
+#[test]
+fn a_daemon_set_that_started_without_its_disk_holds_no_run() {
+    let mut sim = with_staying_pod(HostDirectory::default());
+    let pod = sim.scene.world.of(SourceId::TargetPods).iter_mut().find(|pod| pod["metadata"]["uid"] == "notes");
+    pod.expect("the pod has stayed")["metadata"]["ownerReferences"][0]["kind"] = json!("DaemonSet");
+    started_early(&mut sim, "ab12");
+    sim.run();
+    assert_eq!(sim.phase(), crate::api::Phase::Succeeded, "{}", sim.describe());
+    assert!(!sim.status().warnings.concat().contains("/data"), "{}", sim.describe());
+}
+
+#[test]
+fn a_directory_that_the_reboot_has_emptied_holds_the_run() {
+    let filled = |created_at| HostDirectory { created_at, ..HostDirectory::default() };
+    let empty = |created_at, changed_by_pods| HostDirectory { created_at, empty: true, changed_by_pods };
+    let rows = [
+        ("as before", filled(Some(1)), filled(Some(1)), false),
+        ("emptied", filled(Some(1)), empty(Some(1), false), true),
+        ("missing", filled(Some(1)), empty(None, false), true),
+        ("created again", filled(Some(1)), empty(Some(2), true), true),
+        ("created again and filled", filled(Some(1)), filled(Some(2)), true),
+        ("cleared by its application", filled(Some(1)), empty(Some(1), true), false),
+        ("empty before", empty(Some(1), false), empty(Some(2), false), false),
+    ];
+    for (name, before, after, is_held) in rows {
+        let mut sim = with_staying_pod(before);
+        report(&mut sim).directories.insert(HostDirectory::key(NOTES), after);
+        sim.run();
+        assert_eq!(sim.phase() == Held, is_held, "{name}: {}", sim.describe());
+        let is_told = sim.status().outbox.iter().any(|entry| entry.text.contains("/data/notes on node"));
+        assert_eq!(is_told, is_held, "{name}");
+        if is_held {
+            resume_accept(&mut sim);
+            sim.run_until(crate::api::Phase::Succeeded, 0);
+            assert!(sim.status().warnings.concat().contains("was emptied"), "{name}: {}", sim.describe());
+        }
     }
 }
 

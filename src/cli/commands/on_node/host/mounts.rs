@@ -84,21 +84,41 @@ pub(super) fn mount_unit(text: &str) -> Option<String> {
 }
 
 /// A line of `mountinfo`.
-struct Mount<'a> {
-    point: String,
+pub(super) struct Mount<'a> {
+    pub point: String,
+    /// The number of its file system.
+    pub device: &'a str,
+    /// The directory of that file system that it shows.
+    pub root: String,
+    /// Whether it receives later mounts below it.
+    pub propagates: bool,
     kind: &'a str,
-    /// Whether it shows only a directory of its file system.
-    is_partial: bool,
     is_read_only: bool,
     /// Its digest, if it is a network share.
     share: Option<String>,
 }
 
+/// The mount on which a path is. A later mount hides an earlier one.
+pub(super) fn holding<'m, 'a>(mounts: &'m [Mount<'a>], path: &Path) -> Option<&'m Mount<'a>> {
+    mounts.iter().filter(|mount| path.starts_with(&mount.point)).max_by_key(|mount| mount.point.len())
+}
+
 impl<'a> Mount<'a> {
+    pub fn list(mountinfo: &'a str) -> Vec<Self> {
+        mountinfo.lines().filter_map(Self::parse).collect()
+    }
+
+    /// Whether it keeps data on the host, and answers without a server or another program.
+    pub fn is_local(&self) -> bool {
+        let is_served = NETWORK.contains(&self.kind) || self.kind.starts_with("fuse") || self.kind == "autofs";
+        !is_served && !VOLATILE.contains(&self.kind)
+    }
+
     fn parse(line: &'a str) -> Option<Self> {
         let (mount, file_system) = line.split_once(" - ")?;
         let [mount, file_system] = [mount, file_system].map(|part| part.split(' ').collect::<Vec<_>>());
-        let ([_, _, _, root, point, options, ..], [kind, source, shared_options, ..]) = (&mount[..], &file_system[..])
+        let ([_, _, device, root, point, options, tags @ ..], [kind, source, shared_options, ..]) =
+            (&mount[..], &file_system[..])
         else {
             return None;
         };
@@ -106,8 +126,10 @@ impl<'a> Mount<'a> {
         let is_read_only = all.any(|option| matches!(option, "ro" | "emergency_ro"));
         Some(Self {
             point: unescaped(point),
+            device,
+            root: unescaped(root),
+            propagates: tags.iter().any(|tag| tag.starts_with("master:") || tag.starts_with("shared:")),
             kind,
-            is_partial: *root != "/",
             is_read_only,
             share: share(kind, source, root),
         })
@@ -116,7 +138,7 @@ impl<'a> Mount<'a> {
     /// Whether a program mounts and unmounts it as it needs to. The kubelet also binds its directory to itself.
     fn is_managed(&self, automounts: &BTreeSet<String>) -> bool {
         let point = Path::new(&self.point);
-        let owner = if self.is_partial { Some(point) } else { point.parent() };
+        let owner = if self.root == "/" { point.parent() } else { Some(point) };
         // Those names are also common for the datasets of a pool, such as /tank/docker/photos.
         let is_in_system = ["/var/", "/opt/", "/run/"].iter().any(|root| self.point.starts_with(root));
         let is_named = |name: &&str| owner.is_some_and(|owner| owner.iter().any(|part| part == *name));
@@ -133,7 +155,7 @@ impl<'a> Mount<'a> {
 /// not it is in use. ZFS mounts its datasets without fstab.
 pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostReport) {
     let (mut found, mut automounts) = (BTreeMap::new(), BTreeSet::new());
-    for mount in mountinfo.lines().filter_map(Mount::parse) {
+    for mount in Mount::list(mountinfo) {
         automounts.extend((mount.kind == "autofs").then(|| mount.point.clone()));
         let at_boot = configured.get(&mount.point).copied();
         let is_virtual = VOLATILE.contains(&mount.kind) || is_virtual(&mount.point);

@@ -54,5 +54,6 @@ pub fn start(run: &mut Run<'_>, node: &Node) {
     }
     warn_of_skip(run);
     storage::note_needed_mounts(run, node);
+    storage::note_directories(run, node);
     removable::note_use(run, node);
 }

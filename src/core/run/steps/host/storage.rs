@@ -1,12 +1,56 @@
-//! Finds out which of the mounts that a boot does not restore hold data of the cluster.
+//! Finds out where a node holds data of the cluster: in which directories, and on which mounts that a boot does not restore.
 
 use crate::api::SourceId;
+use crate::api::v1alpha1::HostDirectory;
 use crate::facts::{Facts, Node, Observation};
+use crate::gates::host::GATE;
+use crate::gates::host::pods::may_have_data;
 use crate::host::{DEFAULT_DATA_PATHS, overlaps};
 use crate::run::state::Run;
 
 /// The sources of [`needed_mounts`].
 pub const READS: [SourceId; 3] = [SourceId::TargetPods, SourceId::PersistentVolumes, SourceId::LonghornNodes];
+
+/// A directory with one of these words in its name may be empty after any boot.
+const SCRATCH_WORDS: [&str; 6] = ["cache", "run", "temp", "tmp", "transcode", "transcodes"];
+
+/// Stores the data directories of the node's applications, which the later examinations read.
+pub fn note_directories(run: &mut Run<'_>, node: &Node) {
+    let (facts, reboots) = (run.input.facts, run.status.reboots);
+    let Some(host) = run.status.host.as_mut().filter(|host| reboots && host.skipped.is_empty()) else { return };
+
+    let (mut inline, mut claimed) = (Vec::new(), Vec::new());
+    let here = facts.target_pods.valid().filter(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
+    for pod in here.filter(|pod| pod.restarts_always && may_have_data(pod)) {
+        let (content, uid) = (&pod.node_content, &pod.metadata.uid);
+        inline.extend(content.data_paths.iter().chain(&content.read_paths).map(|path| (path, uid)));
+        claimed.extend(facts.volumes_of(pod).filter_map(|volume| Some((volume.data_path.as_ref()?, uid))));
+    }
+
+    // Only a pod that stays is judged, and one with a local volume rarely does.
+    host.directories.clear();
+    let mut omits_inline = false;
+    for (index, (path, uid)) in inline.iter().chain(&claimed).enumerate().filter(|(_, (path, _))| is_lasting(path)) {
+        if host.directories.len() < HostDirectory::MAX {
+            host.directories.entry((*path).clone()).or_insert_with(|| (*uid).clone());
+        } else if index < inline.len() && !host.directories.contains_key(*path) {
+            omits_inline = true;
+        }
+    }
+    if omits_inline {
+        run.skip_check(
+            GATE.id.as_str(),
+            "the node has too many data directories for its report, so not all are compared",
+        );
+    }
+}
+
+/// Whether a directory should keep its content, and can be named to the examination. `$` marks a `subPathExpr`.
+fn is_lasting(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let is_scratch = name.split(['-', '_', '.']).any(|word| SCRATCH_WORDS.contains(&word));
+    !is_scratch && path.starts_with('/') && !path.contains(['$', '\n'])
+}
 
 /// Stores the manual mounts that are in use, and warns of them all. It must run before the drain removes the pods.
 pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
