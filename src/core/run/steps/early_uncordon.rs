@@ -6,7 +6,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::{canary, cordon, host};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
-use crate::api::{Finding, GateId, Phase, Strategy, Time};
+use crate::api::{Finding, GateId, Phase, Reason, Strategy, Time};
 use crate::drain::is_only_node;
 use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
 use crate::gates::recovery;
@@ -65,7 +65,10 @@ fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
 /// The names of the waiting workloads. There are none while a stop, or any gate but that of the paths, keeps the cordon.
 fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
     mutant!(KeepsPinnedPodsWaiting => return Vec::new());
-    let is_blocked = findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::KubeletReachability);
+    // One pod without its data is no reason to keep the other applications down.
+    let is_harmless =
+        |finding: &Finding| finding.gate == GateId::KubeletReachability || finding.reason == Reason::PodAwayFromData;
+    let is_blocked = findings.iter().any(|finding| finding.blocks() && !is_harmless(finding));
     let pods = &run.input.facts.workload_pods;
     if is_blocked || !is_allowed(run, node) || !pods.is_current(run.input.now, Pod::SPEC.max_age_seconds) {
         return Vec::new();

@@ -92,7 +92,8 @@ fn is_newer_than(run: &Run<'_>, seconds: i64) -> bool {
 pub fn allows_pods(run: &Run<'_>) -> bool {
     active(&run.status).is_none_or(|host| {
         is_newer_than(run, MAX_AGE_SECONDS)
-            && (host.failures >= HostStatus::MAX_FAILURES || blocker(run, Moment::Verify).is_none())
+            && (host.failures >= HostStatus::MAX_FAILURES
+                || blocker(run, Moment::Verify).is_none_or(|finding| finding.reason == Reason::PodAwayFromData))
     })
 }
 
