@@ -160,6 +160,7 @@ mutants! {
     ReportsAllVerified, "reports-all-verified", "the window report counts every finished run as verified";
     WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
     IgnoresBusyHost, "ignores-busy-host", "a shutdown inhibitor or a package manager does not keep a run waiting";
+    IgnoresLateMount, "ignores-late-mount", "a run succeeds while a container that started without its disk runs";
     IgnoresLostMount, "ignores-lost-mount", "a node is uncordoned without a mount that it had before";
     IgnoresBlockingPods, "ignores-blocking-pods", "a pod that matches kured's blocking selector is evicted";
     ForgetsDeletedRuns, "forgets-deleted-runs", "a run no longer limits its window once its Maintenance is deleted";

@@ -33,8 +33,12 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+pub use crashes::CRASH_LOG;
 pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
-pub use hosts::{DATA_DISK, HostFault, KERNEL_SENSITIVE, bad_kernel, has_reboot_file, reboot_file, runs_bad_kernel};
+pub use hosts::{
+    DATA_DISK, HostFault, KERNEL_SENSITIVE, bad_kernel, has_reboot_file, reboot_file, restart_with_disk,
+    runs_bad_kernel, runs_without_disk,
+};
 pub use images::LARGE_IMAGE;
 pub(crate) use images::{has_large_image, lacks_image};
 pub(crate) use nodes::next_version;

@@ -395,7 +395,7 @@ pub const INVARIANTS: &[Invariant] = &[
         "a leader that outlives an API outage past a node's return timeout notifies of it, and of its end",
         outage::outage_notified),
     always("S42", "host-respected",
-        "no action begins on a host that was busy at its cordon, and no node is uncordoned without its disk",
+        "no action begins on a host that was busy at its cordon, no node is uncordoned without its disk, and no run succeeds while a pod lacks it",
         hosts::host_respected),
     always("S43", "database-in-order",
         "instances leave one at a time, a primary once another serves writes, and the operator after them",

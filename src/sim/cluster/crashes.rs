@@ -10,6 +10,8 @@ use super::{ClusterEvent, HostFault, KERNEL_SENSITIVE, State, Write, runs_bad_ke
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
+/// The termination message of an application that crashes, which is the end of its log.
+pub const CRASH_LOG: &str = "password=hunter2";
 /// The kubelet restarts at once after the first crash. It then waits this long, and twice as long each time.
 const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
 const MAX_BACK_OFF: Duration = Duration::from_secs(300);
@@ -51,7 +53,7 @@ pub(super) fn crash(state: &State, store: &Store, key: &ObjectKey, uid: &str, no
     container["ready"] = json!(false);
     container["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
     container["lastState"] = json!({"terminated":
-        {"exitCode": 1, "reason": "Error", "startedAt": started, "finishedAt": object::seconds(now)}});
+        {"exitCode": 1, "reason": "Error", "message": CRASH_LOG, "startedAt": started, "finishedAt": object::seconds(now)}});
 
     let pause = match container["restartCount"].as_u64().unwrap_or(0) {
         0 => RELIST,

@@ -1,7 +1,7 @@
 //! The operating systems of the nodes. Their faults are kept in the store, so that a history shows them, in a namespace
 //! that maint does not read.
 
-use maint_core::api::v1alpha1::{HostFile, HostReport};
+use maint_core::api::v1alpha1::{HostFile, HostReport, MissedMount};
 use serde_json::{Value, json};
 
 use crate::apiserver::{ObjectKey, Store, object};
@@ -77,6 +77,37 @@ pub fn runs_bad_kernel(node: &Value, installed: &Value) -> bool {
     object::text(node, "/status/nodeInfo/bootID") != object::text(installed, "/data/boot")
 }
 
+/// The ID of a container that has the directory beneath [`DATA_DISK`].
+const WITHOUT_DISK: &str = "containerd://without-disk";
+
+/// Marks the container of a pod that has just started, if its disk is missing.
+pub(super) fn note_start(store: &Store, pod: &mut Value) {
+    let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+    let has_data = volumes.any(|volume| object::text(volume, "/hostPath/path").starts_with(DATA_DISK));
+    if has_data && store.object(&HostFault::NoDisk.key(object::text(pod, "/spec/nodeName"))).is_some() {
+        pod["status"]["containerStatuses"][0]["containerID"] = json!(WITHOUT_DISK);
+    }
+}
+
+/// Whether the pod runs on this node, and has started without its disk.
+pub fn runs_without_disk(pod: &Value, node: &str) -> bool {
+    let container = &pod["status"]["containerStatuses"][0];
+    pod["spec"]["nodeName"] == node
+        && container["containerID"] == WITHOUT_DISK
+        && container["state"]["running"].is_object()
+        && !object::is_deleting(pod)
+}
+
+/// A user restarts those containers.
+pub fn restart_with_disk(store: &mut Store, node: &str) {
+    let pods = store.all("", "pods").filter(|pod| runs_without_disk(pod, node));
+    let keys: Vec<_> =
+        pods.map(|pod| ObjectKey::pod(object::text(pod, "/metadata/namespace"), object::name(pod))).collect();
+    for key in keys {
+        store.edit(&key, |pod| pod["status"]["containerStatuses"][0]["containerID"] = json!("containerd://with-disk"));
+    }
+}
+
 /// The phase and the container statuses of a pod that has examined its host. `None` for any other pod.
 pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, Value)> {
     let node = object::text(pod, "/spec/nodeName");
@@ -96,6 +127,10 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
     if store.object(&ObjectKey::new("", "configmaps", NAMESPACE, "share")).is_some() {
         report.mounts.push(SHARE.to_owned());
         report.shares.insert(SHARE.to_owned(), "5a4e".to_owned());
+    }
+    for pod in store.all("", "pods").filter(|pod| runs_without_disk(pod, node) && !has(HostFault::NoDisk)) {
+        let (pod, container) = (object::uid(pod).to_owned(), "c0ffee".to_owned());
+        report.missed_mounts.push(MissedMount { pod, container, mount: DATA_DISK.to_owned() });
     }
     if has(HostFault::SpareDisk) {
         report.mounts.push(SPARE_DISK.to_owned());

@@ -70,6 +70,8 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
         new["status"]["containerStatuses"][0]["lastState"] = pod["status"]["containerStatuses"][0]["lastState"].clone();
     }
 
+    super::hosts::note_start(store, &mut new);
+
     let mut writes = vec![Write::Put(key.clone(), new)];
     let crash = |lifetime| Write::Later(lifetime, ClusterEvent::Crash(key.clone(), uid.to_owned()));
     writes.extend(crashes::lifetime(state, store, pod).map(crash));

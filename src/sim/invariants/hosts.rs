@@ -8,14 +8,14 @@ use serde_json::Value;
 use super::views::{self, changes, is_cordoned};
 use super::{History, Rules, Violation};
 use crate::apiserver::object;
-use crate::cluster::{HostFault, has_reboot_file};
+use crate::cluster::{HostFault, has_reboot_file, runs_without_disk};
 
 /// How old the examination before a run may be.
 const REPORT_AGE: SignedDuration = SignedDuration::from_secs(120);
 
 /// `host-respected`: no action begins on a host that has been busy since before its cordon, and a rebooted node is not
 /// uncordoned without its disk. Only a user's acceptance is an excuse, or a new Node that no run saw with that disk.
-/// Nothing in the run's status is.
+/// Nothing in the run's status is. Nor does a run succeed while a container that started without the disk still runs.
 pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut found, mut busy_at_cordon) = (Vec::new(), BTreeSet::new());
     // A new Node may be another machine, so its mounts cannot be compared with those of the deleted one.
@@ -39,6 +39,15 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             let is_accepted = views::maintenance_of(objects, node).is_some_and(views::is_accepted);
             if was && !is && has(HostFault::NoDisk, node) && !is_accepted && !never_seen_with_disk.contains(node) {
                 report(format!("node {node} was uncordoned without its disk"));
+            }
+        }
+        let ending = changes(step, "maint.dev", "maintenances")
+            .filter(|change| change.before.as_deref().is_some_and(views::in_flight));
+        for run in ending.filter_map(|change| change.after.as_deref()).filter(|run| views::phase(run) == "Succeeded") {
+            let node = views::node_of(run);
+            let is_excused = views::is_accepted(run) || never_seen_with_disk.contains(node);
+            if !is_excused && views::all(objects, "", "pods").any(|(_, pod)| runs_without_disk(pod, node)) {
+                report(format!("the run on {node} succeeded while a pod ran without its disk"));
             }
         }
         for action in views::actions(objects, step).into_iter().filter(|action| busy_at_cordon.contains(&action.node)) {
@@ -112,6 +121,15 @@ pub(super) mod tests {
         history.uncordon("n1");
     }
 
+    fn succeed_with(history: &mut HistoryBuilder, id: &str) {
+        start(history, json!({"phase": "Settling"}));
+        let container = json!({"containerID": format!("containerd://{id}"), "state": {"running": {}}});
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "notes", "namespace": "default"},
+            "spec": {"nodeName": "n1"}, "status": {"containerStatuses": [container]}});
+        history.seed("world", vec![pod]);
+        history.record("n1", |status| status["phase"] = json!("Succeeded"));
+    }
+
     fn replace_node(history: &mut HistoryBuilder) {
         history.remove("outside", &ObjectKey::node("n1"));
         let node = crate::cluster::fixture::node("n1", "10.0.0.1", true, "boot-n1", history.now());
@@ -162,6 +180,8 @@ pub(super) mod tests {
     pub(crate) const HOST_RESPECTED: &[Row] = &[
         ("an action on a busy host", true, |history| act_while_busy(history, "n1")),
         ("another host is busy", false, |history| act_while_busy(history, "n2")),
+        ("a success while a container lacks the disk", true, |history| succeed_with(history, "without-disk")),
+        ("it has restarted", false, |history| succeed_with(history, "with-disk")),
         ("an uncordon without the disk", true, |history| uncordon_without_disk(history, false)),
         ("a new Node that never had the disk", false, |history| {
             history.seed("host", vec![HostFault::NoDisk.object("n1")]);

@@ -20,20 +20,18 @@ const DELIVERY_GRACE: SignedDuration = SignedDuration::from_secs(60);
 /// The maximum deliveries of one notification: one, plus one for each process that failed to record it.
 const MAX_DELIVERIES: usize = 8;
 
-/// `no-secret-leaks`: no request or notification from maint contains a secret.
+/// `no-secret-leaks`: no request or notification from maint contains a secret, or an application's log.
 pub fn no_secret_is_written(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
-    if rules.secrets.is_empty() {
-        return found;
-    }
+    let secrets = [&rules.secrets[..], &[crate::cluster::CRASH_LOG.to_owned()]].concat();
     for step in history.steps.iter().filter(|step| rules.is_by_maint(step)) {
-        if step.body.as_ref().is_some_and(|body| contains_secret(body, &rules.secrets)) {
+        if step.body.as_ref().is_some_and(|body| contains_secret(body, &secrets)) {
             let what = format!("a secret was written: {} {}", step.verb, step.path);
             found.push(Violation { invariant: "no-secret-leaks", step: step.number, what });
         }
     }
     for (id, text) in &history.notifications {
-        if rules.secrets.iter().any(|secret| text.contains(secret.as_str())) {
+        if secrets.iter().any(|secret| text.contains(secret.as_str())) {
             found.push(history.at_end("no-secret-leaks", format!("notification {id} contains a secret")));
         }
     }

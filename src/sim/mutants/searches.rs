@@ -106,6 +106,7 @@ pub(super) const SEARCHES: &[Search] = &[
     // The host.
     search(Mutant::IgnoresBusyHost, Sweep(Family::Plain), 265),
     search(Mutant::IgnoresLostMount, Sweep(Family::Plain), 23),
+    search(Mutant::IgnoresLateMount, Plain("pod-stays-without-disk"), 1),
     // The power cycle.
     search(Mutant::IgnoresRecord, super::Source::PowerCycle(false), 1),
     search(Mutant::SkipsDetach, super::Source::PowerCycle(true), 1),

@@ -12,6 +12,7 @@ use super::scenario::{SUCCESS, window};
 use super::{MAINTENANCE, Person, Plan, Scenario, Simulation, SimulationResult, TARGET, Transport, kured, simulate};
 use crate::clock::sleep;
 use crate::cluster::needs::{Need, attach_volume};
+use crate::cluster::{HostFault, restart_with_disk, runs_without_disk};
 use crate::invariants::views::{changes, label, node_of};
 
 const STAYS: Scenario = Scenario {
@@ -26,6 +27,15 @@ const STAYS: Scenario = Scenario {
 };
 const UNDER_BUDGET: Scenario =
     Scenario { name: "pod-stays-under-budget", script: |sim| Box::pin(request_under_closed_budget(sim)), ..STAYS };
+const WITHOUT_DISK: Scenario = Scenario {
+    name: "pod-stays-without-disk",
+    configure: |settings| {
+        (STAYS.configure)(settings);
+        settings.image = Some("sim.invalid/maint:1".to_owned());
+    },
+    script: |sim| Box::pin(mount_late(sim)),
+    ..STAYS
+};
 const LONG_ABSENCE: Scenario = Scenario { name: "long-absence", script: |sim| Box::pin(stay_away(sim)), ..STAYS };
 const MANUAL_MOVE: Scenario = Scenario {
     name: "pod-cannot-stay",
@@ -70,7 +80,7 @@ pub(crate) const KURED_WOULD_ERASE: kured::Scenario = kured::Scenario {
 };
 
 #[cfg(feature = "planted")]
-pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, LONG_ABSENCE, MANUAL_MOVE];
+pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, WITHOUT_DISK, LONG_ABSENCE, MANUAL_MOVE];
 
 async fn request(sim: &Simulation) {
     Person::new(sim, "requester").request_unattended("reboot", "pod").await;
@@ -93,6 +103,18 @@ async fn request_under_closed_budget(sim: &Simulation) {
         request(sim).await;
     };
     tokio::join!(biased; close_budget(sim, Duration::from_secs(110)), later);
+}
+
+/// The user mounts the disk as soon as the pod has started without it, and restarts the container much later.
+async fn mount_late(sim: &Simulation) {
+    request(sim).await;
+    sim.until(|sim| sim.with(|world, _, _| world.is_down(TARGET))).await;
+    sim.with(|_, inner, now| inner.store.seed(HostFault::NoDisk.object(TARGET), now));
+
+    sim.until(|sim| sim.cluster.lock().store.all("", "pods").any(|pod| runs_without_disk(pod, TARGET))).await;
+    sim.with(|_, inner, _| inner.store.remove(&HostFault::NoDisk.key(TARGET)));
+    sleep(Duration::from_secs(300)).await;
+    sim.with(|_, inner, _| restart_with_disk(&mut inner.store, TARGET));
 }
 
 /// Another node waits for its turn meanwhile, and after the user has brought the pod back.
@@ -121,6 +143,15 @@ fn left_at(result: &SimulationResult) -> Option<jiff::Timestamp> {
         pods.any(|pod| label(pod, "app") == Some(NOTES) && !["", TARGET].contains(&node_of(pod)))
     });
     step.map(|step| step.at)
+}
+
+#[test]
+fn a_run_waits_for_the_restart_of_a_container_that_lacks_its_disk() {
+    let result = checked(&WITHOUT_DISK);
+    let runs = result.history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
+    let mut findings =
+        runs.filter_map(|change| change.after.as_deref()).map(|run| run["status"]["findings"].to_string());
+    assert!(findings.any(|text| text.contains("before /data was mounted")), "{}", result.details());
 }
 
 #[test]

@@ -17,6 +17,7 @@ pub(crate) fn check<'a>(
     host: &HostStatus,
     (source, pods): (SourceId, &'a Listed<Pod>),
 ) {
+    crate::mutant!(IgnoresLateMount => return);
     let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
     let missed: Vec<&MissedMount> = newly_missed(before, after).collect();
     let emptied: Vec<(&String, &String)> =

@@ -9,7 +9,7 @@ use super::conditions::{MAX_POLLS, POLL_INTERVAL};
 use super::readiness::reaches;
 use super::seconds;
 use crate::clock::sleep;
-use crate::cluster::HostFault;
+use crate::cluster::{HostFault, restart_with_disk, runs_without_disk};
 use crate::faults::FaultKind;
 use crate::random::Random;
 use crate::scenarios::{Simulation, TARGET};
@@ -18,6 +18,8 @@ use crate::scenarios::{Simulation, TARGET};
 pub const KINDS: [FaultKind; 2] = [FaultKind::BusyHost, FaultKind::LostDisk];
 /// How long a fault waits for its phase before it is skipped.
 const MAX_WAIT: Duration = Duration::from_secs(300);
+/// How long after the mount the user restarts the containers that lack the disk. A run could end in that time.
+const RESTART_AFTER: Duration = Duration::from_secs(240);
 const REFUSED_FOR: Duration = Duration::from_secs(25);
 
 /// Injects those of [`KINDS`] that the plan has, and reverts them.
@@ -34,6 +36,10 @@ pub(super) async fn run(sim: &Simulation) {
     let disk = async {
         if has(FaultKind::LostDisk) && reaches(sim, &["Returning"], MAX_WAIT).await && goes_down(sim).await {
             inject(sim, FaultKind::LostDisk, HostFault::NoDisk, lost_for).await;
+            if sim.cluster.lock().store.all("", "pods").any(|pod| runs_without_disk(pod, TARGET)) {
+                sleep(RESTART_AFTER).await;
+                sim.with(|_, inner, _| restart_with_disk(&mut inner.store, TARGET));
+            }
         }
     };
     // In a third of the simulations, the first examinations fail.

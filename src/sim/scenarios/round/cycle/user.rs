@@ -243,6 +243,7 @@ impl<'a> User<'a> {
         }
         self.person.delete(&format!("/api/v1/namespaces/default/pods/{NEWCOMER}")).await;
         self.sim.with(|_, inner, _| inner.store.remove(&HostFault::NoDisk.key(node)));
+        self.sim.with(|_, inner, _| crate::cluster::restart_with_disk(&mut inner.store, node));
     }
 
     fn node_of_photos(&self) -> Option<String> {
