@@ -1435,6 +1435,28 @@ spec:
                         default: ""
                         description: The boot ID.
                         type: string
+                      directories:
+                        additionalProperties:
+                          description: A directory in which a pod keeps data.
+                          properties:
+                            changedByPods:
+                              description: Whether an empty one has changed since the first pod of this boot started.
+                              type: boolean
+                            createdAt:
+                              description: >-
+                                When it was created, if its file system tells. It only tells one directory from
+                                another.
+                              format: int64
+                              nullable: true
+                              type: integer
+                            empty:
+                              description: Whether it is empty or missing.
+                              type: boolean
+                          type: object
+                        description: >-
+                          The state of the run's data directories that are on a local disk, by a digest
+                          of their path.
+                        type: object
                       failed:
                         description: The units that have failed, including those that wait for a restart.
                         items:
@@ -1455,6 +1477,26 @@ spec:
                         description: "Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled."
                         items:
                           type: string
+                        type: array
+                      missedMounts:
+                        description: The mounts that a pod does not see, because it started before them.
+                        items:
+                          description: A mount of the host that a pod does not see.
+                          properties:
+                            container:
+                              description: >-
+                                The start of the container's ID. Empty for a `local` volume, which the kubelet
+                                binds once for the pod.
+                              type: string
+                            mount:
+                              default: ""
+                              description: The mount point.
+                              type: string
+                            pod:
+                              default: ""
+                              description: The UID of the pod.
+                              type: string
+                          type: object
                         type: array
                       mounts:
                         description: >-
@@ -1550,6 +1592,28 @@ spec:
                         default: ""
                         description: The boot ID.
                         type: string
+                      directories:
+                        additionalProperties:
+                          description: A directory in which a pod keeps data.
+                          properties:
+                            changedByPods:
+                              description: Whether an empty one has changed since the first pod of this boot started.
+                              type: boolean
+                            createdAt:
+                              description: >-
+                                When it was created, if its file system tells. It only tells one directory from
+                                another.
+                              format: int64
+                              nullable: true
+                              type: integer
+                            empty:
+                              description: Whether it is empty or missing.
+                              type: boolean
+                          type: object
+                        description: >-
+                          The state of the run's data directories that are on a local disk, by a digest
+                          of their path.
+                        type: object
                       failed:
                         description: The units that have failed, including those that wait for a restart.
                         items:
@@ -1570,6 +1634,26 @@ spec:
                         description: "Those of them that a boot does not mount: by hand, with `noauto`, or by a unit that is not enabled."
                         items:
                           type: string
+                        type: array
+                      missedMounts:
+                        description: The mounts that a pod does not see, because it started before them.
+                        items:
+                          description: A mount of the host that a pod does not see.
+                          properties:
+                            container:
+                              description: >-
+                                The start of the container's ID. Empty for a `local` volume, which the kubelet
+                                binds once for the pod.
+                              type: string
+                            mount:
+                              default: ""
+                              description: The mount point.
+                              type: string
+                            pod:
+                              default: ""
+                              description: The UID of the pod.
+                              type: string
+                          type: object
                         type: array
                       mounts:
                         description: >-
@@ -1646,6 +1730,13 @@ spec:
                         items:
                           type: string
                         type: array
+                    type: object
+                  directories:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      The data directories of the applications that were on the node at the start,
+                      each with the UID of a pod that uses it.
                     type: object
                   error:
                     description: Why the latest examination failed. Empty if it did not.
