@@ -123,6 +123,9 @@ fn roll(size: usize, runs: usize, limit: u32) -> SimulationResult<Counts> {
         (RunSettings::default(), limit, 100);
     // As in a large cluster, each run probes only its own paths.
     settings.matrix.full_matrix_limit = 9;
+    // Their pods belong to Jobs that never end.
+    let rule = "[[drain.rules]]\nname = 'batch'\nnamespaces = ['default']\nthen = 'evict'";
+    settings.drain.rules = maint_core::config::Settings::parse(rule, "rule").expect("settings").drain.rules;
     let workers: Vec<String> = (0..size).map(|index| format!("w{index:02}")).collect();
     let setup = Setup::new(&plan, settings, |inner, now| {
         cluster(inner, now);
