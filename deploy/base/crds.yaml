@@ -990,6 +990,21 @@ spec:
                     description: The number of evictions that the API server accepted.
                     format: int64
                     type: integer
+                  evictedJobPods:
+                    description: The unfinished pods of Jobs that were evicted, or are being evicted.
+                    items:
+                      description: A pod whose eviction interrupts a Job.
+                      properties:
+                        job:
+                          default: ""
+                          description: The Job, as `namespace/name`.
+                          type: string
+                        uid:
+                          default: ""
+                          description: The pod's UID.
+                          type: string
+                      type: object
+                    type: array
                   impossibleSince:
                     description: Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
                     nullable: true
@@ -1013,6 +1028,18 @@ spec:
                     description: The number of pods still on the node.
                     format: int64
                     type: integer
+                  pinnedWait:
+                    description: Set once the pods that can run only on this node are next.
+                    nullable: true
+                    properties:
+                      isOver:
+                        description: Whether it has ended.
+                        type: boolean
+                      since:
+                        default: ""
+                        description: When it began, RFC 3339 UTC.
+                        type: string
+                    type: object
                   planned:
                     default: 0
                     description: The number of pods to evict when the drain started.

@@ -126,6 +126,7 @@ mutants! {
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
     ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";
     TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
+    InterruptsJobs, "interrupts-jobs", "a drain begins while a young Job is running on the node";
     KeepsPinnedPodsWaiting, "keeps-pinned-pods-waiting", "an application that only its node admits waits for the matrix";
     ReleasesAnyApplication, "releases-any-application", "after a day, reboots continue although one may have broken an application";
     AcceptsAnyObject, "accepts-any-object", "an acceptance also covers objects that it does not name";

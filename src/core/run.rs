@@ -83,7 +83,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, host_data, outages, pre_pull, verification, workloads};
+use steps::{canary, denial, hooks, host, host_data, jobs, outages, pre_pull, verification, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -209,6 +209,7 @@ fn advance(run: &mut Run<'_>, phase: Phase) -> ControlFlow<()> {
         run.keep_lock(node);
     }
     workloads::join(run);
+    jobs::record_interruptions(run, phase);
     outages::report(run);
     surge::restore(run);
     ControlFlow::Continue(())

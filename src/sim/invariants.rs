@@ -15,6 +15,7 @@ mod hooks;
 mod host_data;
 mod hosts;
 mod images;
+pub(crate) mod jobs;
 mod kernels;
 mod kured;
 mod leadership;
@@ -435,6 +436,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "a node is uncordoned before its verification only for a pod that waits, and a broken path alone keeps no such pod down", pinned::pinned_apps_return),
     always("S61", "crash-precedes-no-reboot",
         "no node boots a kernel on which the replacement of its own pod has crashed", kernels::crash_precedes_no_reboot),
+    always("S62", "jobs-may-finish",
+        "a running Job has ten minutes before its eviction, and the result names one that was interrupted", jobs::jobs_may_finish),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -544,6 +547,7 @@ mod tests {
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
         ("crash-precedes-no-reboot", kernels::tests::CRASH_PRECEDES_NO_REBOOT),
+        ("jobs-may-finish", jobs::tests::JOBS_MAY_FINISH),
         ("pinned-apps-return", pinned::tests::PINNED_APPS_RETURN),
         ("chat-is-true", chat::tests::CHAT_IS_TRUE),
         ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),

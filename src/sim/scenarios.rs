@@ -14,6 +14,8 @@ mod drains;
 mod end;
 mod hooks;
 pub mod inject;
+#[cfg(test)]
+pub(crate) mod jobs;
 pub mod kured;
 pub mod one_server;
 pub(crate) mod operator;

@@ -47,7 +47,7 @@ pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use downtime::{DowntimeStatus, WorkloadDowntime};
-pub use drain::{DrainStatus, KernelWait, PodWait, RemainingPod, SurgeStatus};
+pub use drain::{DrainStatus, EvictedJobPod, KernelWait, PinnedWait, PodWait, RemainingPod, SurgeStatus};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use host::{HostDirectory, HostFile, HostReport, HostStatus, MissedMount};

@@ -142,6 +142,12 @@ impl EvictionHistory {
         self.accepted.get(queue).is_some_and(|basis| basis == version && !version.is_empty())
     }
 
+    /// Whether the pod may have been evicted, although the pod list of this time does not show that.
+    pub fn may_have_succeeded(&self, uid: &str, listed_at: Timestamp) -> bool {
+        let is_accepted = self.pods.get(uid).is_some_and(|record| record.result.response == EvictionResponse::Accepted);
+        is_accepted || self.is_in_flight(uid) || self.may_be_evicted(uid, listed_at)
+    }
+
     /// Whether an inconclusive eviction might have succeeded while the pod list is too old to show it.
     pub(super) fn may_be_evicted(&self, uid: &str, listed_at: Timestamp) -> bool {
         self.pods.get(uid).is_some_and(|record| {

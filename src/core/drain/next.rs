@@ -74,8 +74,17 @@ impl DrainStep {
 
     /// Whether the pods that can move have left: the node is drained, or the step evicts a pod of a late wave.
     pub fn follows_moves(&self, view: &DrainView<'_>) -> bool {
+        self.waiting.is_empty() || self.evicts(view, Wave::is_late)
+    }
+
+    /// Whether the step evicts a pod that is then down until the node returns.
+    pub fn stops_pinned_pod(&self, view: &DrainView<'_>) -> bool {
+        self.evicts(view, |wave| wave.pinned)
+    }
+
+    fn evicts(&self, view: &DrainView<'_>, of: fn(Wave) -> bool) -> bool {
         let is_sent = |entry: &PodEntry<'_>| self.send.iter().any(|eviction| eviction.uid == uid(entry));
-        self.waiting.is_empty() || view.to_evict().any(|entry| entry.position().is_late() && is_sent(entry))
+        view.to_evict().any(|entry| of(entry.position()) && is_sent(entry))
     }
 }
 
@@ -251,8 +260,8 @@ fn termination_wait(pod: &Pod, due: Timestamp, kubelet_silent: bool, now: Timest
     WaitReason::Stuck { due, finalizers: pod.finalizers.clone(), kubelet_unresponsive: kubelet_silent }
 }
 
-/// Returns the first wave that has a pod that waits for more than a budget, its replacement or a database. The wave of
-/// maint's own pod starts only when no other pod is left.
+/// Returns the first wave that has a pod that waits for more than a budget, its replacement or a database. The last
+/// wave of maint's own pod starts only when no other pod is left.
 fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> Option<Wave> {
     let mut first: Option<Wave> = None;
     let mut last_but_own: Option<Wave> = None;
@@ -271,12 +280,12 @@ fn current_wave(to_evict: &[&PodEntry<'_>], states: &[Eligibility<'_, '_>]) -> O
         if !held {
             first = Some(first.map_or(wave, |first| first.min(wave)));
         }
-        if !wave.own {
+        if !wave.last {
             last_but_own = Some(last_but_own.map_or(wave, |last| last.max(wave)));
         }
     }
     match (first, last_but_own) {
-        (Some(first), Some(last)) if first.own => Some(last),
+        (Some(first), Some(last)) if first.last => Some(last),
         (None, last) => last,
         (first, _) => first,
     }

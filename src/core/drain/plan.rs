@@ -11,6 +11,7 @@ use super::classify::{Disposition, UnevictableReason};
 use super::database::cluster_of_instance;
 use super::eviction::EvictionQueue;
 use super::guard;
+use super::jobs::awaited_jobs;
 use super::notes::{self, Note};
 use super::returns;
 use super::servers;
@@ -28,6 +29,9 @@ const STARTUP_SECONDS: i64 = 30;
 pub struct DrainPlan {
     /// Name of the node.
     pub node: String,
+    /// The Jobs that may finish before the first eviction, as `namespace/name`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub awaited_jobs: Vec<String>,
     /// The pods to evict, in wave order.
     pub waves: Vec<PlannedWave>,
     /// The pods that stay on the node.
@@ -142,6 +146,7 @@ impl DrainPlan {
         let open = !(blocked || !never.is_empty() || !unknown.is_empty());
         Self {
             node: view.node.to_owned(),
+            awaited_jobs: awaited_jobs(view, view.pods_at),
             estimate_seconds: open.then(|| waves.iter().map(|wave: &PlannedWave| wave.estimate_seconds).sum()),
             waves,
             stays,

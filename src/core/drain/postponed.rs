@@ -23,6 +23,21 @@ pub(super) fn order(view: &mut DrainView<'_>) {
             wave.pinned = is_postponed;
         }
     }
+    advance_standby(view);
+}
+
+/// Lets maint's pod leave just before the pinned pods, which would be down while it terminates. Only with `allow_self` can
+/// it be the one that drains the node.
+fn advance_standby(view: &mut DrainView<'_>) {
+    let first_pinned = view.entries.iter().filter_map(PodEntry::wave).filter(|wave| wave.pinned).min();
+    let Some(first_pinned) = first_pinned.filter(|_| !view.settings.run.allow_self) else { return };
+    for entry in &mut view.entries {
+        if let Disposition::Evict(wave) = &mut entry.disposition
+            && wave.own
+        {
+            (wave.last, wave.order) = (false, first_pinned.order);
+        }
+    }
 }
 
 fn stays_down(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {

@@ -138,6 +138,8 @@ pub enum WaitReason {
     Surge(SurgeWait),
     /// The replacements of the other pods must first be stable on another kernel. The text says which one is not.
     NewKernel(String),
+    /// The pod is pinned, and the action would have to wait for something else. The text says for what.
+    NodeNotDue(String),
     /// Another DNS pod is being evicted.
     Dns,
     /// A replacement pod cannot be scheduled, so the budget or StatefulSet allows no further eviction.
@@ -250,6 +252,7 @@ impl WaitReason {
             Self::LastReplica { workload, .. } => format!("is the last Ready replica of {workload}"),
             Self::Surge(wait) => wait.summary().to_owned(),
             Self::NewKernel(_) => "waits for the replacements on another kernel".to_owned(),
+            Self::NodeNotDue(_) => "keeps running until the node can go down".to_owned(),
             Self::Dns => "waits for another DNS pod to leave".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::DatabaseOrder(wait) => wait.summary(),
@@ -287,6 +290,7 @@ impl WaitReason {
             | Self::Returned { why, .. }
             | Self::Kept { why, .. }
             | Self::NewKernel(why)
+            | Self::NodeNotDue(why)
             | Self::ClientsUnknown(why)
             | Self::ClaimsUnknown(why) => why.clone(),
             Self::Clients(names) => crate::text::list(names, MAX_NAMED_CLIENTS),

@@ -8,6 +8,7 @@ use super::classify::{Disposition, StayReason};
 use super::database::{self, cluster_of_instance};
 use super::destination::Destination;
 use super::guard::is_replaceable;
+use super::jobs::{JOB_WAIT_SECONDS, is_awaited_job, unfinished_job};
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::view::{DrainView, PodEntry};
@@ -35,7 +36,7 @@ crate::api::names! {
         ToleratesCordon = "tolerates-cordon",
         /// The pod's template sets `nodeName`, so its replacement starts on this node.
         NodeName = "node-name",
-        /// The drain waits for the pod to complete.
+        /// The run waits for the pod to complete.
         WaitsForCompletion = "waits-for-completion",
         /// The eviction interrupts the work of a Job.
         JobInterrupted = "job-interrupted",
@@ -172,7 +173,12 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
         let by = &entry.treatment.source;
         let timeout = crate::text::duration(deadline_seconds);
         warn(WarningKind::WaitsForCompletion, format!("is left to run to completion ({by}), for at most {timeout}"));
-    } else if pod.is_controlled_by("Job") && pod.is_live() {
+    } else if is_awaited_job(view, entry) {
+        let limit = crate::text::duration(JOB_WAIT_SECONDS);
+        let message =
+            format!("may finish its Job before the drain begins, for at most {limit}, and is otherwise interrupted");
+        warn(WarningKind::WaitsForCompletion, message);
+    } else if unfinished_job(pod).is_some() {
         let message = "is interrupted, which can fail its Job; a drain rule with then = \"wait-for-completion\" \
                        waits for it until the drain timeout";
         warn(WarningKind::JobInterrupted, message.to_owned());
@@ -379,13 +385,13 @@ mod tests {
     }
 
     #[test]
-    fn warns_that_a_job_is_interrupted() {
+    fn a_job_has_one_warning() {
         let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": "import", "uid": "", "controller": true});
         let pod =
             pod_document("import-x", json!({"metadata": {"ownerReferences": [owner], "finalizers": [JOB_TRACKING]}}));
 
         let found = warnings_for(vec![pod], vec![], vec![]);
-        assert!(matches!(&found[..], [only] if only.starts_with("job-interrupted shop/import-x ")), "{found:?}");
+        assert!(matches!(&found[..], [only] if only.starts_with("waits-for-completion shop/import-x ")), "{found:?}");
     }
 
     #[test]

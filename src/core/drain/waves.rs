@@ -24,7 +24,7 @@ crate::api::names! {
         /// Node-local storage such as Longhorn instance managers and Ceph OSDs, which pods of earlier waves still write
         /// to.
         Storage = "storage",
-        /// maint's own pod, which performs the evictions.
+        /// maint's own pod. It is last, except that a standby precedes the pinned pods.
         Own = "own",
     }
 }
@@ -32,13 +32,16 @@ crate::api::names! {
 /// The lowest priority of a system-critical pod (`SystemCriticalPriority` in Kubernetes).
 const SYSTEM_CRITICAL: i64 = 2_000_000_000;
 
-/// A position in the eviction order. Waves are sorted by `own`, `order`, `kind` and `depth`, except that the pinned
+/// A position in the eviction order. Waves are sorted by `last`, `order`, `kind` and `depth`, except that the pinned
 /// waves of an order come just before its storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Wave {
-    /// Whether this is maint's own pod, which is always last.
+    /// Whether this is maint's own pod.
     #[serde(skip)]
     pub(crate) own: bool,
+    /// Whether it starts only when no other pod is left.
+    #[serde(skip)]
+    pub(crate) last: bool,
     /// The `order` of the rule that selects the pod.
     pub order: i32,
     /// The kind of pods in the wave.
@@ -53,7 +56,7 @@ pub struct Wave {
 
 impl Ord for Wave {
     fn cmp(&self, other: &Self) -> Ordering {
-        let key = |wave: &Self| (wave.own, wave.order, wave.is_late(), wave.kind, wave.depth, wave.pinned);
+        let key = |wave: &Self| (wave.last, wave.order, wave.is_late(), wave.kind, wave.depth, wave.pinned);
         key(self).cmp(&key(other))
     }
 }
@@ -74,12 +77,12 @@ impl Wave {
     pub fn of(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };
-        Self { own, order: treatment.order, kind, depth: 0, pinned: false }
+        Self { own, last: own, order: treatment.order, kind, depth: 0, pinned: false }
     }
 
     /// Whether it follows the pods that can move, because its eviction makes sense only if the node then goes down.
     pub fn is_late(self) -> bool {
-        self.pinned || self.kind >= WaveKind::Storage
+        self.pinned || self.last || self.kind == WaveKind::Storage
     }
 }
 

@@ -15,6 +15,8 @@ pub struct Job {
     pub suspended: bool,
     /// `status.active`: pending and running pods. The API omits zero.
     pub active: i64,
+    /// `status.failed`: the pods that have failed or were evicted.
+    pub failed: i64,
     /// `status.startTime`; reset when it is suspended.
     pub started: Option<Timestamp>,
     /// `spec.template.spec.nodeName`, which binds its pods without the scheduler.
@@ -114,6 +116,7 @@ impl Source for Job {
             metadata,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             active: status.optional_i64("active")?.unwrap_or(0),
+            failed: status.optional_i64("failed")?.unwrap_or(0),
             started: status.optional_time("startTime")?,
             node_name: super::replica_set::template_node_name(root)?,
             adoption: Adoption::of(&spec)?,

@@ -73,6 +73,8 @@ pub struct Pod {
     pub started: Option<Timestamp>,
     /// When the oldest of its running containers started.
     pub running_since: Option<Timestamp>,
+    /// Whether one of its init containers is running.
+    pub runs_init_container: bool,
     /// The controlling `ownerReference`; none for a bare pod. A [released](Self::released_hash) pod still has its
     /// ReplicaSet here, without a UID.
     pub controller: Option<OwnerReference>,
@@ -361,6 +363,7 @@ impl Source for Pod {
             conditions: Condition::list(&status)?,
             started: status.optional_time("startTime")?,
             running_since: running_since(&status)?,
+            runs_init_container: runs_init_container(&status)?,
             controller: controller(&metadata, &own)?,
             restarts: restarts(&status)?,
             ips: ips(&status)?,
@@ -434,6 +437,15 @@ fn running_since(status: &Fields<'_>) -> Result<Option<Timestamp>, Malformed> {
         starts.extend(container.object_or_empty("state")?.object_or_empty("running")?.optional_time("startedAt")?);
     }
     Ok(starts.into_iter().min())
+}
+
+fn runs_init_container(status: &Fields<'_>) -> Result<bool, Malformed> {
+    for container in status.objects("initContainerStatuses")? {
+        if container.object_or_empty("state")?.object_or_empty("running")?.optional_time("startedAt")?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {

@@ -48,7 +48,7 @@ pub(super) fn steps(
     };
     let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, with the action finished" };
     let mut steps = vec![
-        step(Phase::Cordoning, cordon(input, action), Some(run.handover_timeout_seconds), ROLLS_BACK),
+        step(Phase::Cordoning, cordon(input, action, drain), Some(run.handover_timeout_seconds), ROLLS_BACK),
         match input.strategy {
             Strategy::Drain => {
                 step(Phase::Draining, describe_drain(drain), Some(run.drain_timeout_seconds), ROLLS_BACK)
@@ -98,14 +98,21 @@ fn is_cordoned(input: &GateInput<'_>) -> bool {
     input.facts.nodes.named(input.target).is_some_and(|node| node.unschedulable)
 }
 
-fn cordon(input: &GateInput<'_>, action: Option<Action>) -> String {
+fn cordon(input: &GateInput<'_>, action: Option<Action>, drain: Option<&Drain>) -> String {
     let node = input.target;
     let already = if is_cordoned(input) { " (already cordoned)" } else { "" };
     let lock = match action {
         Some(Action::Pod | Action::External) => "; hold kured's lock during the run, if kured is installed",
         Some(Action::Kured) | None => "",
     };
-    format!("cordon {node}{already}{lock}")
+    let jobs = match drain {
+        Some(Drain::Planned(plan)) if !plan.awaited_jobs.is_empty() => {
+            let limit = crate::text::duration(crate::drain::JOB_WAIT_SECONDS);
+            format!("; allow up to {limit} more for {} to finish", count(plan.awaited_jobs.len(), "Job"))
+        }
+        _ => String::new(),
+    };
+    format!("cordon {node}{already}{lock}{jobs}")
 }
 
 fn describe_drain(drain: Option<&Drain>) -> String {

@@ -43,6 +43,7 @@ impl Run<'_> {
     /// Enters a phase: resets its timers, sets its deadline and adds the cause to the timeline.
     fn enter(&mut self, phase: Phase, why: String) {
         let now = self.input.now;
+        let keeps_host_result = host::is_examined_for_hand_over(self);
         self.status.phase = phase.into();
         self.status.step_started_at = Some(Time::from(now));
         self.status.blocked_since = None;
@@ -55,7 +56,7 @@ impl Run<'_> {
         if phase != Phase::Held {
             self.status.explanation = None;
         }
-        if matches!(phase, Phase::Acting | Phase::Verifying) {
+        if phase == Phase::Verifying || (phase == Phase::Acting && !keeps_host_result) {
             host::forget_result(&mut self.status);
         }
         self.status.progress_mark.clear();

@@ -10,6 +10,7 @@ pub mod early_uncordon;
 pub mod hooks;
 pub mod host;
 pub mod host_data;
+pub mod jobs;
 pub mod other_workloads;
 pub mod outages;
 pub mod pre_pull;

@@ -137,13 +137,17 @@ fn retries() -> impl Iterator<Item = Duration> {
 }
 
 /// Whether a step only evicts pods and updates drain counters, so that it may run before the status is written. Every
-/// other effect waits until its reason is persisted. Evictions also wait for the initial pod count and for their
-/// workloads, which a new leader could not recover.
+/// other effect waits until its reason is persisted. Evictions also wait for the initial pod count, and for their
+/// workloads and Jobs, which a new leader could not recover.
 fn is_progress_only(maintenance: &Maintenance, step: &Step) -> bool {
     let same = |old: &MaintenanceStatus| {
         (&old.phase, old.term) == (&step.status.phase, step.status.term)
             && old.phase == Phase::Draining
-            && old.drain.is_some()
+            && old
+                .drain
+                .as_ref()
+                .zip(step.status.drain.as_ref())
+                .is_some_and(|(old, new)| old.evicted_job_pods == new.evicted_job_pods)
             && old.workloads == step.status.workloads
     };
     let evicts = step.effects.iter().all(|effect| matches!(effect, Effect::Evict(_)));

@@ -1,6 +1,7 @@
-//! A fake Job controller for the Jobs of hooks and charts, and the commands of their pods.
+//! A fake Job controller for the Jobs of hooks, charts and backups, and the commands of their pods.
 //!
-//! A Job has one pod and no retry. The command `true` succeeds, `false` fails, and any other one never ends.
+//! A Job has one pod and no retry. The command `true` succeeds, `false` fails, `sleep` succeeds after its seconds, and any other
+//! one never ends.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ pub fn reconcile(store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
     let pod_key = ObjectKey::pod(&key.namespace, &format!("{}-0", key.name));
     let Some(job) = store.object(key) else { return vec![Write::Delete(pod_key)] };
     if object::is_true(job, "Complete") || object::is_true(job, "Failed") {
-        return Vec::new();
+        let expires = job["spec"]["ttlSecondsAfterFinished"] == 0;
+        return if expires { vec![Write::Delete(key.clone())] } else { Vec::new() };
     }
     let finish = |condition: &str, reason: &str| {
         let mut new = Value::clone(job);
@@ -41,7 +43,7 @@ pub fn reconcile(store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
         // The condition follows the end of the pod.
         Some(_) if is_late => Some(Write::Delete(pod_key)),
         None if is_late => Some(finish("Failed", "DeadlineExceeded")),
-        Some(pod) => run_command(pod).map(|ended| Write::Put(pod_key, ended)),
+        Some(pod) => run_command(pod, now).map(|ended| Write::Put(pod_key, ended)),
         None => Some(Write::Create(new_pod(job, &pod_key))),
     };
     write.into_iter().chain([Write::Later(PERIOD, ClusterEvent::Job(key.clone()))]).collect()
@@ -56,9 +58,13 @@ fn new_pod(job: &Value, key: &ObjectKey) -> Value {
 }
 
 /// The pod after its command, if that ends now.
-fn run_command(pod: &Value) -> Option<Value> {
+fn run_command(pod: &Value, now: Timestamp) -> Option<Value> {
+    let seconds = object::text(pod, "/spec/containers/0/command/1").parse().ok().map(SignedDuration::from_secs);
+    let has_slept =
+        object::time(pod, "/status/startTime").zip(seconds).is_some_and(|(at, seconds)| now >= at + seconds);
     let (phase, code) = match (object::text(pod, "/status/phase"), object::text(pod, "/spec/containers/0/command/0")) {
         ("Running", "true") => ("Succeeded", 0),
+        ("Running", "sleep") if has_slept => ("Succeeded", 0),
         ("Running", "false") => ("Failed", 1),
         _ => return None,
     };

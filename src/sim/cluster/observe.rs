@@ -9,6 +9,7 @@ use super::fixture::METRICS_SERVER;
 use super::{ClusterEvent, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATION, SWITCHOVER_ANNOTATION, Settings};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
+use crate::invariants::jobs::BACKUP;
 
 /// The events that a change triggers, with their delays. `after` is `None` for a deletion.
 pub fn triggered_events(
@@ -32,7 +33,7 @@ pub fn triggered_events(
             found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, ClusterEvent::Autoscalers)));
             found
         }
-        ("batch", "jobs") if key.namespace == HOOKS || is_chart_job(key) => {
+        ("batch", "jobs") if key.namespace == HOOKS || key.name == BACKUP || is_chart_job(key) => {
             vec![(settings.reaction, ClusterEvent::Job(key.clone()))]
         }
         ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],

@@ -7,10 +7,12 @@ use serde_json::json;
 use super::inject::readiness::on_node;
 use super::scenario::SUCCESS;
 use super::{Person, Plan, Scenario, Simulation, SimulationResult, TARGET, Transport, simulate};
-use crate::apiserver::object;
 use crate::apiserver::proxy::KubeletPath;
+use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::invariants::views::{changes, label, phase};
+use crate::cluster::START_ANNOTATION;
+use crate::invariants::views::{changes, is_eviction, label, phase};
+use crate::trace::Step;
 
 const APPLICATION: &str = "notes";
 
@@ -61,4 +63,44 @@ fn a_pinned_application_serves_while_a_broken_path_holds_the_run() {
             .is_some_and(|pod| label(pod, "app") == Some(APPLICATION) && object::is_true(pod, "Ready"))
     });
     assert!(serves, "{}", result.details());
+}
+
+/// The replacement of a DNS pod is slow, the host is examined, and the standby is on the target.
+#[test]
+fn the_action_follows_the_eviction_of_a_pinned_application_within_seconds() {
+    async fn replace_dns_pod(sim: &Simulation) {
+        let person = Person::new(sim, "person");
+        person.request("reboot", "pod", false).await;
+        sim.until_phase(&["Draining"]).await;
+        let name = sim.with(|_, inner, _| {
+            let pod = inner.store.all("", "pods").find(|pod| object::name(pod).starts_with("coredns"));
+            object::name(pod.expect("a DNS pod")).to_owned()
+        });
+        assert!(person.delete(&format!("/api/v1/namespaces/kube-system/pods/{name}")).await);
+    }
+    let scenario = Scenario {
+        prepare: |inner, now| {
+            (HELD_WHILE_SERVING.prepare)(inner, now);
+            inner.store.edit(&ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| {
+                object::annotate(&mut dns["spec"]["template"], START_ANNOTATION, "40");
+            });
+        },
+        replica_nodes: Some(["n2", TARGET]),
+        configure: |settings| {
+            settings.image = Some("sim.invalid/maint:1".to_owned());
+            (settings.run.drain_timeout_seconds, settings.run.handover_timeout_seconds) = (1800, 600);
+        },
+        script: |sim| Box::pin(replace_dns_pod(sim)),
+        ..SUCCESS
+    };
+    let result = crate::sample::block_on(simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"), "{}", result.details());
+
+    let is_evicted = |step: &&Step| {
+        let mut pods = changes(step, "", "pods").filter_map(|change| change.before.as_deref());
+        is_eviction(step) && pods.any(|pod| label(pod, "app") == Some(APPLICATION))
+    };
+    let evicted = result.history.steps.iter().find(is_evicted).expect("an eviction").at;
+    let committed = result.history.steps[entry(&result, "Returning").expect("a commit")].at;
+    assert!((0..=6).contains(&committed.duration_since(evicted).as_secs()), "{}", result.details());
 }

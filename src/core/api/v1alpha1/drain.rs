@@ -1,9 +1,15 @@
 //! The stored progress of a drain.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Lenient, Time, stored_text};
+use crate::text::{list, plural};
+
+/// Maximum number of interrupted Jobs that a message names.
+const MAX_NAMED_JOBS: usize = 10;
 
 /// Progress of the drain. Lists are sorted worst first and can be truncated.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -30,6 +36,33 @@ pub struct DrainStatus {
     /// Set if the drain has waited for replacements that run on another kernel.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kernel_wait: Option<KernelWait>,
+    /// Set once the pods that can run only on this node are next.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pinned_wait: Option<PinnedWait>,
+    /// The unfinished pods of Jobs that were evicted, or are being evicted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub evicted_job_pods: Vec<EvictedJobPod>,
+}
+
+/// The time for which pinned pods keep running, because the action would have to wait for something else.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PinnedWait {
+    /// When it began, RFC 3339 UTC.
+    pub since: Time,
+    /// Whether it has ended.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_over: bool,
+}
+
+/// A pod whose eviction interrupts a Job.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct EvictedJobPod {
+    /// The Job, as `namespace/name`.
+    pub job: String,
+    /// The pod's UID.
+    pub uid: String,
 }
 
 /// The time that a drain has spent on replacements that run on another kernel, until they were stable.
@@ -94,6 +127,13 @@ pub struct SurgeStatus {
 }
 
 impl DrainStatus {
+    /// `Job backup/dump`, if the drain has interrupted any.
+    pub fn interrupted_jobs(&self) -> Option<String> {
+        let jobs: BTreeSet<&String> = self.evicted_job_pods.iter().map(|pod| &pod.job).collect();
+        let kind = plural(jobs.len(), "Job", "Jobs");
+        (!jobs.is_empty()).then(|| format!("{kind} {}", list(jobs, MAX_NAMED_JOBS)))
+    }
+
     /// Each listed pod, with its line of `waiting`.
     pub fn remaining(&self) -> impl Iterator<Item = (RemainingPod, &str)> {
         let pod = |index, line| self.pods.get(index).cloned().unwrap_or_else(|| stored_text::remaining_pod(line));

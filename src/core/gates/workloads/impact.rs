@@ -113,13 +113,19 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
 }
 
 fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
-    for pod in view.to_evict().filter(|entry| entry.treatment.then == Then::Evict).map(|entry| entry.pod) {
+    for entry in view.to_evict().filter(|entry| entry.treatment.then == Then::Evict) {
+        let pod = entry.pod;
         let Some(job) = pod.controller.as_ref().filter(|owner| owner.kind == "Job") else { continue };
         let selected =
             input.settings.workloads.jobs.iter().any(|labels| labels.selector().matches(&pod.metadata.labels));
         if selected && pod.is_live() {
+            let unless = if crate::drain::is_awaited_job(view, entry) {
+                format!(" unless it finishes within {}", crate::text::duration(crate::drain::JOB_WAIT_SECONDS))
+            } else {
+                String::new()
+            };
             let message = format!(
-                "Job {}/{} is running on {} and would be interrupted",
+                "Job {}/{} is running on {} and would be interrupted{unless}",
                 pod.metadata.namespace, job.name, input.target
             );
             let evidence = Evidence::new(

@@ -220,6 +220,9 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
         parts.extend(kubelet_change(&status));
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
+    if let Some(jobs) = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::interrupted_jobs) {
+        parts.push(format!("interrupted {jobs}"));
+    }
     parts.extend(maintenance.spec.own_cause().and(maintenance.spec.requester()).map(|by| format!("requested by {by}")));
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")

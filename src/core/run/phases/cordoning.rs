@@ -1,4 +1,4 @@
-//! The Cordoning phase: checks the pods that the run needs, cordons the node and runs the pre-hooks.
+//! The Cordoning phase: checks the pods that the run needs, cordons the node, runs the pre-hooks and lets Jobs finish.
 
 use crate::api::{Moment, Outcome, Phase, Reason, Strategy};
 use crate::facts::Node;
@@ -6,7 +6,7 @@ use crate::gates::recovery;
 use crate::mutant;
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, drain, hooks, host_data, other_workloads, preconditions, preflight};
+use crate::run::steps::{cordon, drain, hooks, host_data, jobs, other_workloads, preconditions, preflight};
 use crate::run::transition::{Next, back_out, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -38,9 +38,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
     run.wait(FAST_POLL_SECONDS)
 }
 
-/// Runs the pre-hooks on the cordoned node, and records its workloads.
+/// Runs the pre-hooks on the cordoned node, lets its Jobs finish, and records its workloads.
 fn prepare_drain(run: &mut Run<'_>, node: &Node) -> Next {
     hooks::prepare(run, node)?;
+    jobs::let_finish(run)?;
     match run.with_gate_input(Moment::Cordoned, recovery::affected) {
         Ok(workloads) => run.status.workloads = workloads,
         Err(why) => return preconditions::wait_while_blocked(run, &why),

@@ -50,7 +50,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     match drained {
         DrainState::Empty => return enter(Phase::Acting, "drained"),
         DrainState::Impossible(outcome, why) => return back_out(outcome, Phase::Failed, why),
-        // A step that awaits nothing is followed by a full refresh, which includes the replacements.
+        // A step that awaits nothing is followed by a full refresh, which includes those sources.
         DrainState::NeedsFacts => run.requeue_in(1),
         DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
         // No pod is down for this wait, and each step reads all sources.

@@ -10,7 +10,7 @@ use crate::notification::kubelet_change;
 use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
-use crate::run::steps::drain::storage;
+use crate::run::steps::drain::{pinned, storage};
 use crate::run::steps::{early_uncordon, hooks, host, host_data};
 use crate::{gates, mutant};
 
@@ -160,6 +160,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             // The previous step may have postponed the last evictions until the replacements are read.
             sources.extend(gates::recovery::READS);
         }
+        sources.extend(maintenance.status.iter().flat_map(|status| pinned::sources(status, settings)));
     }
     let has_surges = maintenance.status.as_ref().is_some_and(|status| !status.surges.is_empty());
     if has_surges {
@@ -212,6 +213,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Cordoning {
         // Shows the claims that are host paths.
         sources.insert(SourceId::PersistentVolumes);
+        // A Job that has failed before is not waited for.
+        sources.insert(SourceId::Jobs);
     }
     if maintenance.status.as_ref().is_some_and(|status| status.away_from_data().next().is_some()) {
         // The remedy removes no cordon while kured holds its lock for the node.

@@ -2,6 +2,7 @@
 //! evicted.
 
 mod new_kernel;
+pub mod pinned;
 pub mod progress;
 pub mod storage;
 pub mod surge;
@@ -107,21 +108,19 @@ pub fn evaluate(run: &mut Run<'_>) -> DrainState {
     // A drain that has not begun has no replacements.
     let is_due = run.status.drain.is_some() && found.follows_moves(&view);
     let kernel = if is_due { new_kernel::verify(run) } else { Verdict::Proceed };
-    let found = match &kernel {
-        Verdict::Proceed => found,
-        Verdict::Wait(why) => found.postponed(&WaitReason::NewKernel(why.clone())),
-        Verdict::NeedsFacts | Verdict::Crashes(_) => found.unsent(),
+    let (found, pause) = match kernel {
+        Verdict::Proceed => postpone_pinned_pods(run, &view, found),
+        Verdict::Wait(why) => (found.postponed(&WaitReason::NewKernel(why.clone())), Some(DrainState::Postponed(why))),
+        Verdict::NeedsFacts => (found.unsent(), Some(DrainState::NeedsFacts)),
+        Verdict::Crashes(why) => (found.unsent(), Some(DrainState::Impossible(Outcome::ReplacementCrashed, why))),
     };
 
     store_progress(run, &found);
     if let Some(drain) = run.status.drain.as_mut().filter(|drain| drain.cutoff.is_none()) {
         drain.cutoff = cutoff(&view).map(Time::from);
     }
-    match kernel {
-        Verdict::Proceed => {}
-        Verdict::Wait(why) => return DrainState::Postponed(why),
-        Verdict::NeedsFacts => return DrainState::NeedsFacts,
-        Verdict::Crashes(why) => return DrainState::Impossible(Outcome::ReplacementCrashed, why),
+    if let Some(state) = pause {
+        return state;
     }
 
     let dead_end = confirmed_dead_end(run, &found.dead_ends);
@@ -152,6 +151,23 @@ pub fn evaluate(run: &mut Run<'_>) -> DrainState {
             Some(why) => DrainState::Impossible(Outcome::DrainDeadline, format!("the drain cannot finish: {why}")),
             None => DrainState::InProgress(found.send, found.triggers),
         },
+    }
+}
+
+/// Takes the evictions out of a step that would stop a pinned pod too early, and returns why.
+fn postpone_pinned_pods(run: &mut Run<'_>, view: &DrainView<'_>, found: DrainStep) -> (DrainStep, Option<DrainState>) {
+    if !found.stops_pinned_pod(view) {
+        return (found, None);
+    }
+    // They can be the first to leave.
+    run.status.drain.get_or_insert_with(|| first_status(&found));
+
+    match pinned::prepare(run) {
+        pinned::Verdict::Proceed => (found, None),
+        pinned::Verdict::Wait(why) => {
+            (found.postponed(&WaitReason::NodeNotDue(why.clone())), Some(DrainState::Postponed(why)))
+        }
+        pinned::Verdict::NeedsFacts => (found.unsent(), Some(DrainState::NeedsFacts)),
     }
 }
 
@@ -263,11 +279,14 @@ fn count(number: usize) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
+fn first_status(found: &DrainStep) -> DrainStatus {
+    DrainStatus { planned: count(found.waiting.len()) - count(found.kept), ..DrainStatus::default() }
+}
+
 fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     let left = count(found.waiting.len());
     let to_evict = left - count(found.kept);
-    let mut drain =
-        run.status.drain.take().unwrap_or_else(|| DrainStatus { planned: to_evict, ..DrainStatus::default() });
+    let mut drain = run.status.drain.take().unwrap_or_else(|| first_status(found));
     drain.left = left;
     drain.evicted = drain.evicted.max(drain.planned - to_evict + count(found.terminating));
     list_pods(&mut drain, &found.waiting, run.input.now);
@@ -498,7 +517,7 @@ mod tests {
     #[test]
     fn a_crd_that_drops_the_pods_loses_nothing_and_causes_no_write() {
         let (now, budget) = (Timestamp::UNIX_EPOCH, || "shop/web".to_owned());
-        let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false, depth: 0, pinned: false };
+        let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false, last: false, depth: 0, pinned: false };
         let rows = [
             (WaitReason::Terminating { due: now, finalizers: vec!["x".into()] }, PodWait::Leaving),
             (WaitReason::Evicting, PodWait::Leaving),

@@ -1,7 +1,7 @@
 //! Examines the node's host with a privileged pod that only reads. Gate `host` judges the reports.
 //!
 //! A request, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
-//! blocks. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
+//! blocks. A drain with pinned pods gets the result for Acting before it evicts them. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
 //!
 //! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, where
 //! they never worked: with the manifests or the image of an earlier release, or on a host that the pod cannot enter.
@@ -25,6 +25,7 @@ use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole, Preflight};
 use crate::run::state::stops::Restriction;
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
+use crate::run::steps::drain::pinned;
 use crate::run::transition::Flow;
 use crate::text::count;
 
@@ -35,6 +36,8 @@ const MAX_PAUSE_SECONDS: i64 = 300;
 /// The age at which Acting renews a result while it waits, and the age at which a result no longer counts, as after a halt.
 const RENEW_SECONDS: i64 = 45;
 const MAX_AGE_SECONDS: i64 = RENEW_SECONDS + TIMEOUT_SECONDS;
+/// The age at which a drain renews its result, so that Acting finds one that it need not renew.
+const DRAIN_RENEW_SECONDS: i64 = 30;
 
 fn pod_prefix(run: &Run<'_>) -> String {
     format!("maint-{}-host-", run.name())
@@ -75,11 +78,26 @@ pub fn forget_result(status: &mut MaintenanceStatus) {
 
 /// Continues if the phase has its result, or needs none. Otherwise the run waits.
 pub fn require_result(run: &mut Run<'_>) -> Flow {
-    if needs_result(run) && is_enabled(&run.status) && !is_newer_than(run, MAX_AGE_SECONDS) {
+    if awaits_result(run) {
         run.describe_wait(MessageTopic::Host, EXAMINING.to_owned());
         return run.wait(FAST_POLL_SECONDS);
     }
     Continue(())
+}
+
+/// Whether the phase needs a result and has none.
+pub fn awaits_result(run: &Run<'_>) -> bool {
+    needs_result(run) && is_enabled(&run.status) && !is_newer_than(run, MAX_AGE_SECONDS)
+}
+
+/// Whether the drain has a result with which Acting can begin. A mount that no boot restores may be one that a pinned pod
+/// has made. It has then left with the pod, and must not be expected back before the uncordon.
+pub fn is_examined_for_hand_over(run: &Run<'_>) -> bool {
+    let report = active(&run.status).and_then(|host| host.before.as_ref());
+    run.status.phase == Phase::Draining
+        && needs_result(run)
+        && is_newer_than(run, RENEW_SECONDS)
+        && report.is_some_and(|report| report.manual.is_empty())
 }
 
 fn is_newer_than(run: &Run<'_>, seconds: i64) -> bool {
@@ -108,6 +126,7 @@ fn needs_result(run: &Run<'_>) -> bool {
     let status = &run.status;
     match status.phase.effective() {
         Phase::Pending | Phase::Cordoning | Phase::Verifying => true,
+        Phase::Draining => status.reboots && pinned::has_begun(status),
         Phase::Acting => status.reboots,
         Phase::Returning => status.reboots && status.action_failure.is_some() && run.action() == Ok(Action::Pod),
         Phase::Held => status.returned_at.is_some() && status.outcome != Outcome::NotSettled,
@@ -214,6 +233,7 @@ fn is_due(run: &Run<'_>) -> bool {
     let blocks = run.status.findings.iter().any(|finding| finding.gate == GATE.id.as_str() && finding.blocks());
     match run.status.phase.effective() {
         _ if blocks => !is_newer_than(run, pause),
+        Phase::Draining => !is_newer_than(run, DRAIN_RENEW_SECONDS),
         Phase::Acting => !is_newer_than(run, RENEW_SECONDS),
         Phase::Held => false,
         _ => !is_newer_than(run, MAX_AGE_SECONDS),

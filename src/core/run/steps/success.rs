@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Continue;
 
 use super::{cordon, hooks, host, workloads};
-use crate::api::v1alpha1::DowntimeStatus;
+use crate::api::v1alpha1::{DowntimeStatus, DrainStatus};
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
 use crate::notification::{kernel_change, kubelet_change};
@@ -52,6 +52,9 @@ fn summary(run: &Run<'_>) -> String {
     parts.extend(kubelet_change(status));
 
     parts.push(format!("{} evicted", count(status.drain.as_ref().map_or(0, |drain| drain.evicted), "pod")));
+    parts.extend(
+        status.drain.iter().filter_map(DrainStatus::interrupted_jobs).map(|jobs| format!("interrupted {jobs}")),
+    );
     let kernel_wait = status.drain.iter().flat_map(|drain| &drain.kernel_wait).filter(|wait| wait.seconds > 0);
     parts.extend(kernel_wait.map(|wait| format!("waited {} for pods on the new kernel", duration(wait.seconds))));
     parts.extend(status.dns.iter().filter(|dns| dns.is_notable()).map(ToString::to_string));

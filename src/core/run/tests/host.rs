@@ -46,7 +46,7 @@ fn ended(phase: &str, code: i64, message: &str) -> Value {
     json!({"phase": phase, "containerStatuses": [{"restartCount": 0, "state": {"terminated": terminated}}]})
 }
 
-fn examining(spec: MaintenanceSpec) -> Simulation {
+pub(super) fn examining(spec: MaintenanceSpec) -> Simulation {
     let uses_kured = spec.action == crate::api::Action::Kured;
     let mut sim = Simulation::new(spec);
     sim.scene.settings.image = Some("maint:1".to_owned());
@@ -57,7 +57,7 @@ fn examining(spec: MaintenanceSpec) -> Simulation {
     sim
 }
 
-fn report(sim: &mut Simulation) -> &mut HostReport {
+pub(super) fn report(sim: &mut Simulation) -> &mut HostReport {
     &mut sim.scene.cluster.host.report
 }
 

@@ -10,7 +10,7 @@ use crate::api::v1alpha1::{MaintenanceSpec, Override};
 use crate::config::{Mode, Settings};
 
 /// A daily window in UTC. All simulations start at 01:00.
-fn window(scene: &mut Scene, start: &str, end: &str) {
+pub(super) fn window(scene: &mut Scene, start: &str, end: &str) {
     let all = r#"["mon", "tue", "wed", "thu", "fri", "sat", "sun"]"#;
     let text = format!(
         "expected_duration_seconds = 60\nwindows = [{{ name = \"night\", days = {all}, start = \"{start}\", \

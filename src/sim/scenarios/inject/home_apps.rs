@@ -18,6 +18,7 @@ use crate::clock::sleep;
 use crate::cluster::fixture;
 use crate::cluster::needs::{self, Need};
 use crate::faults::FaultKind::{self, HomeApps, LongAbsence};
+use crate::invariants::jobs::BACKUP;
 use crate::invariants::staying::has_drain_selector;
 use crate::invariants::views::{label, node_of};
 use crate::random::Random;
@@ -62,6 +63,18 @@ pub fn prepare(plan: &Plan, inner: &mut Inner, now: Timestamp) {
             add(inner, name, need, now);
         }
     }
+    if random.chance(333) {
+        inner.store.seed(backup(20 + random.below(60)), now);
+    }
+}
+
+/// A Job that works on the target for so many seconds.
+pub fn backup(seconds: u64) -> Value {
+    let mut template = on_node(BACKUP, TARGET)["spec"]["template"].take();
+    template["spec"]["restartPolicy"] = json!("Never");
+    template["spec"]["containers"][0]["command"] = json!(["sleep", seconds.to_string()]);
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": BACKUP, "namespace": "default"},
+        "spec": {"template": template, "ttlSecondsAfterFinished": 0}, "status": {"active": 1}})
 }
 
 /// Adds [`NOTES`] and its budget.

@@ -58,3 +58,25 @@ fn storage_waits_for_a_client_that_a_budget_holds() {
     assert!(evicted(web("client")).is_empty());
     assert_eq!(evicted(labelled("mon", json!({"rook_cluster": "ceph"}))), ["osd"], "a pod of the storage system");
 }
+
+#[test]
+fn a_standby_leaves_before_the_pinned_pods_and_a_leader_last() {
+    let own = json!({"metadata": {"namespace": "maint", "labels": {"app.kubernetes.io/name": "maint"}}});
+    let pods = vec![
+        pod_document("maint-0", own),
+        pod_document("pinned", json!({"spec": {"nodeSelector": {"disk": "fast"}}})),
+        labelled("storage", json!({"longhorn.io/component": "instance-manager"})),
+        web("web"),
+    ];
+    let rows = [("", "web maint-0 pinned storage"), ("run.allow_self = true", "web pinned storage maint-0")];
+    for (text, expected) in rows {
+        let (mut cluster, mut steps) = (cluster(pods.clone(), vec![]), Vec::new());
+        for _ in 0..pods.len() {
+            let step = decide_with(&cluster, &settings(text), &EvictionHistory::default(), 0);
+            let [eviction] = &step.send[..] else { panic!("{text}: {}", describe(&step)) };
+            cluster.pods.retain(|pod| pod["metadata"]["name"] != eviction.name.as_str());
+            steps.push(eviction.name.clone());
+        }
+        assert_eq!(steps.join(" "), expected, "{text}");
+    }
+}

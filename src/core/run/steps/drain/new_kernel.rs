@@ -116,7 +116,7 @@ impl<'a> Check<'_, 'a> {
             return Verdict::Wait(format!("{recorded} has no scheduled replacement yet"));
         }
 
-        // maint's own pod leaves last, when the pinned pods are down already.
+        // maint's own pod can leave last, when the others are down already.
         let namespace = &self.run.input.settings.namespace;
         let pods = self.pods(recorded).into_iter().filter(|pod| self.is_new(pod) && !pod.is_own(namespace));
         pods.map(|pod| self.of_pod(recorded, pod)).max().unwrap_or(Verdict::Proceed)

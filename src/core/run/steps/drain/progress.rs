@@ -11,9 +11,9 @@ pub enum DrainState {
     Empty,
     /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
-    /// The drain waits for the replacements on another kernel, as the text says.
+    /// The drain waits for the replacements on another kernel, or keeps the pinned pods running, as the text says.
     Postponed(String),
-    /// Those replacements must be read first.
+    /// The sources for that decision must be read first.
     NeedsFacts,
     /// The pods to release or restore before any other is evicted. None while the intent is stored.
     Surging(Vec<LabelMove>),
