@@ -99,6 +99,17 @@ fn a_healthy_host_causes_no_warning() {
 }
 
 #[test]
+fn a_report_counts_before_its_pod_has_ended() {
+    let mut sim = examining(reboot());
+    sim.run_until(Verifying, 1);
+    for pod in sim.scene.world.of(SourceId::ActionPods) {
+        pod["status"]["phase"] = json!("Running");
+    }
+    sim.advance();
+    assert!(sim.status().host.is_some_and(|host| host.after.is_some()), "{}", sim.describe());
+}
+
+#[test]
 fn only_a_check_that_is_off_or_has_no_subject_is_skipped_quietly() {
     const OLD_POLICY: &str = "a pod of maint may run only maint's own steps; apply the manifests";
     let rows: [(fn(&mut Scene), &str, bool); 7] = [

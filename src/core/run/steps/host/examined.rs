@@ -29,11 +29,12 @@ impl Examined {
         if let Some(failure) = failure::of_pod(pod, now) {
             return Some(Self::of_failure(&failure));
         }
-        if pod.phase != PodPhase::Succeeded {
+        // The report is there a second or two before the phase, for which the kubelet first removes the pod's sandbox.
+        let output = pod.diagnosis.as_ref().map_or("", |diagnosis| &diagnosis.output);
+        if pod.phase != PodPhase::Succeeded && output.is_empty() {
             return None;
         }
 
-        let output = pod.diagnosis.as_ref().map_or("", |diagnosis| &diagnosis.output);
         Some(match serde_json::from_str::<HostReport>(output).map(HostReport::bounded) {
             Err(_) => Self::Failed("its pod ended without a report".to_owned()),
             Ok(report) if !report.unsupported.is_empty() => Self::Impossible(report.unsupported),
