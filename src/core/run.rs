@@ -100,6 +100,7 @@ pub use reads::waits::{QueueWait, blocker_sources, is_still_blocked, queue_wait}
 pub use record::api_outage::{OngoingOutage, OutageNotices, RunInFlight};
 pub use state::placement::declines_lease;
 pub use steps::canary::CANARY_REASONS;
+pub use steps::early_uncordon::may_be_awaited;
 pub(crate) use steps::host::examined::Examined;
 pub(crate) use steps::host::removable::unused_mounts;
 pub(crate) use steps::host::storage::{READS as MOUNT_READS, needed_mounts};
@@ -220,9 +221,9 @@ fn clean_up(run: &mut Run<'_>) {
     if run.enters_phase() {
         return;
     }
-    canary::clean_up(run);
     hooks::delete_failed_jobs(run);
     host::reconcile_pods(run);
+    canary::reconcile_pod(run);
     pre_pull::clean_up(run);
 }
 

@@ -68,6 +68,14 @@ pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
     Some(SocketAddr::new(named.parse().ok()?, 53))
 }
 
+/// The name of the API's Service. The kubelet starts a pod's search list with `NAMESPACE.svc.DOMAIN`. Outside a pod, the
+/// domain is the usual one.
+pub fn api_service_name(resolv_conf: &str) -> String {
+    let searched = resolv_conf.lines().filter_map(|line| line.strip_prefix("search")).flat_map(str::split_whitespace);
+    let mut domains = searched.filter_map(|name| name.split_once('.')?.1.strip_prefix("svc."));
+    format!("kubernetes.default.svc.{}", domains.next().unwrap_or("cluster.local").trim_end_matches('.'))
+}
+
 impl<'a> Canary<'a> {
     /// Creates a canary that resolves `name` in the server's address family, with `limit` as the timeout per query.
     pub fn new(server: SocketAddr, name: &'a str, limit: Duration, clock: Clock) -> Result<Self, InvalidName> {
@@ -87,7 +95,9 @@ impl<'a> Canary<'a> {
         let limit = self.limit.saturating_mul(WARM_UP_TIMEOUTS);
         let until_answered = async {
             for _ in 0..WARM_UP_ROUNDS {
-                if self.round(WARM_UP_QUERIES).await.passes(0) {
+                // Waiting out a lost query would notice the network late.
+                let round = self.clock.timeout(self.limit / 4, self.round(WARM_UP_QUERIES)).await;
+                if round.is_ok_and(|result| result.passes(0)) {
                     break;
                 }
                 self.clock.sleep(limit / WARM_UP_ROUNDS).await;
@@ -179,6 +189,19 @@ impl<'a> Canary<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_the_domain_of_the_cluster() {
+        for (text, domain) in [
+            ("search maint-canary.svc.k8s.home svc.k8s.home k8s.home lan\nnameserver 10.43.0.10", "k8s.home"),
+            ("# search a.svc.old\nsearch\tsvc.svc.home. svc.home. home.", "home"),
+            ("search ops.svc.svc.example svc.svc.example a.svc.other", "svc.example"),
+            ("search lan svc.example", "cluster.local"),
+            ("", "cluster.local"),
+        ] {
+            assert_eq!(api_service_name(text), format!("kubernetes.default.svc.{domain}"), "{text}");
+        }
+    }
 
     #[test]
     fn uses_only_the_first_nameserver() {

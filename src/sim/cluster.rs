@@ -33,6 +33,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+pub(crate) use canary::{DNS_DENIAL, denial_key};
 pub use crashes::CRASH_LOG;
 pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub use hosts::{

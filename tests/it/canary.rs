@@ -72,7 +72,9 @@ fn one_lost_in<const N: u8>(response: Vec<u8>) -> Vec<Vec<u8>> {
 
 async fn run_canary(udp: Reply, tcp: Reply, flags: &str) -> Run {
     let server = Server::bind().await.expect("a port");
-    let line = format!("canary --server {} {flags}", server.address);
+    // The server knows one domain, and the resolv.conf of the test's machine may have another.
+    let name = if flags.contains("--name") { "" } else { "--name kubernetes.default.svc.cluster.local " };
+    let line = format!("canary --server {} {name}{flags}", server.address);
     let program = tokio::task::spawn_blocking(move || maint(&line.split_whitespace().collect::<Vec<_>>()));
     server.serve(udp, tcp, program).await.expect("served").expect("it ran")
 }

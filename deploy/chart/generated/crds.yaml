@@ -696,6 +696,11 @@ spec:
                 description: The latest canary attempt, if any.
                 nullable: true
                 properties:
+                  ahead:
+                    description: >-
+                      The attempt started before the other checks of the node had passed, so a
+                      failure of it is repeated.
+                    type: boolean
                   attempt:
                     default: 0
                     description: >-
@@ -720,7 +725,7 @@ spec:
                     description: A human-readable summary.
                     type: string
                   reason:
-                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled."
+                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled or refused."
                     type: string
                   result:
                     description: The DNS query results.
@@ -777,7 +782,9 @@ spec:
                     - udp
                     type: object
                   resumed:
-                    description: A user resumed the run after this attempt failed, so another attempt follows.
+                    description: >-
+                      This attempt failed and another one follows, as after a user has resumed the
+                      run.
                     type: boolean
                 type: object
               committedAt:
@@ -2487,8 +2494,13 @@ spec:
                           description: The node.
                           type: string
                         nodeWasFull:
-                          description: Whether it pulled nothing, because the node had no room for a pod.
+                          description: >-
+                            Whether it pulled nothing, because its pod was refused. Without a `refusal`,
+                            the node had no room for a pod.
                           type: boolean
+                        refusal:
+                          description: Why the API server or the kubelet refused the pod.
+                          type: string
                         retryAt:
                           description: The earliest time for the next attempt after a failure.
                           nullable: true
@@ -2596,7 +2608,7 @@ spec:
                   properties:
                     check:
                       default: ""
-                      description: The ID of the gate, or `preflight`.
+                      description: The ID of the gate, or another check such as `canary` or `pre-pull`.
                       type: string
                     message:
                       default: ""

@@ -22,9 +22,9 @@ pub struct Canary {
     /// DNS server to query [default: the first nameserver in /etc/resolv.conf]
     #[arg(long, value_name = "ADDRESS:PORT", value_parser = socket_address)]
     server: Option<String>,
-    /// Fully qualified name to look up
-    #[arg(long, default_value_t = config::Canary::default().name)]
-    name: String,
+    /// Fully qualified name to look up [default: kubernetes.default.svc in the domain that /etc/resolv.conf searches]
+    #[arg(long)]
+    name: Option<String>,
     /// Number of queries per protocol (UDP and TCP)
     #[arg(long, value_name = "COUNT", default_value_t = config::Canary::default().queries, value_parser = value_parser!(u16).range(1..))]
     queries: u16,
@@ -43,8 +43,11 @@ impl Canary {
     /// Runs the subcommand.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let server = self.server.as_ref().map_or_else(nameserver, |text| Ok(text.parse()?))?;
-        let canary =
-            canary::Canary::new(server, &self.name, Duration::from_millis(self.query_timeout_ms), Clock::real());
+        let name = self
+            .name
+            .clone()
+            .unwrap_or_else(|| canary::api_service_name(&fs::read_to_string(RESOLV_CONF).unwrap_or_default()));
+        let canary = canary::Canary::new(server, &name, Duration::from_millis(self.query_timeout_ms), Clock::real());
         let result = canary.map_err(|error| Failure::usage(format!("--name: {error}")))?.run(self.queries).await;
         let passed = result.passes(self.max_lost);
         if let Some(path) = &self.result_file {

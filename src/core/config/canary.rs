@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A short-lived pod checks that the returned node can pull an image, run a container and resolve DNS names.
+/// A short-lived pod checks that the returned node can run a container and resolve DNS names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Canary {
@@ -10,9 +10,9 @@ pub struct Canary {
     pub enabled: bool,
     /// An image of maint; empty for the service's own.
     pub image: String,
-    /// Whether to pull the image even if it is already on the node.
+    /// Whether to pull the image even if it is already on the node. An image under `.invalid` never is.
     pub always_pull: bool,
-    /// The fully qualified name to resolve.
+    /// The fully qualified name to resolve; empty for the API's Service in the cluster's domain.
     pub name: String,
     /// Number of queries per protocol (UDP and TCP).
     pub queries: u16,
@@ -27,8 +27,8 @@ impl Default for Canary {
         Self {
             enabled: false,
             image: String::new(),
-            always_pull: true,
-            name: "kubernetes.default.svc.cluster.local".to_owned(),
+            always_pull: false,
+            name: String::new(),
             queries: 200,
             max_lost: 2,
             timeout_seconds: 300,

@@ -375,7 +375,8 @@ fn a_run_that_cannot_work_is_not_forecast() {
         ("kured.sentinel.enabled = true", false, false, 0, true),
         ("action.pod.enabled = true\ncanary = {enabled = true, always_pull = false}", true, false, 1, true),
         ("canary = {enabled = true, always_pull = false}", false, false, 1, false),
-        ("canary.enabled = true", false, true, 0, false),
+        ("canary = {enabled = true, always_pull = true}", false, false, 1, false),
+        ("action.pod = {enabled = true, image = 'maint.invalid/maint'}", true, true, 0, true),
     ];
     for (text, manual, fails, missing, can_request) in rows {
         let settings = settings(&format!("{NIGHT}{IMAGE}{text}"));
@@ -384,7 +385,11 @@ fn a_run_that_cannot_work_is_not_forecast() {
         let (forecast, previews) = forecast_with(&mut case.facts, options, &found, |all| all).expect("a scope");
         let Preview { verdict, readiness, .. } = &previews[0];
         // Without a request, a missing action does not block.
-        assert_eq!(*verdict, if fails && !manual { Verdict::Blocked } else { Verdict::Clear }, "{text}: {readiness:?}");
+        assert_eq!(
+            *verdict,
+            if fails && can_request { Verdict::Blocked } else { Verdict::Clear },
+            "{text}: {readiness:?}"
+        );
         assert_eq!((readiness.missing_images.len(), readiness.can_request), (missing, can_request), "{text}");
         assert_eq!(forecast.if_allowed.expect("a timetable").runs.is_empty(), fails, "{text}");
     }

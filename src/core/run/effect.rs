@@ -173,7 +173,7 @@ pub enum Preflight {
     ActionPod,
     /// The pod that creates kured's sentinel at this host path.
     Sentinel(String),
-    /// The canary.
+    /// The canary, which is the same before the cordon.
     Canary,
     /// The pod of action `pod` in maint's own image, which examines the host.
     Host,
@@ -198,12 +198,13 @@ impl Preflight {
 }
 
 impl Effect {
-    /// The name of the action, sentinel or preflight pod, or of the Job, that this effect creates, if any.
+    /// The name of the pod or the Job that this effect creates, if any.
     pub fn created_pod(&self) -> Option<&str> {
         match self {
             Self::CreateActionPod { name, .. }
             | Self::CreateSentinelPod { name, .. }
             | Self::CreatePreflightPod { name, .. }
+            | Self::CreateCanaryPod { name, .. }
             | Self::CreateHookJob(HookAttempt { id: name, .. }) => Some(name),
             _ => None,
         }

@@ -1,4 +1,4 @@
-//! Watches the pods on a node during a drain. The watch triggers refreshes and is checked just before each eviction.
+//! Watches the pods on a node during a drain, and before an early uncordon. The watch triggers refreshes and is checked just before each eviction.
 //!
 //! Pods are selected from fresh lists, not from this watch. The check only prevents a stale eviction, which would
 //! consume a disruption budget before the API server compares the UID.
@@ -98,8 +98,10 @@ impl PodWatch {
     }
 
     fn handle_event(&self, event: Option<WatchEvent>, triggers: &RequeueTriggers) {
-        if let Some(pod) = event.as_ref().filter(|pod| pod.finished) {
-            triggers.on_pod_finished(&pod.name);
+        match &event {
+            Some(pod) if pod.finished => triggers.on_pod_finished(&pod.name),
+            Some(pod) if pod.has_exited => triggers.on_container_exited(&pod.name),
+            _ => {}
         }
         self.states.send_if_modified(|states| {
             let Some(WatchEvent { uid, gone: went, revision: (_, deleting), .. }) = event else {

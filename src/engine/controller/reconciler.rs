@@ -6,7 +6,7 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::SignedDuration;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceStatus};
-use maint_core::api::{Phase, SourceId};
+use maint_core::api::{Phase, SourceId, names};
 use maint_core::config::Settings;
 use maint_core::drain::{Eviction, EvictionQueue};
 use maint_core::facts::{Facts, Node};
@@ -380,7 +380,8 @@ impl Reconciler {
     /// flight.
     async fn apply_effects(&mut self, maintenance: &Maintenance, step: &Step) -> Option<Requeue> {
         let drains = matches!(maintenance.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
-        self.drain.pods.set_enabled(drains);
+        let is_awaited = maintenance.phase() == Phase::Verifying && run::may_be_awaited(&step.status);
+        self.drain.pods.set_enabled(drains || is_awaited);
         self.dns.set_enabled(maintenance.phase().is_in_flight());
         if !drains {
             self.drain.evictions.forget();
@@ -411,8 +412,12 @@ impl Reconciler {
             {
                 return Some(Requeue::Retry);
             }
-            if let Effect::CreatePreflightPod { name, .. } = effect {
-                self.drain.triggers.wait_for_pod(name);
+            match effect {
+                Effect::CreatePreflightPod { name, of, .. } => {
+                    self.drain.triggers.wait_for_pod(of.namespace(&self.settings), name);
+                }
+                Effect::CreateCanaryPod { name, .. } => self.drain.triggers.wait_for_pod(names::CANARY, name),
+                _ => {}
             }
             let result = self.perform(maintenance, effect).await;
             self.reads.on_effect(effect, &self.run_state);

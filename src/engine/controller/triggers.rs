@@ -44,7 +44,7 @@ struct State {
     opened: BTreeSet<String>,
     /// The last known generation and deletion state of each budget.
     budgets: BTreeMap<String, (i64, bool)>,
-    /// The names of the run's own pods whose end it waits for.
+    /// The run's own pods whose end it waits for, as `namespace/name`.
     own_pods: BTreeSet<String>,
 }
 
@@ -112,14 +112,23 @@ impl RequeueTriggers {
     }
 
     /// Triggers a full refresh once the pod of this name has finished.
-    pub(super) fn wait_for_pod(&self, name: &str) {
-        self.lock().own_pods.insert(name.to_owned());
+    pub(super) fn wait_for_pod(&self, namespace: &str, name: &str) {
+        self.lock().own_pods.insert(format!("{namespace}/{name}"));
     }
 
     /// Handles a pod on the node that has succeeded or failed. `pod` is `namespace/name`.
     pub(super) fn on_pod_finished(&self, pod: &str) {
         let mut state = self.lock();
-        if pod.rsplit('/').next().is_some_and(|name| state.own_pods.remove(name)) {
+        if state.own_pods.remove(pod) {
+            state.needs_full_refresh = true;
+            self.trigger();
+        }
+    }
+
+    /// Handles a pod on the node that may have written its result, but has not finished yet.
+    pub(super) fn on_container_exited(&self, pod: &str) {
+        let mut state = self.lock();
+        if state.own_pods.contains(pod) {
             state.needs_full_refresh = true;
             self.trigger();
         }
@@ -185,6 +194,7 @@ mod tests {
             revision: (generation, false),
             allows,
             finished: false,
+            has_exited: false,
             annotations: BTreeMap::new(),
             node: NodeState::default(),
             slice: None,
@@ -201,12 +211,15 @@ mod tests {
     }
 
     #[test]
-    fn end_of_the_awaited_pod_triggers_one_refresh() {
+    fn exit_and_end_of_the_awaited_pod_each_trigger_one_refresh() {
         let triggers = RequeueTriggers::default();
-        triggers.wait_for_pod("preflight");
-        triggers.wait_for_pod("canary-preflight");
-        triggers.on_pod_finished("default/other");
+        triggers.wait_for_pod("maint-actions", "preflight");
+        triggers.wait_for_pod("maint-canary", "canary-preflight");
+        triggers.on_pod_finished("default/preflight");
+        triggers.on_container_exited("default/other");
         assert_eq!(pending_refresh(&triggers), None);
+        triggers.on_container_exited("maint-actions/preflight");
+        assert_eq!(pending_refresh(&triggers), Some(Refresh::Full));
         triggers.on_pod_finished("maint-actions/preflight");
         assert_eq!(pending_refresh(&triggers), Some(Refresh::Full));
         triggers.on_pod_finished("maint-actions/preflight");

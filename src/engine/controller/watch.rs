@@ -48,6 +48,8 @@ pub struct WatchEvent {
     pub allows: bool,
     /// Whether the object is a pod that has succeeded or failed.
     pub finished: bool,
+    /// Whether the object is a pod with a container that has terminated. Its phase follows a second or two later.
+    pub has_exited: bool,
     /// The annotations, except kubectl's copies of entire objects.
     pub annotations: BTreeMap<String, String>,
     /// For a Node, the fields that a run waits for. Meaningless for other kinds.
@@ -269,6 +271,9 @@ impl WatchEvent {
         let allowed = object.pointer("/status/disruptionsAllowed").and_then(Value::as_i64);
         let allows = allowed.is_some_and(|allowed| allowed > 0);
         let finished = matches!(object.pointer("/status/phase").and_then(Value::as_str), Some("Succeeded" | "Failed"));
+        let mut containers =
+            object.pointer("/status/containerStatuses").and_then(Value::as_array).into_iter().flatten();
+        let has_exited = containers.any(|container| container.pointer("/state/terminated").is_some());
         let annotations = metadata.get("annotations").and_then(Value::as_object).into_iter().flatten();
         let annotations = annotations
             .filter(|(key, _)| !key.starts_with("kubectl.kubernetes.io/"))
@@ -284,7 +289,7 @@ impl WatchEvent {
         let shutdown = object["data"][names::CONTROL_SHUTDOWN_KEY].as_str().map(str::to_owned);
 
         let revision = (generation, deleting);
-        Some(Self { name, uid, gone, revision, allows, finished, annotations, node, slice, shutdown })
+        Some(Self { name, uid, gone, revision, allows, finished, has_exited, annotations, node, slice, shutdown })
     }
 }
 

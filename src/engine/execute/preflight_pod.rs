@@ -1,5 +1,5 @@
-//! The preflight pod. It is the action pod, the sentinel pod or the canary with a program that only checks, or it only
-//! pulls an image.
+//! The preflight pod. It is the action pod or the sentinel pod with a program that only checks, or the canary, or it
+//! only pulls an image.
 
 use k8s_openapi::api::core::v1::{EnvVar, Pod};
 use maint_core::api::names::ENV_DIRECTORIES;
@@ -7,7 +7,7 @@ use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
 use maint_core::run::Preflight;
 
-use super::pod::{Program, strings};
+use super::pod::Program;
 use super::{action_pod, canary_pod, pull_pod, sentinel_pod};
 
 /// Checks that the command exists on the host. Exit code 127 means that the host has no shell for the check.
@@ -50,14 +50,7 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
             action_pod::privileged(settings, name, node, program.container("action", settings, "", &[], &[]))
         }
         Preflight::Pull { image, is_always } => pull_pod::manifest(name, node, image, *is_always),
-        Preflight::Canary => {
-            let mut pod = canary_pod::manifest(settings, name, node, "");
-            // This shows that the image runs. It sends no query, and every release of maint understands it.
-            for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
-                container.args = Some(strings(&["canary", "--help"]));
-            }
-            pod
-        }
+        Preflight::Canary => canary_pod::manifest(settings, name, node, ""),
     };
     pod.metadata.labels.get_or_insert_default().insert("maint.dev/action".into(), "preflight".into());
     pod.metadata.annotations.get_or_insert_default().clear();
@@ -103,11 +96,10 @@ mod tests {
     }
 
     #[test]
-    fn differs_from_the_canary_only_in_its_arguments() {
+    fn equals_the_canary() {
         let settings = Settings::default();
         let preflight = json!(manifest(&settings, &Preflight::Canary, "a", "worker2"));
-        let mut canary = json!(canary_pod::manifest(&settings, "a", "worker2", "uid/1"));
-        canary["spec"]["containers"][0]["args"] = json!(["canary", "--help"]);
+        let canary = json!(canary_pod::manifest(&settings, "a", "worker2", "uid/1"));
         assert_eq!(preflight["spec"], canary["spec"]);
         assert_eq!(preflight["metadata"]["namespace"], Preflight::Canary.namespace(&settings));
     }

@@ -1,4 +1,5 @@
-//! The canary pod. Its node's network always works, so it loses queries only to an endpoint with an outdated address.
+//! The canary pod. Its node's network always works, so it loses queries only to an endpoint with an outdated address, or
+//! to a network policy.
 
 use serde_json::{Value, json};
 
@@ -7,11 +8,22 @@ use crate::apiserver::{ObjectKey, Store, object};
 
 /// The queries over each protocol.
 const QUERIES: i64 = 200;
+/// The ConfigMap that stands for a network policy which denies DNS to the canary's namespace.
+pub(crate) const DNS_DENIAL: &str = "deny-dns";
+
+pub(crate) fn denial_key() -> ObjectKey {
+    ObjectKey::new("", "configmaps", maint_core::api::names::CANARY, DNS_DENIAL)
+}
 
 /// The status of a canary pod that has finished.
 pub(super) fn finished(store: &Store) -> Value {
-    let (answered, phase, code) =
-        if loses_queries(store) { (QUERIES / 2, "Failed", 3) } else { (QUERIES, "Succeeded", 0) };
+    let (answered, phase, code) = if store.object(&denial_key()).is_some() {
+        (0, "Failed", 3)
+    } else if loses_queries(store) {
+        (QUERIES / 2, "Failed", 3)
+    } else {
+        (QUERIES, "Succeeded", 0)
+    };
     let counts = json!({"asked": QUERIES, "answered": answered});
     let result = json!({"server": "10.43.0.10:53", "udp": counts, "tcp": counts});
     let state = json!({"terminated": {"exitCode": code, "message": result.to_string()}});

@@ -13,14 +13,16 @@ use crate::cluster::{LARGE_IMAGE, has_large_image};
 const MAX_NODES: usize = 3;
 
 /// `pull-before-evict`: with `pre_pull`, a drain starts only if the nodes that can receive the pod with the large image
-/// have that image. That pod is its workload's only one, and does not surge.
+/// have that image. That pod is its workload's only one, and does not surge. A run whose pods are refused must say so.
 pub fn pull_before_evict(rules: &Rules, history: &History) -> Vec<Violation> {
     if !rules.pre_pulls {
         return Vec::new();
     }
     missed_blockers(rules, history, CheckAt::Start, ("pull-before-evict", true), |_, objects, maintenance, node| {
         let drains = object::text(maintenance, "/status/strategy") == "drain";
-        let lacking = lacking_node(objects, node).filter(|_| drains);
+        let mut skipped = maintenance["status"]["skippedChecks"].as_array().into_iter().flatten();
+        let is_excused = views::lacks_canary_namespace(objects) && skipped.any(|one| one["check"] == "pre-pull");
+        let lacking = lacking_node(objects, node).filter(|_| drains && !is_excused);
         lacking.map(|other| ("workloads", format!("{other} lacks {LARGE_IMAGE}"))).into_iter().collect()
     })
 }

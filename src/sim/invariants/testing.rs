@@ -50,7 +50,7 @@ impl HistoryBuilder {
         let mut store = Store::new(1, now);
         fixture::register(&mut store);
         fixture::register_longhorn(&mut store, now);
-        for namespace in ["maint", ACTION_NAMESPACE] {
+        for namespace in ["maint", ACTION_NAMESPACE, maint_core::api::names::CANARY] {
             store.seed(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}), now);
         }
         for name in ["n1", "n2", "n3"] {

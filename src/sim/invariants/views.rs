@@ -321,6 +321,11 @@ pub fn has_own_pods(namespace: &str) -> bool {
     [ACTION_NAMESPACE, maint_core::api::names::CANARY].contains(&namespace)
 }
 
+/// Whether the namespace of the canary and the pulls is missing, so that their pods are refused.
+pub fn lacks_canary_namespace(objects: &Objects) -> bool {
+    !objects.contains_key(&ObjectKey::new("", "namespaces", "", maint_core::api::names::CANARY))
+}
+
 /// Whether a user has accepted the hold of a run.
 pub fn is_accepted(maintenance: &Value) -> bool {
     ["resume", "cancel"].iter().any(|command| maintenance["spec"][command]["accept"] == true)

@@ -104,3 +104,30 @@ fn the_action_follows_the_eviction_of_a_pinned_application_within_seconds() {
     let committed = result.history.steps[entry(&result, "Returning").expect("a commit")].at;
     assert!((0..=6).contains(&committed.duration_since(evicted).as_secs()), "{}", result.details());
 }
+
+#[test]
+fn the_cordon_outlasts_the_return_only_by_the_start_of_one_pod() {
+    let scenario = Scenario {
+        configure: |settings| {
+            settings.image = Some("sim.invalid/maint:1".to_owned());
+            settings.canary.enabled = true;
+            settings.run.sweep_interval_seconds = 20;
+        },
+        script: Scenario::named("drain").expect("a scenario").script,
+        ..HELD_WHILE_SERVING
+    };
+    let result = crate::sample::block_on(simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!(result.violations, [], "{}", result.details());
+
+    let steps = &result.history.steps[entry(&result, "Verifying").expect("it returns")..];
+    let uncordon = steps.iter().find_map(|step| {
+        let mut runs = changes(step, "maint.dev", "maintenances").filter_map(|change| change.after.as_deref());
+        Some((step.at, runs.find(|run| run["status"]["cordonOffAt"].is_string())?))
+    });
+    let (at, run) = uncordon.expect("an uncordon");
+    assert!(run["status"]["canary"]["reason"] == "Passed" && run["status"]["host"]["after"].is_object(), "{run}");
+
+    let limit = super::defaults::timing().start + Duration::from_secs(1);
+    let waited = at.duration_since(steps[0].at).unsigned_abs();
+    assert!(waited <= limit, "{waited:?} > {limit:?}\n{}", result.details());
+}

@@ -11,7 +11,7 @@ use maint_core::config::Settings;
 use maint_engine::notify::NotificationSender;
 use serde_json::Value;
 
-use super::inject::{applications, daemons, home_apps, kernels, readiness, workloads};
+use super::inject::{applications, canary, daemons, home_apps, kernels, readiness, workloads};
 use super::kured::{KUREDS, NODES};
 use super::query_service::QueryService;
 use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
@@ -196,6 +196,7 @@ impl Simulation {
             }
             applications::prepare(plan, &mut inner, now);
             home_apps::prepare(plan, &mut inner, now);
+            canary::prepare(plan, &mut inner, now);
             if plan.conditions.contains(&kernels::KIND) {
                 inner.store.seed(kernels::application_of(plan.seed), now);
             }

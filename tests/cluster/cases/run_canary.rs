@@ -26,12 +26,13 @@ pub fn cases() -> Vec<Case> {
 
 const NAME: &str = "canary";
 const POD: &str = "/api/v1/namespaces/maint-canary/pods/maint-canary";
+const TRIAL_POD: &str = "/api/v1/namespaces/maint-canary/pods/maint-canary-canary-preflight";
 const SETTINGS: &str = "[canary]\nenabled = true\nimage = \"maint:test\"";
 
-async fn run_pod(cluster: &Cluster, udp: Reply) -> Result<()> {
+async fn run_pod(cluster: &Cluster, path: &str, udp: Reply) -> Result<()> {
     let client = cluster.any_client().await?;
     let pod = wait::until(RUN, "the canary to run", || async {
-        Ok(client.find(POD).await?.filter(|pod| pod["status"]["phase"] == "Running"))
+        Ok(client.find(path).await?.filter(|pod| pod["status"]["phase"] == "Running"))
     })
     .await?;
     ensure!(pod["spec"]["nodeName"] == NODE && pod["spec"]["volumes"].is_null(), "{pod}");
@@ -43,13 +44,14 @@ async fn run_pod(cluster: &Cluster, udp: Reply) -> Result<()> {
         let item = if *item == container["terminationMessagePath"] { file.to_str() } else { item.as_str() };
         command.arg(item.context("no text")?);
     }
-    command.arg("--server").arg(server.address.to_string());
+    // The server knows one domain, and the resolv.conf of the test's machine may have another.
+    command.arg("--server").arg(server.address.to_string()).arg("--name=kubernetes.default.svc.cluster.local");
     let ended = server.serve(udp, RIGHT, cluster.run_in_hub(command, wait::SHORT)).await??.status;
     let mut status = pod["status"]["containerStatuses"][0].clone();
     status["state"] = json!({ "terminated": { "exitCode": ended.code(), "message": fs::read_to_string(&file)? } });
     let phase = if ended.success() { "Succeeded" } else { "Failed" };
     let body = json!({ "status": { "phase": phase, "containerStatuses": [status] } });
-    client.merge(&format!("{POD}/status"), &body).await.map(drop)
+    client.merge(&format!("{path}/status"), &body).await.map(drop)
 }
 
 async fn wait_gone(cluster: &Cluster) -> Result<()> {
@@ -91,10 +93,11 @@ async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
     maint.start(REPLICAS[0], 1)?;
     maint.create_run(NAME, NODE, "service-restart", "external", json!({})).await?;
+    run_pod(&cluster, TRIAL_POD, RIGHT).await?;
     maint.wait_phase(NAME, "Returning", RUN).await?;
     maint.cli(1, &["done", NAME, "--as", "a case"], 0).await?;
 
-    run_pod(&cluster, SERVFAIL).await?;
+    run_pod(&cluster, POD, SERVFAIL).await?;
     maint.wait_phase(NAME, "Held", RUN).await?;
     wait_gone(&cluster).await?;
     let shown = maint.cli(1, &["show", NAME], 0).await?;
@@ -103,7 +106,7 @@ async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     }
 
     maint.cli(1, &["resume", NAME, "--as", "a case"], 0).await?;
-    run_pod(&cluster, RIGHT).await?;
+    run_pod(&cluster, POD, RIGHT).await?;
     maint.kill_leader().await?;
     maint.start(REPLICAS[1], 3)?;
     let maintenance = maint.wait_phase(NAME, "Succeeded", RUN).await?;

@@ -45,8 +45,13 @@ refused pod "/no/such/command was not found on the node"
 reconfigure "$missing_command"$'\n''/^\[action.pod\]/a image = "@BUSYBOX@"'
 refused pod "/no/such/command was not found on the node"
 
+log "a canary that cannot start stops no run"
 reconfigure '/^\[canary\]/a image = "maint.invalid/maint:missing"'
-refused pod "check of the canary failed.*images import maint-missing.tar"
+maint run worker2 --yes --scope service-restart -- true
+run_has worker2 '.phase == "Succeeded" and .canary == null and
+  any(.skippedChecks[]; .check == "canary" and (.message | test("cannot start.*images import maint-missing.tar")))'
+wait_until 60 notified "not checked: canary"
+wait_until 60 nothing_is_left
 expect 0 "" grep "images import maint-missing.tar" <<<"$(maint doctor)"
 expect 0 "" grep "worker2 does not list image maint.invalid/maint:missing" <<<"$(maint plan worker2 --manual)"
 reconfigure

@@ -20,7 +20,7 @@ pub struct CanaryStatus {
     /// When the attempt ended. Absent while it is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Time>,
-    /// `Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled.
+    /// `Passed`, `CanaryFailed` or `CanaryTimedOut`. Empty while the attempt is running or if it was canceled or refused.
     #[serde(skip_serializing_if = "Lenient::is_empty")]
     pub reason: Lenient<Reason>,
     /// A human-readable summary.
@@ -28,7 +28,10 @@ pub struct CanaryStatus {
     /// The DNS query results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<CanaryResult>,
-    /// A user resumed the run after this attempt failed, so another attempt follows.
+    /// The attempt started before the other checks of the node had passed, so a failure of it is repeated.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ahead: bool,
+    /// This attempt failed and another one follows, as after a user has resumed the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub resumed: bool,
 }

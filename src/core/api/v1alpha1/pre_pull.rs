@@ -40,9 +40,12 @@ pub struct PullStatus {
     /// Why it failed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// Whether it pulled nothing, because the node had no room for a pod.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub node_was_full: bool,
+    /// Whether it pulled nothing, because its pod was refused. Without a `refusal`, the node had no room for a pod.
+    #[serde(rename = "nodeWasFull", skip_serializing_if = "std::ops::Not::not")]
+    pub was_refused: bool,
+    /// Why the API server or the kubelet refused the pod.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub refusal: String,
     /// The number of failures in a row.
     #[schemars(extend("format" = "int64"))]
     pub failures: u32,
@@ -60,8 +63,8 @@ pub enum PullState {
     Pulling,
     /// The node has the image.
     Pulled,
-    /// Nothing was pulled, because the node had no room for a pod.
-    NodeWasFull,
+    /// Nothing was pulled, because the pod was refused.
+    Refused,
     /// The last attempt has failed.
     Failed,
     /// An attempt is in progress after a failure, which counts until it has a result.
@@ -88,7 +91,7 @@ impl PullStatus {
             (Some(_), false) => PullState::Retrying,
             (None, false) => PullState::Failed,
             (None, true) if self.ended_at.is_none() => PullState::Waiting,
-            (None, true) if self.node_was_full => PullState::NodeWasFull,
+            (None, true) if self.was_refused => PullState::Refused,
             (None, true) => PullState::Pulled,
         }
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SkippedCheck {
-    /// The ID of the gate, or `preflight`.
+    /// The ID of the gate, or another check such as `canary` or `pre-pull`.
     pub check: String,
     /// What was not checked, and why.
     pub message: String,

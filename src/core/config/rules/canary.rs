@@ -7,7 +7,7 @@ pub(super) fn keys(s: &Settings) -> Violations {
     let canary = &s.canary;
     let is_name = canary.name.len() <= 253 && canary.name.trim_end_matches('.').split('.').all(is_dns_label);
     [
-        ("name", !is_name, "is not a valid DNS name"),
+        ("name", !is_name && !canary.name.is_empty(), "is not a valid DNS name"),
         ("queries", !(1..=1000).contains(&canary.queries), "must be between 1 and 1000"),
         ("max_lost", canary.max_lost >= canary.queries, "must be less than `queries`"),
         ("timeout_seconds", !(1..=3600).contains(&canary.timeout_seconds), "must be between 1 and 3600"),

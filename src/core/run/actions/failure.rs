@@ -16,7 +16,7 @@ use crate::{code, const_code};
 /// Maximum characters of output in the status.
 const OUTPUT_CHARS: usize = 1024;
 /// How long a pod may fail to start. The kubelet retries a failed pull after 10 s.
-const START_SECONDS: i64 = 20;
+pub const START_SECONDS: i64 = 20;
 /// Rejections in a row that count as final. An API server that has just started rejects requests for a moment.
 const MAX_REJECTIONS: u32 = 5;
 /// The reason of a failure for which no pod exists.

@@ -9,7 +9,7 @@ use crate::facts::Node;
 use crate::run::actions::external;
 use crate::run::actions::kured::{commit, not_rebooted};
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, verification};
+use crate::run::steps::{cordon, early_uncordon, verification};
 use crate::run::transition::{Next, enter, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -35,7 +35,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
     repeat_grant::step(run, node, grant);
     note_missing_reboot(run, node);
     // Watches report the node, kured's lock and the Maintenance, but not the action pod.
-    if run.action() == Ok(Action::Pod) && node.is_ready() {
+    let awaits_pod = run.action() == Ok(Action::Pod) && node.is_ready();
+    // The reboot of a server can also silence the watch that would report its return.
+    if awaits_pod || (node.is_control_plane() && early_uncordon::may_be_awaited(&run.status)) {
         run.requeue_in(FAST_POLL_SECONDS);
     }
     stay()

@@ -39,6 +39,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
             run.warn(format!("{} accepted the node while it is on hold: {release}", command.author()));
         }
     }
+    early_uncordon::hurry(run, node, &findings);
     let passes = verification::all_pass(&findings);
     mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
     if !passes {

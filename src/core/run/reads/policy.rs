@@ -12,7 +12,7 @@ use crate::config::Settings;
 use crate::facts::{Facts, spec_of};
 use crate::mutant;
 use crate::run::steps::drain::storage;
-use crate::run::steps::{host, pre_pull, soak};
+use crate::run::steps::{canary, host, pre_pull, soak};
 
 /// The sources that every other step of a soak may reuse: configuration, and the matrix, which has its own interval.
 const LASTING: &[SourceId] = &[
@@ -84,6 +84,8 @@ impl ReadPolicy {
         }
         fresh.extend(status.is_some_and(host::is_in_progress).then_some(SourceId::ActionPods));
         fresh.extend(status.is_some_and(pre_pull::is_in_progress).then_some(SourceId::CanaryPods));
+        let tries_canary = phase == Phase::Cordoning && settings.canary.enabled;
+        fresh.extend((tries_canary || status.is_some_and(canary::is_in_progress)).then_some(SourceId::CanaryPods));
         let due = status.and_then(|status| soak::due(status, &settings.run)).map(|due| (due, now >= due));
         Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }
     }

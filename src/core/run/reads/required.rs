@@ -179,7 +179,9 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.extend(storage::gate(settings).into_iter().flat_map(|gate| gate.reads_at(Moment::Settle)));
     }
     let had_canary = maintenance.status.as_ref().is_some_and(|status| status.canary.is_some());
-    if had_canary || (settings.canary.enabled && (phase == Phase::Verifying || phase.is_terminal())) {
+    if had_canary
+        || (settings.canary.enabled && (matches!(phase, Phase::Cordoning | Phase::Verifying) || phase.is_terminal()))
+    {
         sources.insert(SourceId::CanaryPods);
     }
     if maintenance.status.as_ref().is_some_and(hooks::has_active_job) {

@@ -5,16 +5,21 @@ use crate::api::{Finding, GateId, Moment, Reason, Status};
 use crate::facts::Observation;
 use crate::run::state::Run;
 
+/// Beyond this many entries, only the first of each check is added. The gates and the steps limit those.
 const MAX_SKIPPED_CHECKS: usize = 10;
 
 impl Run<'_> {
     pub fn skip_check(&mut self, check: &str, message: impl Into<String>) {
         let skipped = SkippedCheck { check: check.to_owned(), message: message.into() };
         let known = &self.status.skipped_checks;
-        if !known.contains(&skipped) && known.len() < MAX_SKIPPED_CHECKS {
+        if !known.contains(&skipped) && (known.len() < MAX_SKIPPED_CHECKS || !self.has_skipped(check)) {
             self.warn(&skipped.message);
             self.status.skipped_checks.push(skipped);
         }
+    }
+
+    pub fn has_skipped(&self, check: &str) -> bool {
+        self.status.skipped_checks.iter().any(|skipped| skipped.check == check)
     }
 
     /// Records the failed reads that only warn in the findings with which the run continues.
@@ -24,7 +29,7 @@ impl Run<'_> {
             let gate = finding.gate.as_str();
             // An override turns the gate off for this run.
             let is_off = self.is_overridden(Moment::Handover, finding);
-            if is_off || self.status.skipped_checks.iter().any(|skipped| skipped.check == gate) {
+            if is_off || self.has_skipped(gate) {
                 continue;
             }
 

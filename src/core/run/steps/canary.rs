@@ -4,13 +4,19 @@
 //! An attempt is persisted before its pod is created, and its result before its pod is deleted. All attempts of a run
 //! use the same pod name, and an annotation identifies the attempt. A pod with that name that is not the running
 //! attempt is deleted.
+//!
+//! A run goes without the canary, and says so, if the pod is refused or does not pass its [`trial`].
+
+pub mod trial;
+mod verdict;
 
 use std::ops::ControlFlow::Continue;
 
-use crate::api::v1alpha1::{CanaryResult, CanaryStatus};
+use self::verdict::{Verdict, describe_pod, one_line};
+use crate::api::v1alpha1::{CanaryStatus, MaintenanceStatus};
 use crate::api::{Lenient, Phase, Reason, Time, after, names};
 use crate::config::Severity;
-use crate::facts::{CanaryPod, Node, Pod, PodPhase};
+use crate::facts::{CanaryPod, Node, Pod};
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, hold};
@@ -18,8 +24,8 @@ use crate::stop::LATE_CREATE_SECONDS;
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
-/// Maximum characters of a message that includes pod or kubelet output.
-const MAX_MESSAGE: usize = 400;
+/// The name of this check, if a run goes without it.
+const CHECK: &str = "canary";
 
 /// The state of the canary pod.
 #[derive(Clone, Copy)]
@@ -29,6 +35,20 @@ enum CanaryPodState<'a> {
     /// The pod of the latest attempt.
     Latest(&'a CanaryPod),
     Earlier(&'a CanaryPod),
+}
+
+/// Whether the canary is enabled, and this run has not skipped it.
+fn is_checked(run: &Run<'_>) -> bool {
+    run.input.settings.canary.enabled && !run.has_skipped(CHECK)
+}
+
+fn skip(run: &mut Run<'_>, why: &str) {
+    run.skip_check(CHECK, format!("the pod network of {} was not checked, because {why}", run.node_name()));
+}
+
+/// Whether an attempt has started and has no result yet.
+pub fn is_in_progress(status: &MaintenanceStatus) -> bool {
+    status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none())
 }
 
 fn pod_name(run: &Run<'_>) -> String {
@@ -58,9 +78,8 @@ fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryStatus
 
 /// Continues if the run may leave Verifying once all gates pass. Otherwise the canary is running or holds the run.
 pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
-    let enabled = run.input.settings.canary.enabled;
     match current_attempt(run, node).cloned() {
-        None if !enabled => return Continue(()),
+        None if !is_checked(run) => return Continue(()),
         None => {
             if let Some(what) = awaited_dns(run).filter(|_| !run.is_past_deadline()) {
                 run.status.message = format!("all gates passed; the canary waits for {what}");
@@ -73,14 +92,22 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
         Some(canary) => return hold(canary.reason.as_str(), Severity::Critical, canary.message),
     }
     run.status.message = format!("all gates passed; waiting for canary pod {}/{}", names::CANARY, pod_name(run));
-    if enabled && matches!(find(run), CanaryPodState::Missing) {
-        run.emit(Effect::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
-    }
     run.wait(FAST_POLL_SECONDS)
 }
 
-/// Runs the canary ahead of the sweeps, and returns whether it has passed or is off. A failure holds nothing yet, because the
-/// attempt is repeated after the sweeps.
+/// Starts the first attempt of a boot while other checks of the node are still open. Only a pass of it counts.
+pub fn start_ahead(run: &mut Run<'_>, node: &Node) {
+    let is_first = run.status.canary.as_ref().is_none_or(|canary| canary.boot_id != node.boot_id);
+    if is_first && is_checked(run) && awaited_dns(run).is_none() {
+        start_attempt(run, node);
+        if let Some(canary) = &mut run.status.canary {
+            canary.ahead = true;
+        }
+    }
+}
+
+/// Runs the canary ahead of the sweeps, and returns whether it has passed or is not checked. A failure holds nothing yet,
+/// because the attempt is repeated after the sweeps.
 pub fn passes_early(run: &mut Run<'_>, node: &Node) -> bool {
     // The sweeps go on meanwhile, and the canary's message would outlast its attempt.
     let message = run.status.message.clone();
@@ -91,7 +118,7 @@ pub fn passes_early(run: &mut Run<'_>, node: &Node) -> bool {
 
 /// Whether [`passes_early`] can get anywhere: no attempt has failed, and one has started or could start.
 pub fn can_pass_early(run: &Run<'_>, node: &Node) -> bool {
-    let needs_start = run.input.settings.canary.enabled && current_attempt(run, node).is_none();
+    let needs_start = is_checked(run) && current_attempt(run, node).is_none();
     if needs_start { awaited_dns(run).is_none() } else { !has_failed(run, node) }
 }
 
@@ -123,38 +150,40 @@ fn start_attempt(run: &mut Run<'_>, node: &Node) {
     run.status.canary = Some(CanaryStatus { attempt, boot_id, deadline, message, ..CanaryStatus::default() });
 }
 
-/// Ends the running attempt if its pod has finished, it has timed out, or the run has left Verifying.
+/// Ends the running attempt if its pod has a verdict, it has timed out, or the run has left Verifying.
 pub fn evaluate(run: &mut Run<'_>) {
     let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
     let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
-    let (reason, message, result) = match find(run) {
-        CanaryPodState::Latest(pod) if pod.phase.is_finished() => {
-            let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
-            let summary =
-                result.as_ref().map_or_else(|| format!("no result, {}", describe_pod(pod)), ToString::to_string);
-            let max_lost = run.input.settings.canary.max_lost;
-            if pod.phase == PodPhase::Succeeded && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
-                (Reason::Passed.into(), format!("canary passed: {summary}"), result)
-            } else {
-                let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
-                (Reason::CanaryFailed.into(), format!("canary failed: {summary}{}", cause.unwrap_or_default()), result)
-            }
+    let found = find(run);
+    let verdict = match found {
+        CanaryPodState::Latest(pod) => verdict::of(run, &pod_name(run), OwnPod::Found(pod)),
+        CanaryPodState::Missing => verdict::of(run, &pod_name(run), OwnPod::Missing),
+        CanaryPodState::Earlier(_) | CanaryPodState::Unreadable => None,
+    };
+
+    let (reason, message, result): (Lenient<Reason>, _, _) = match verdict {
+        Some(Verdict::Passed(result)) => (Reason::Passed.into(), format!("canary passed: {result}"), Some(result)),
+        Some(Verdict::Failed { summary, result }) => {
+            let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
+            (Reason::CanaryFailed.into(), format!("canary failed: {summary}{}", cause.unwrap_or_default()), result)
         }
-        _ if run.input.maintenance.phase() != Phase::Verifying => {
+        Some(Verdict::Refused(why)) => {
+            skip(run, &format!("the canary's pod was refused: {why}"));
+            (Lenient::default(), "canary not checked".to_owned(), None)
+        }
+        None if run.input.maintenance.phase() != Phase::Verifying => {
             (Lenient::default(), "canary aborted".to_owned(), None)
         }
-        found if late => (Reason::CanaryTimedOut.into(), format!("canary timed out: {}", timeout_cause(found)), None),
-        _ => return,
+        None if late => (Reason::CanaryTimedOut.into(), format!("canary timed out: {}", timeout_cause(found)), None),
+        None => return,
     };
-    let message = crate::text::shorten(&message.split_whitespace().collect::<Vec<_>>().join(" "), MAX_MESSAGE);
+    let message = one_line(&message);
     run.note(&message);
-    let ended_at = Some(Time::from(run.input.now));
-    run.status.canary = Some(CanaryStatus { ended_at, reason, message, result, ..canary });
-}
 
-fn describe_pod(pod: &CanaryPod) -> String {
-    let why = if pod.reasons.is_empty() { String::new() } else { format!(" ({})", pod.reasons.join(": ").trim()) };
-    format!("its pod is {}{why}", pod.phase)
+    // The node's network may have been starting still.
+    let resumed = canary.ahead && reason != Reason::Passed;
+    let ended_at = Some(Time::from(run.input.now));
+    run.status.canary = Some(CanaryStatus { ended_at, reason, message, result, resumed, ..canary });
 }
 
 fn timeout_cause(found: CanaryPodState<'_>) -> String {
@@ -164,10 +193,7 @@ fn timeout_cause(found: CanaryPodState<'_>) -> String {
             format!("pod {} from an earlier attempt has not terminated", pod.metadata.full_name())
         }
         CanaryPodState::Unreadable => format!("cannot read the pods in namespace {}", names::CANARY),
-        CanaryPodState::Missing => {
-            "its pod could not be created; check that deploy/canary is applied, and see maint's log for the error"
-                .to_owned()
-        }
+        CanaryPodState::Missing => "its pod could not be created; see maint's log for the error".to_owned(),
     }
 }
 
@@ -186,10 +212,9 @@ pub fn resume(run: &mut Run<'_>) {
 
 /// Deletes a pod that is no longer needed. Returns false while a pod exists or may exist.
 fn delete(run: &mut Run<'_>) -> bool {
-    let running = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
     match find(run) {
         CanaryPodState::Unreadable => false,
-        CanaryPodState::Latest(_) if running => false,
+        CanaryPodState::Latest(_) if is_in_progress(&run.status) => false,
         CanaryPodState::Latest(pod) | CanaryPodState::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
             run.delete_pod(PodRole::Canary, &pod.metadata);
             false
@@ -198,10 +223,18 @@ fn delete(run: &mut Run<'_>) -> bool {
     }
 }
 
-/// Deletes the pod of an attempt that has ended.
-pub fn clean_up(run: &mut Run<'_>) {
-    if run.status.canary.is_some() && run.input.maintenance.phase().is_in_flight() && run.halt().is_free() {
-        delete(run);
+/// Creates the pod of the running attempt, and deletes that of one that has ended.
+pub fn reconcile_pod(run: &mut Run<'_>) {
+    if run.status.canary.is_none() || !run.input.maintenance.phase().is_in_flight() || !run.halt().is_free() {
+        return;
+    }
+    delete(run);
+    if is_in_progress(&run.status) {
+        if is_checked(run) && matches!(find(run), CanaryPodState::Missing) {
+            let node = run.node_name().to_owned();
+            run.emit(Effect::CreateCanaryPod { name: pod_name(run), node, mark: mark(run) });
+        }
+        run.requeue_in(FAST_POLL_SECONDS);
     }
 }
 

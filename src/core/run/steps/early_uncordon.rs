@@ -6,7 +6,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::{canary, cordon, host};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
-use crate::api::{Finding, GateId, Phase, Reason, Strategy, Time};
+use crate::api::{Finding, GateId, Phase, Reason, Strategy, Time, after};
 use crate::drain::is_only_node;
 use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
 use crate::gates::recovery;
@@ -17,6 +17,8 @@ use crate::text::list;
 
 /// The most workloads that the timeline names.
 const MAX_NAMED: usize = 5;
+/// For how long after the node's return the gates are evaluated every second while a workload waits. Most pass by then.
+const HURRY_SECONDS: i64 = 60;
 
 /// Uncordons the only node before any gate has passed. Its cordon protects nothing, because pods have no other place, and it
 /// keeps DNS and all other evicted pods Pending. Gates, the canary and notifications can depend on those.
@@ -29,6 +31,25 @@ pub fn of_only_node(run: &mut Run<'_>, node: &Node) -> Flow {
         host::warn_of_early_uncordon(run);
     }
     uncordon(run, node, "uncordoning the only node first, so that its pods can start")
+}
+
+/// While a workload waits for the node, runs the canary beside the examination of the host and the other gates.
+pub fn hurry(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
+    if run.is_past_deadline() || waiting_workloads(run, node).is_empty() {
+        return;
+    }
+
+    // A pod that starts before the node's network agent waits for the kubelet's back-off.
+    let mut blocking = findings.iter().filter(|finding| finding.blocks());
+    if !blocking.any(|finding| matches!(finding.gate, GateId::Target | GateId::NetworkAgent)) {
+        canary::start_ahead(run, node);
+    }
+
+    // No watch reports that a gate has begun to pass.
+    let returned = run.status.returned_at.as_ref().and_then(Time::instant);
+    if is_blocked(findings) && returned.is_some_and(|returned| run.input.now < after(returned, HURRY_SECONDS)) {
+        run.requeue_in(1);
+    }
 }
 
 /// Uncordons the node for the workloads that wait for it, once only the paths to the kubelets are left to verify. Pods need
@@ -58,19 +79,32 @@ pub fn needs_pods(status: &MaintenanceStatus) -> bool {
     status.drain.is_some() && status.workloads.iter().any(may_wait)
 }
 
+/// Whether the run still has its cordon, and a workload may be down until that ends.
+pub fn may_be_awaited(status: &MaintenanceStatus) -> bool {
+    status.cordon_off_at.is_none() && needs_pods(status)
+}
+
 fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
     run.strategy() == Strategy::Drain && run.may_uncordon(node) && run.halt().is_free() && run.hold_on(node).is_free()
 }
 
-/// The names of the waiting workloads. There are none while a stop, or any gate but that of the paths, keeps the cordon.
-fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
-    mutant!(KeepsPinnedPodsWaiting => return Vec::new());
+/// Whether any gate but that of the paths keeps the cordon.
+fn is_blocked(findings: &[Finding]) -> bool {
     // One pod without its data is no reason to keep the other applications down.
     let is_harmless =
         |finding: &Finding| finding.gate == GateId::KubeletReachability || finding.reason == Reason::PodAwayFromData;
-    let is_blocked = findings.iter().any(|finding| finding.blocks() && !is_harmless(finding));
+    findings.iter().any(|finding| finding.blocks() && !is_harmless(finding))
+}
+
+fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
+    if is_blocked(findings) { Vec::new() } else { waiting_workloads(run, node) }
+}
+
+/// The names of the waiting workloads. There are none while a stop keeps the cordon.
+fn waiting_workloads(run: &Run<'_>, node: &Node) -> Vec<String> {
+    mutant!(KeepsPinnedPodsWaiting => return Vec::new());
     let pods = &run.input.facts.workload_pods;
-    if is_blocked || !is_allowed(run, node) || !pods.is_current(run.input.now, Pod::SPEC.max_age_seconds) {
+    if !is_allowed(run, node) || !pods.is_current(run.input.now, Pod::SPEC.max_age_seconds) {
         return Vec::new();
     }
 

@@ -4,6 +4,8 @@
 //! A request pulls when its turn has come. After a failure it waits in the queue like any blocked one, so that the other
 //! nodes go first, and repeats only the failed pull. An attempt is stored before its pod is created, and has its own pod
 //! name. The pod is deleted at its first error, because the kubelet would keep asking the registry.
+//!
+//! A pull whose pod is refused does not block. The run goes without it, and says so.
 
 mod attempt;
 
@@ -184,8 +186,16 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
         state.pulls.push(PullStatus { attempt: Some(state.attempts), ..pull.clone() });
     }
 
+    // A step without a rejected request ends the leader's back-off, which would grow with each further refusal.
+    let was_just_refused =
+        |pull: &PullStatus| !pull.refusal.is_empty() && !has_come(pull.ended_at.as_ref(), 1, run.input.now);
+    let pauses = state.pulls.iter().any(was_just_refused);
+    if pauses {
+        run.requeue_in(1);
+    }
     for pull in &state.pulls {
         if let Some(name) = pull.attempt.map(|number| pod_name(run, number))
+            && !pauses
             && matches!(run.unprivileged_pod(&name), OwnPod::Missing)
         {
             let of = Preflight::Pull { image: pull.image.clone(), is_always: pull.always };
@@ -207,12 +217,7 @@ pub fn warn(run: &mut Run<'_>) {
     if let Some(finding) = finding {
         run.warn(finding.message);
     }
-    let was_tried =
-        |image: &String| pulls.iter().any(|pull| pull.image == *image && pull.state() != PullState::NodeWasFull);
-    let untried: BTreeSet<&String> = pulls.iter().map(|pull| &pull.image).filter(|image| !was_tried(image)).collect();
-    if !untried.is_empty() {
-        run.skip_check(CHECK, format!("no node had room for a pod to pull {}", list(untried, MAX_NAMED)));
-    }
+    warn_of_refusals(run, &pulls);
     let without_space = run.with_gate_input(Moment::Start, pulls::without_space);
     if !without_space.is_empty() {
         let images = list(without_space, MAX_NAMED);
@@ -220,6 +225,27 @@ pub fn warn(run: &mut Run<'_>) {
     }
     if left_out > 0 {
         run.skip_check(CHECK, format!("{} did not fit the limits, and were left out", count(left_out, "pull")));
+    }
+}
+
+fn warn_of_refusals(run: &mut Run<'_>, pulls: &[PullStatus]) {
+    let (refused, tried): (Vec<_>, Vec<_>) = pulls.iter().partition(|pull| pull.state() == PullState::Refused);
+    let (on_full_nodes, others): (Vec<_>, Vec<_>) = refused.into_iter().partition(|pull| pull.refusal.is_empty());
+
+    // A full node would not get the replacement either, so a pull on another one is enough.
+    let mut untried: BTreeSet<&String> = on_full_nodes.iter().map(|pull| &pull.image).collect();
+    untried.retain(|image| tried.iter().chain(&others).all(|pull| pull.image != **image));
+    if !untried.is_empty() {
+        run.skip_check(CHECK, format!("no node had room for a pod to pull {}", list(untried, MAX_NAMED)));
+    }
+
+    if let Some(first) = others.first() {
+        let images: BTreeSet<&String> = others.iter().map(|pull| &pull.image).collect();
+        let images = list(images, MAX_NAMED);
+        run.skip_check(
+            CHECK,
+            format!("the pull of {images} was not checked, because its pod was refused: {}", first.refusal),
+        );
     }
 }
 

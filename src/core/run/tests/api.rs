@@ -9,12 +9,17 @@ use crate::run::{Effect, FINALIZER, LockChange, NodeCleanup, Rejection};
 use crate::run::{PodRole, Preflight};
 
 impl Scene {
+    /// Counts the rejections of one pod in a row, as the reconciler does.
+    pub(super) fn reject(&mut self, pod: &str) -> String {
+        let count = self.rejection.take().filter(|known| known.pod == pod).map_or(0, |known| known.count) + 1;
+        self.rejection = Some(Rejection { pod: pod.to_owned(), message: "violates PodSecurity".to_owned(), count });
+        "403".to_owned()
+    }
+
     /// Applies an effect as the API server would.
     pub(super) fn perform(&mut self, effect: &Effect) -> Result<(), String> {
         if let Some(pod) = effect.created_pod().filter(|_| self.cluster.rejects_pods) {
-            let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
-            self.rejection = Some(Rejection { pod: pod.to_owned(), message: "violates PodSecurity".to_owned(), count });
-            return Err("403".to_owned());
+            return Err(self.reject(pod));
         }
         match effect {
             Effect::AddFinalizer => {
@@ -77,6 +82,7 @@ impl Scene {
             Effect::CreatePreflightPod { name, node, of } => {
                 let status = match of {
                     Preflight::Host => self.examine_host(name)?,
+                    Preflight::Canary => self.canary_status(name, self.cluster.canary_trial)?,
                     Preflight::Pull { .. } => self.cluster.pull_status.clone(),
                     _ => self.cluster.preflight_status.clone(),
                 };

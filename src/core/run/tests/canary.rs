@@ -6,6 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Held, Settling, Verifying};
+use crate::api::v1alpha1::SkippedCheck;
 use crate::api::{Phase, SourceId, names};
 
 /// The behavior of a canary pod.
@@ -15,31 +16,52 @@ pub(super) enum CanaryBehavior {
     Counts(&'static str, i64),
     /// Ends in this phase with this termination message.
     Outputs(&'static str, &'static str),
+    /// Its container has passed, and the kubelet has not ended the pod.
+    Lingers,
     NeverPulls,
+    NeverStarts,
+    /// The API server rejects it.
     Refused,
+    /// The kubelet rejects it.
+    NodeIsFull,
+    /// The request gets no response.
+    Lost,
 }
 
 pub(super) const PASSING: CanaryBehavior = CanaryBehavior::Counts("Succeeded", 200);
 
 impl Scene {
-    pub(super) fn create_canary(&mut self, name: &str, mark: &str) -> Result<(), String> {
-        let ended = |phase: &'static str, message: &str| (phase, json!({"terminated": {"message": message}}));
-        let (phase, state): (&str, Value) = match self.cluster.canary {
-            CanaryBehavior::Counts(phase, answered) => {
-                let (udp, tcp) = (json!({"asked": 200, "answered": answered}), json!({"asked": 200, "answered": 200}));
-                ended(phase, &json!({"server": "10.43.0.10:53", "udp": udp, "tcp": tcp}).to_string())
-            }
+    pub(super) fn canary_status(&mut self, name: &str, behavior: CanaryBehavior) -> Result<Value, String> {
+        let ended = |phase: &'static str, message: &str| {
+            let code = if phase == "Failed" { 3 } else { 0 };
+            (phase, json!({"terminated": {"exitCode": code, "message": message}}))
+        };
+        let counts = |answered: i64| {
+            let (udp, tcp) = (json!({"asked": 200, "answered": answered}), json!({"asked": 200, "answered": 200}));
+            json!({"server": "10.43.0.10:53", "udp": udp, "tcp": tcp}).to_string()
+        };
+        let (phase, state): (&str, Value) = match behavior {
+            CanaryBehavior::Counts(phase, answered) => ended(phase, &counts(answered)),
             CanaryBehavior::Outputs(phase, output) => ended(phase, output),
+            CanaryBehavior::Lingers => ended("Running", &counts(200)),
             CanaryBehavior::NeverPulls => {
                 ("Pending", json!({"waiting": {"reason": "ImagePullBackOff", "message": "no route"}}))
             }
-            CanaryBehavior::Refused => return Err("403".to_owned()),
+            CanaryBehavior::NeverStarts => ("Pending", json!({"waiting": {"reason": "ContainerCreating"}})),
+            CanaryBehavior::Refused => return Err(self.reject(name)),
+            CanaryBehavior::NodeIsFull => return Ok(json!({"phase": "Failed", "reason": "OutOfpods"})),
+            CanaryBehavior::Lost => return Err("timeout".to_owned()),
         };
+        Ok(json!({"phase": phase, "containerStatuses": [{"name": names::CANARY, "restartCount": 0, "state": state}]}))
+    }
+
+    pub(super) fn create_canary(&mut self, name: &str, mark: &str) -> Result<(), String> {
+        let status = self.canary_status(name, self.cluster.canary)?;
         let pods = self.world.of(SourceId::CanaryPods);
         assert!(pods.iter().all(|pod| pod["metadata"]["name"] != name), "a second canary");
         pods.push(json!({
             "metadata": {"name": name, "namespace": names::CANARY, "uid": mark, "annotations": {names::ANNOTATION_CANARY: mark}},
-            "status": {"phase": phase, "containerStatuses": [{"name": names::CANARY, "state": state}]},
+            "status": status,
         }));
         Ok(())
     }
@@ -73,8 +95,8 @@ fn stuck(scene: &mut Scene) {
     enable_canary(scene, CanaryBehavior::NeverPulls);
 }
 
-fn refused(scene: &mut Scene) {
-    enable_canary(scene, CanaryBehavior::Refused);
+fn lost(scene: &mut Scene) {
+    enable_canary(scene, CanaryBehavior::Lost);
 }
 
 fn repair(sim: &mut Simulation) {
@@ -152,19 +174,17 @@ const ROWS: &[Row] = &[
         .effects(ONCE)
         .node(OURS)
         .says("its pod is Pending (ImagePullBackOff: no route)"),
-    case("it may not be created")
+    case("its creation gets no response")
         .spec(program)
-        .setup(refused)
+        .setup(lost)
         .is_held("CanaryTimedOut")
         .effects(then!(""))
         .node(OURS)
-        .says("check that deploy/canary is applied"),
+        .says("its pod could not be created"),
     case("it cannot be read")
         .spec(program)
-        .setup(|scene| {
-            passing(scene);
-            scene.cluster.unreadable.insert(SourceId::CanaryPods);
-        })
+        .setup(passing)
+        .events(&[(Verifying, 0, |sim| sim.scene.cluster.unreadable.extend([SourceId::CanaryPods]))])
         .is_held("CanaryTimedOut")
         .effects(then!(""))
         .node(OURS)
@@ -236,7 +256,7 @@ const ROWS: &[Row] = &[
         .says("was deleted or replaced"),
     case("its pod comes after the end")
         .spec(program)
-        .setup(refused)
+        .setup(lost)
         .events(&[(Held, 0, cancel_accept), (Held, 0, comes_late)])
         .is_cancelled("AcceptedUnproven")
         .effects(then!(" uncordon delete-canary remove-finalizer"))
@@ -265,6 +285,72 @@ const ROWS: &[Row] = &[
 fn run_continues_only_after_the_canary_passes() {
     check(PASSES);
     check(ROWS);
+}
+
+#[test]
+fn the_result_counts_before_the_pod_has_ended() {
+    let mut sim = Simulation::new(program());
+    enable_canary(&mut sim.scene, CanaryBehavior::Lingers);
+    sim.scene.cluster.canary_trial = CanaryBehavior::Lingers;
+    sim.run();
+    assert_eq!((sim.phase(), sim.status().warnings), (Phase::Succeeded, Vec::new()), "{}", sim.describe());
+    assert!(sim.status().canary.is_some_and(|canary| canary.reason.as_str() == "Passed"));
+}
+
+/// Asserts that the run succeeds, and that its result names the skipped canary with this cause.
+fn assert_not_checked(sim: &mut Simulation, cause: &str) {
+    sim.run();
+    assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
+    sim.assert_nothing_left(cause);
+
+    let text = sim.status().outbox.pop().expect("a result").text;
+    assert!(text.lines().next().is_some_and(|headline| headline.contains("(not checked: canary)")), "{text}");
+    assert!(text.contains(cause) && !sim.describe().contains("canary passed"), "{cause}: {text}");
+}
+
+#[test]
+fn a_canary_that_does_not_pass_before_the_cordon_is_not_checked() {
+    let rows = [
+        (CanaryBehavior::Refused, "was refused: violates PodSecurity"),
+        (CanaryBehavior::NodeIsFull, "was refused: OutOfpods"),
+        (CanaryBehavior::Counts("Failed", 0), "already failed before the cordon: DNS at 10.43.0.10:53 answered UDP 0/"),
+        (CanaryBehavior::Outputs("Succeeded", ""), "no result"),
+        (CanaryBehavior::NeverPulls, "cannot start: ImagePullBackOff; load the image's archive"),
+        (CanaryBehavior::NeverStarts, "already timed out"),
+        (CanaryBehavior::Lost, "could not be created"),
+    ];
+    for (behavior, cause) in rows {
+        for spec in [program, reboot] {
+            let mut sim = Simulation::new(spec());
+            enable_canary(&mut sim.scene, behavior);
+            sim.scene.cluster.canary_trial = behavior;
+            sim.scene.settings.canary.image = "maint.invalid/maint:a".to_owned();
+            assert_not_checked(&mut sim, cause);
+            assert_eq!(sim.status().canary, None, "{behavior:?}");
+        }
+    }
+}
+
+#[test]
+fn a_canary_that_is_refused_after_the_return_is_not_checked() {
+    for (behavior, cause) in [(CanaryBehavior::Refused, "PodSecurity"), (CanaryBehavior::NodeIsFull, "OutOfpods")] {
+        let mut sim = Simulation::new(program());
+        enable_canary(&mut sim.scene, behavior);
+        assert_not_checked(&mut sim, cause);
+    }
+}
+
+#[test]
+fn a_skipped_canary_is_recorded_after_many_other_skipped_checks() {
+    let mut sim = Simulation::new(program());
+    enable_canary(&mut sim.scene, CanaryBehavior::Refused);
+    sim.run_until(Verifying, 0);
+    let status = sim.scene.maintenance.as_mut().and_then(|run| run.status.as_mut()).expect("a status");
+    status.skipped_checks = vec![SkippedCheck { check: "host".to_owned(), message: "a".to_owned() }; 10];
+
+    sim.run();
+    assert_eq!(SkippedCheck::names(&sim.status().skipped_checks), "canary, host");
+    assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
 }
 
 #[test]

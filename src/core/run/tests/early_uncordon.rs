@@ -139,5 +139,57 @@ fn the_canary_passes_first_and_an_early_failure_is_repeated() {
     repair_path(&mut sim);
     set_pods(&mut sim, &pods);
     sim.run_until(Succeeded, 0);
-    assert_eq!(sim.status().canary.map(|canary| canary.attempt), Some(2));
+    assert_eq!(sim.status().canary.map(|canary| canary.attempt), Some(3));
+}
+
+/// The status of the node's DaemonSet pod, which gate `workloads` waits for.
+fn daemon_status(sim: &mut Simulation) -> &mut Value {
+    let mut pods = sim.scene.world.of(SourceId::TargetPods).iter_mut();
+    &mut pods.find(|pod| pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet").expect("a pod")["status"]
+}
+
+#[test]
+fn a_canary_that_was_ahead_of_the_gates_is_repeated_as_soon_as_they_pass() {
+    let (mut sim, _) = returning(all_wait);
+    super::canary::enable_canary(&mut sim.scene, super::canary::CanaryBehavior::Counts("Failed", 0));
+    let set = sim.status().node.expect("a node").daemon_sets.remove(0);
+    let (namespace, name) = set.split_once('/').expect("a full name");
+    let set = json!({"metadata": {"name": name, "namespace": namespace}, "spec": {"template": {"spec": {}}},
+        "status": {"desiredNumberScheduled": 3, "numberReady": 3}});
+    sim.scene.world.of(SourceId::DaemonSets).push(set);
+    let ready = std::mem::replace(daemon_status(&mut sim), json!({"phase": "Pending"}));
+
+    sim.run_until(Verifying, 10);
+    let canary = sim.status().canary.expect("an attempt");
+    assert_eq!((canary.attempt, canary.reason.as_str()), (1, "CanaryFailed"), "{}", sim.describe());
+    assert_ne!(sim.scene.node_line(), "schedulable");
+
+    sim.scene.cluster.canary = super::canary::PASSING;
+    *daemon_status(&mut sim) = ready;
+    sim.run_until(Verifying, 2);
+    assert_eq!(sim.scene.node_line(), "schedulable", "{}", sim.describe());
+}
+
+#[test]
+fn the_canary_runs_beside_the_examination_of_the_host() {
+    let (mut sim, _) = returning(all_wait);
+    sim.scene.settings.canary.enabled = true;
+    let status = sim.scene.maintenance.as_mut().and_then(|run| run.status.as_mut()).expect("a status");
+    status.host.as_mut().expect("a host").skipped.clear();
+
+    sim.run_until(Verifying, 1);
+    assert!(sim.effects.ends_with(&["create-preflight".into(), "create-canary".into()]), "{:?}", sim.effects);
+    assert_ne!(sim.scene.node_line(), "schedulable");
+
+    sim.advance();
+    assert_eq!(sim.scene.node_line(), "schedulable", "{}", sim.describe());
+}
+
+#[test]
+fn a_refused_canary_keeps_no_workload_down() {
+    let (mut sim, _) = returning(all_wait);
+    super::canary::enable_canary(&mut sim.scene, super::canary::CanaryBehavior::Refused);
+    sim.run_until(Verifying, 7);
+    assert_eq!(sim.scene.node_line(), "schedulable", "{}", sim.describe());
+    assert_eq!(sim.status().skipped_checks[0].check, "canary");
 }

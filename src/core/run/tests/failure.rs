@@ -82,25 +82,21 @@ fn the_preflight_pods_run_together() {
 
 #[test]
 fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy() {
-    // The run, the canary's `always_pull` if it is enabled, the pod that fails, and the remedy.
     let rows = [
-        (reboot(), None, "action", "scp target/maint-image.tar worker2:maint-a.tar && ssh -t worker2 sudo "),
-        (manual_by_kured(), None, "action", "maint-a.tar"),
-        (program(), Some(false), "canary", "maint-a.tar"),
-        (program(), Some(true), "canary", "set [canary] always_pull = false"),
+        (reboot(), "scp target/maint-image.tar worker2:maint-a.tar && ssh -t worker2 sudo "),
+        (manual_by_kured(), "maint-a.tar"),
     ];
-    for (spec, always_pull, pod, remedy) in rows {
+    for (spec, remedy) in rows {
         let mut sim = Simulation::new(spec);
         quiet_kured(&mut sim.scene);
         let settings = &mut sim.scene.settings;
         settings.action.pod.image = "maint.invalid/maint:a".to_owned();
         settings.kured.sentinel.image = "maint.invalid/maint:a".to_owned();
         settings.image = Some("maint.invalid/maint:a".to_owned());
-        (settings.canary.enabled, settings.canary.always_pull) = (always_pull.is_some(), always_pull == Some(true));
         sim.scene.cluster.preflight_status = cannot_pull();
         assert_ends(&mut sim, "Failed ActionNotStarted");
         let why = crate::command::plain(&sim.status().ends_because).into_owned();
-        assert!(why.starts_with(&format!("the preflight check of the {pod} failed")) && why.contains(remedy), "{why}");
+        assert!(why.starts_with("the preflight check of the action failed") && why.contains(remedy), "{why}");
         assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
     }
 }

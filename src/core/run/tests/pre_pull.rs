@@ -340,12 +340,34 @@ fn an_override_of_the_gate_skips_the_pulls() {
 }
 
 #[test]
-fn a_pod_that_admission_rejects_is_a_failed_pull() {
-    let mut sim = pulling();
+fn a_pull_whose_pod_is_refused_is_not_checked() {
+    let rows: [(fn(&mut Scene), &str); 2] = [
+        (|scene| scene.cluster.rejects_pods = true, "violates PodSecurity"),
+        (|scene| scene.cluster.pull_status = json!({"phase": "Failed", "reason": "OutOfmemory"}), "OutOfmemory"),
+    ];
+    for (refuse, cause) in rows {
+        let mut sim = pulling();
+        let limit = after(sim.scene.now, 30);
+        refuse(&mut sim.scene);
+        sim.run_until(Cordoning, 0);
+        assert!(sim.scene.now <= limit, "{}", sim.describe());
+
+        sim.scene.cluster.rejects_pods = false;
+        sim.run();
+        let text = sim.status().outbox.pop().unwrap().text;
+        let warning = format!("the pull of {IMAGE} was not checked, because its pod was refused: {cause}");
+        assert_eq!((sim.phase(), sim.status().warnings), (Succeeded, vec![warning]));
+        assert!(text.lines().next().unwrap().contains("(not checked: pre-pull)"), "{text}");
+    }
+}
+
+#[test]
+fn a_refusal_does_not_end_a_known_failure() {
+    let mut sim = failed("not found");
     sim.scene.cluster.rejects_pods = true;
-    advance_for(&mut sim, 120);
-    assert_eq!(sim.phase(), Pending);
-    assert!(sim.status().message.contains("its pod was rejected"), "{}", sim.describe());
+    advance_for(&mut sim, 600);
+    assert!(pulls(&sim).iter().any(|pull| !pull.refusal.is_empty()), "{}", sim.describe());
+    assert!(sim.phase() == Pending && sim.status().message.contains("not found"), "{}", sim.describe());
 }
 
 #[test]

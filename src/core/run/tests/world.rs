@@ -56,6 +56,8 @@ pub(super) struct Cluster {
     /// Writes to nodes fail.
     pub writes_fail: bool,
     pub canary: super::canary::CanaryBehavior,
+    /// The canary before the cordon.
+    pub canary_trial: super::canary::CanaryBehavior,
 }
 
 impl Default for Cluster {
@@ -75,6 +77,7 @@ impl Default for Cluster {
             server_down: false,
             writes_fail: false,
             canary: super::canary::PASSING,
+            canary_trial: super::canary::PASSING,
         }
     }
 }

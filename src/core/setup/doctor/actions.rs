@@ -141,7 +141,12 @@ fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
         )),
         Some(DryRun::Rejected(why)) => {
             let message = format!("maint cannot create {name}: {why}");
-            CheckResult::new(Status::Block, None, message).help(remedy_for_rejection(pod, namespace, why))
+            let result = if matches!(pod, Preflight::Canary | Preflight::Pull { .. }) {
+                CheckResult::new(Status::Warn, None, format!("runs go without a check, because {message}"))
+            } else {
+                CheckResult::new(Status::Block, None, message)
+            };
+            result.help(remedy_for_rejection(pod, namespace, why))
         }
         Some(DryRun::NotPermitted) => {
             CheckResult::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))

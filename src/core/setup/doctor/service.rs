@@ -190,7 +190,9 @@ fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult
         Observation::Known { value, .. } if value.is_empty() => CheckResult::pass("the service has its permissions"),
         Observation::Known { value, .. } => {
             let message = format!("the service may not {}", list(value, MAX_LISTED));
-            let result = CheckResult::new(severity, None, message)
+            // Runs continue without the canary and the pulls.
+            let is_optional = value.iter().all(|access| access.namespace == crate::api::names::CANARY);
+            let result = CheckResult::new(if is_optional { Status::Warn } else { severity }, None, message)
                 .help("apply the RBAC of this version again (deploy/README.md)");
             let lacks_surge = value.iter().any(|access| (access.verb, access.resource) == ("patch", "pods"));
             if lacks_surge {

@@ -382,6 +382,18 @@ fn the_remedy_for_a_rejected_pod_fits_the_cause() {
 }
 
 #[test]
+fn a_refused_canary_or_pull_only_warns() {
+    let mut case = World::healthy().case();
+    (case.settings.canary.enabled, case.settings.drain.pre_pull) = (true, true);
+    let refused = |pod| (pod, DryRun::Rejected("exceeded quota".to_owned()));
+    let dry_runs: Vec<_> = configured_pods(&case.facts, &case.settings).into_iter().map(refused).collect();
+
+    let results = (actions::FAMILY.check)(&Input { dry_runs: &dry_runs, ..input(&case.facts, &case.settings) });
+    let about_quota = results.iter().filter(|result| result.message.ends_with("exceeded quota"));
+    assert_eq!(about_quota.map(|result| result.status).collect::<Vec<_>>(), [Status::Warn; 2], "{results:?}");
+}
+
+#[test]
 fn a_missing_action_is_a_warning_unless_the_settings_are_unknown() {
     for (mut world, is_configured, status, text) in [
         (World::healthy().with_kured(), true, Status::Warn, "a node reboots only when kured asks"),
@@ -404,10 +416,12 @@ fn an_image_that_cannot_be_pulled_blocks_only_if_that_is_certain() {
     let mut case = world.case();
     case.settings.image = Some("maint.invalid/maint:a".to_owned());
     (case.settings.action.pod.enabled, case.settings.canary.enabled) = (true, true);
-    for (always_pull, expected) in [(false, &[Status::Warn][..]), (true, &[Status::Warn, Status::Block][..])] {
-        case.settings.canary.always_pull = always_pull;
+    case.settings.canary.always_pull = true;
+    for (image, expected) in [("", &[Status::Warn][..]), ("maint.invalid/maint", &[Status::Warn, Status::Block][..])] {
+        image.clone_into(&mut case.settings.kured.sentinel.image);
         let mut results = (actions::FAMILY.check)(&input(&case.facts, &case.settings));
         results.retain(|result| result.status != Status::NotApplicable);
+        results.sort_by_key(|result| result.status);
         assert_eq!(results.iter().map(|result| result.status).collect::<Vec<_>>(), expected, "{results:?}");
         assert!(results[0].message.ends_with("seems to be missing on worker2"), "{results:?}");
         assert!(results[0].remedy[0].contains("maint-a.tar"), "{results:?}");

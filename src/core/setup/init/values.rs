@@ -88,7 +88,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     file.add_monitoring(input);
     file.add(
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
-        "canary:\n  enabled: false",
+        "canary:\n  enabled: true",
     );
     triggers::offer_uptime(&mut file.config, facts);
     file.config.add(

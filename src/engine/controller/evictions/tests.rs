@@ -123,6 +123,7 @@ impl Watches for Script {
                     revision: (0, deleting),
                     allows: false,
                     finished: false,
+                    has_exited: false,
                     annotations,
                     node: NodeState::default(),
                     slice: None,

@@ -47,6 +47,19 @@ fn canary_waits_for_a_lagging_endpoint() {
     assert!(waited && passed && result.end.phase == "Succeeded", "{}", details(&result));
 }
 
+#[test]
+fn checks_that_can_never_pass_stop_no_run() {
+    use crate::scenarios::inject::canary::{DNS_DENIED, NO_NAMESPACE};
+
+    // Neither seed is one of those without the pulls.
+    for (seed, gaps) in [(NO_NAMESPACE, "(not checked: canary, pre-pull)"), (DNS_DENIED + 5, "(not checked: canary)")] {
+        let conditions = vec![FaultKind::LaggingEndpoint, FaultKind::SlowPull];
+        let result = drain(&Plan { seed, conditions, ..Plan::default() });
+        let is_told = result.history.notifications.iter().any(|(_, text)| text.contains(gaps));
+        assert!(is_told && result.end.phase == "Succeeded", "{:?}\n{}", result.history.notifications, details(&result));
+    }
+}
+
 /// In this seed, a read of DNS fails just when the gates pass.
 #[test]
 fn canary_waits_while_the_endpoints_are_unknown() {

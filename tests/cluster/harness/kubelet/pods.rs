@@ -112,7 +112,9 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
 
 async fn start(shared: &Shared, pod: Value, restarted: bool) {
     let uid = text(&pod["metadata"]["uid"]);
-    if shared.has_rebooted(uid) || pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
+    // The case runs the canary, also before the cordon.
+    let is_canary = pod["spec"]["containers"][0]["name"] == maint_core::api::names::CANARY;
+    if shared.has_rebooted(uid) || (pod["metadata"]["labels"]["maint.dev/action"] == "preflight" && !is_canary) {
         return succeed(shared, &pod).await;
     }
     let running = text(&pod["status"]["phase"]) == "Running";

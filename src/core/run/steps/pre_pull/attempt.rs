@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 
-use super::PULL_SECONDS;
+use super::{PULL_SECONDS, stored};
 use crate::api::v1alpha1::PullStatus;
 use crate::api::{Time, after};
 use crate::facts::{CanaryPod, Cause, Diagnosis, PodPhase};
@@ -28,6 +28,8 @@ pub(super) enum Ended {
     Pulled,
     /// The kubelet has no room for one more pod, and would reject the replacement too.
     NodeIsFull,
+    /// The API server or the kubelet did not admit the pod, which says nothing about the image.
+    Refused(String),
     Failed(String),
 }
 
@@ -35,14 +37,20 @@ pub(super) enum Ended {
 pub(super) fn result(run: &Run<'_>, name: &str, is_late: bool) -> Option<Ended> {
     let timed_out =
         |what| is_late.then(|| Ended::Failed(format!("{what} within the {} for all pulls", duration(PULL_SECONDS))));
-    match (run.unprivileged_pod(name), failure::final_rejection(run, name)) {
+    match (run.unprivileged_pod(name), rejection(run, name)) {
         (OwnPod::Found(pod), _) => of_pod(pod).or_else(|| timed_out("the pull did not finish")),
-        (OwnPod::Missing, Some(message)) => {
-            Some(Ended::Failed(format!("its pod was rejected: {}", tail(message, ERROR_CHARS))))
-        }
+        (OwnPod::Missing, Some(message)) => Some(Ended::Refused(tail(message, ERROR_CHARS))),
         (OwnPod::Missing, None) => timed_out("its pod was not created"),
         (OwnPod::Unreadable, _) => timed_out("its pod could not be read"),
     }
+}
+
+/// Once one pod of the request has been refused for good, the first rejection of another is no accident either.
+fn rejection<'a>(run: &Run<'a>, name: &str) -> Option<&'a str> {
+    if stored(&run.status).iter().all(|pull| pull.refusal.is_empty()) {
+        return failure::final_rejection(run, name);
+    }
+    run.input.rejection.filter(|rejection| rejection.pod == name).map(|rejection| rejection.message.as_str())
 }
 
 fn of_pod(pod: &CanaryPod) -> Option<Ended> {
@@ -61,6 +69,9 @@ fn of_pod(pod: &CanaryPod) -> Option<Ended> {
         "" => cause.reason,
         message => format!("{} ({})", cause.reason, tail(message, ERROR_CHARS)),
     };
+    if let Some(cause) = pod.refusal() {
+        return Some(Ended::Refused(describe(cause.clone())));
+    }
     match waiting.filter(|cause| Cause::is_about_image(&cause.reason)) {
         Some(cause) => Some(Ended::Failed(describe(cause))),
         None if pod.phase.is_finished() => Some(Ended::Failed(format!(
@@ -74,11 +85,14 @@ fn of_pod(pod: &CanaryPod) -> Option<Ended> {
 pub(super) fn store(pull: &mut PullStatus, ended: Ended, now: Timestamp) {
     pull.attempt = None;
     pull.ended_at = Some(Time::from(now));
-    pull.node_was_full = matches!(ended, Ended::NodeIsFull);
-    pull.error = match ended {
-        Ended::Failed(error) => error,
-        Ended::Pulled | Ended::NodeIsFull => String::new(),
-    };
+    pull.was_refused = matches!(ended, Ended::NodeIsFull | Ended::Refused(_));
+    pull.refusal.clear();
+    match ended {
+        Ended::Failed(error) => pull.error = error,
+        // An earlier failure stays, because nothing has shown that the image is back.
+        Ended::Refused(why) => pull.refusal = why,
+        Ended::Pulled | Ended::NodeIsFull => pull.error.clear(),
+    }
     pull.failures = if pull.has_failed() { pull.failures.saturating_add(1) } else { 0 };
     pull.retry_at = pull.has_failed().then(|| Time::from(after(now, pause(pull))));
 }

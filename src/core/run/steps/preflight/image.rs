@@ -13,7 +13,7 @@ pub struct PodImage<'a> {
     pod: &'static str,
     /// How to stop the kubelet from pulling an image that the node has, if it does.
     stop_pulling: Option<&'static str>,
-    /// Whether maint's archive can hold the image.
+    /// Whether maint's archive can replace a registry.
     is_own: bool,
 }
 
@@ -28,12 +28,11 @@ impl<'a> PodImage<'a> {
             Preflight::Pull { .. } => return None,
         };
         let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
-        let stop_pulling = if *pod == Preflight::Canary {
-            settings.canary.always_pull.then_some("set [canary] always_pull = false")
-        } else {
-            ImageName::of(name).is_latest().then_some("give the image a tag other than `latest`")
-        };
-        let is_own = settings.image.as_ref() == Some(name);
+        // The canary sets its pull policy, and never pulls a local image.
+        let is_always_pulled = *pod != Preflight::Canary && ImageName::of(name).is_latest();
+        let stop_pulling = is_always_pulled.then_some("give the image a tag other than `latest`");
+        let needs_registry = *pod == Preflight::Canary && settings.canary.always_pull;
+        let is_own = settings.image.as_ref() == Some(name) && !needs_registry;
         Some(Self { name, pod: description, stop_pulling, is_own })
     }
 
@@ -90,11 +89,13 @@ mod tests {
             (ActionPod, "maint.invalid/maint:$(a)", K0s, false, twice.as_str()),
             (ActionPod, "maint.invalid/maint", K3s, true, "a tag other than `latest`"),
             (ActionPod, "registry.example/maint:a", K3s, false, on_k3s),
-            (Canary, LOCAL, K3s, true, "set [canary] always_pull = false"),
+            (Canary, LOCAL, K3s, false, on_k3s),
+            (Canary, "maint.invalid/maint", K3s, false, ".tar"),
             (Canary, "registry.example/maint:a", K3s, false, "pull secret of image registry.example/maint:a"),
         ];
         for (pod, name, distribution, never_starts, end) in rows {
-            let settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
+            let mut settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
+            settings.canary.always_pull = true;
             let image = PodImage::of(&pod, &settings).expect("an image");
             assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
             let remedy = image.remedy(&node(distribution));

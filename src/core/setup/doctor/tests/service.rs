@@ -88,6 +88,13 @@ impl Setup {
         self.live.denied = read(needed.into_iter().filter(|access| access.resource == "pods/eviction").collect());
     }
 
+    fn deny_canary(&mut self) {
+        let mut settings = self.settings.clone();
+        settings.canary.enabled = true;
+        let needed = service_access(&self.facts, &settings);
+        self.live.denied = read(needed.into_iter().filter(|access| access.namespace == "maint-canary").collect());
+    }
+
     fn break_prometheus(&mut self) {
         self.settings.kured.prometheus = "http://prometheus:9090".to_owned();
         self.facts.kured_alerts = failed(FailureKind::Transport);
@@ -147,6 +154,7 @@ fn reports_each_fault_of_the_installation() {
         (|s| { s.drop_crd_field(); s.live.leader_version = Some("0.0.1".into()); }, Warn, "the CRDs are outdated"),
         (|s| s.live.stored = 2_000, Warn, "2000 runs and reports are stored and retention is off"),
         (Setup::deny_evictions, Block, "the service may not create pods/eviction"),
+        (Setup::deny_canary, Warn, "may not create pods in maint-canary"),
         (|s| s.live.denied = failed(FailureKind::Forbidden), Warn, "RBAC was not checked"),
         (|s| s.live.denied = failed(FailureKind::Server), Unknown, "RBAC could not be checked"),
         (|s| s.settings = settings("mode = 'auto'"), Block, "no window is configured"),

@@ -52,7 +52,7 @@ fn with_kured(labels: Value, args: Value) -> World {
 fn without_kured_only_the_action_is_granted() {
     let values = values_of(&mut World::healthy());
     let switches = ["actions", "steering", "prePull", "kured", "corednsFloor", "monitoring", "canary", "surge"];
-    assert_eq!(switches.map(|switch| is_on(&values, switch)), [true, true, true, false, false, false, false, false]);
+    assert_eq!(switches.map(|switch| is_on(&values, switch)), [true, true, true, false, false, false, true, false]);
     assert!(!values.config.settings.canary.always_pull);
     assert!(values.text.contains("tag: \"amd64-3f9c\"") && !values.text.contains("digest:"), "{}", values.text);
     assert_eq!((kured_step(&values), values.warnings), (None, Vec::new()));
