@@ -47,9 +47,10 @@ actions:
   enabled: false
   namespace: maint-actions
 
-# Tests DNS on a node after its reboot, with an unprivileged pod in the namespace maint-canary.
+# Tests DNS on a node after its reboot, with an unprivileged pod in the namespace maint-canary. If that pod is refused,
+# or fails before the drain too, the run continues and says "not checked".
 canary:
-  enabled: false
+  enabled: true
 
 # Lets the hooks in the configuration run Jobs in the namespace maint-hooks. See runbooks/guide/hooks.md.
 hooks:
@@ -64,7 +65,7 @@ surge:
 # Before a drain, pulls the images of the pods that will be down onto the other nodes, with unprivileged pods in the
 # namespace maint-canary. See runbooks/guide/drain.md.
 prePull:
-  enabled: false
+  enabled: true
 
 # Steers evicted pods to nodes that have already rebooted, by a PreferNoSchedule taint on those that still wait.
 steering:

@@ -81,8 +81,6 @@ spec:
       enabled: true
     steering:
       enabled: true
-    prePull:
-      enabled: true
     configToml: |
       mode = "observe"
 

@@ -47,7 +47,9 @@ async fn crds(cluster: Arc<Cluster>, helm: &'static str) -> Result<()> {
     let (helm, kubectl) = (Binaries::tool(helm)?, cluster.kubectl());
     let (helm, kubectl) = (helm.display(), kubectl.display());
     let install = |chart: &str| {
-        let values = "image.repository=registry.example/maint,uninstall.keepHistory=false";
+        // Another case may have left the namespace maint-canary, which Helm would not own.
+        let values = "image.repository=registry.example/maint,uninstall.keepHistory=false,\
+                      canary.enabled=false,prePull.enabled=false";
         format!("'{helm}' upgrade --install maint '{chart}' -n {NAMESPACE} --no-hooks --set {values}")
     };
     cluster.namespace(NAMESPACE).await?;

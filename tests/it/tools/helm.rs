@@ -70,6 +70,13 @@ pub(super) fn settings(objects: &Objects, namespace: &str) -> Settings {
     Settings::parse(text, "maint.toml").unwrap_or_else(|errors| panic!("{}\n{text}", errors.render(false)))
 }
 
+/// These settings, with the checks that the chart turns on by default.
+fn with_checks(text: &str) -> Settings {
+    let mut settings = Settings::parse(text, "expected").expect("valid settings");
+    (settings.canary.enabled, settings.drain.pre_pull) = (true, true);
+    settings
+}
+
 fn kustomize(resources: &[&str], components: &[&str]) -> Objects {
     let (folder, path) = folder(&[]);
     std::os::unix::fs::symlink(root().join("deploy"), folder.path().join("deploy")).expect("a link");
@@ -111,14 +118,16 @@ fn remove_policy_inputs(objects: &mut Objects) {
 #[test]
 #[ignore = "needs helm and kubectl"]
 fn the_chart_equals_the_kustomize_paths() {
+    let without_checks = json!({"canary": {"enabled": false}, "prePull": {"enabled": false}});
     let rows = [
-        (json!({}), kustomize(&["base"], &[])),
-        (json!({"probeToken": {"enabled": true}}), kustomize(&["base"], &["probe-token"])),
+        (without_checks.clone(), kustomize(&["base"], &[])),
+        (json!({}), kustomize(&["base", "canary"], &[])),
+        (json!({"probeToken": {"enabled": true}}), kustomize(&["base", "canary"], &["probe-token"])),
         // Without the policies, there is no permission to patch pods either.
-        (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base", "surge"], &["no-policies"])),
+        (json!({"admissionPolicies": {"enabled": false}}), kustomize(&["base", "canary", "surge"], &["no-policies"])),
         (
             json!({"surge": {"enabled": true}, "steering": {"enabled": true}}),
-            kustomize(&["base", "surge"], &["steering"]),
+            kustomize(&["base", "canary", "surge"], &["steering"]),
         ),
         (
             all_switches(),
@@ -154,7 +163,26 @@ fn the_chart_equals_the_kustomize_paths() {
             assert_eq!(&found[key], object, "{key}");
         }
     }
-    assert_eq!(settings(&chart("maint", &json!({})), "maint"), Settings::default());
+    assert_eq!(settings(&chart("maint", &without_checks), "maint"), Settings::default());
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_canary_and_the_pulls_are_on_unless_they_are_turned_off() {
+    let rows = [
+        (json!({}), (true, true)),
+        // As in the values that `maint init` of release 0.7.0 wrote.
+        (json!({"canary": {"enabled": false}, "prePull": {"enabled": true}}), (false, true)),
+        // As with `--reuse-values` from a release without the pulls.
+        (json!({"prePull": null}), (true, false)),
+        (json!({"configToml": "canary.enabled = false\ndrain.pre_pull = false"}), (false, false)),
+    ];
+    for (values, expected) in rows {
+        let objects = chart("maint", &values);
+        let found = settings(&objects, "maint");
+        assert_eq!((found.canary.enabled, found.drain.pre_pull), expected, "{values}");
+        assert!(objects.contains_key("RoleBinding/maint-canary/maint"), "{values}");
+    }
 }
 
 #[test]
@@ -192,10 +220,10 @@ fn every_object_follows_the_chosen_names() {
         let expected = format!(
             "namespace = '{namespace}'\ntrusted_namespaces = ['system']\n\
              action.pod = {{ enabled = true, namespace = 'root-pods' }}\n\
-             kured.sentinel = {{ enabled = true, namespace = 'root-pods' }}\ncanary.enabled = true\n\
+             kured.sentinel = {{ enabled = true, namespace = 'root-pods' }}\n\
              matrix = {{ probe = 'pod-log', pod_log_namespace = 'idle-pods' }}"
         );
-        assert_eq!(Ok(settings(&objects, namespace)), Settings::parse(&expected, "expected"));
+        assert_eq!(settings(&objects, namespace), with_checks(&expected));
     }
 }
 
@@ -253,7 +281,7 @@ fn surge_and_steering_follow_the_settings_of_the_user() {
     ];
     for (values, expected, admits_taint) in rows {
         let objects = chart("maint", &values);
-        assert_eq!(Ok(settings(&objects, "maint")), Settings::parse(&expected, "expected"), "{values}");
+        assert_eq!(settings(&objects, "maint"), with_checks(&expected), "{values}");
         assert_eq!(objects.contains_key("ClusterRole//maint-surge"), values["surge"] == on, "{values}");
         let variable = &objects["ValidatingAdmissionPolicy//maint-nodes"]["spec"]["variables"][1];
         assert_eq!(variable, &json!({"name": "steering", "expression": admits_taint.to_string()}), "{values}");
@@ -292,15 +320,15 @@ fn the_page_is_exposed_only_on_request() {
 #[ignore = "needs helm"]
 fn the_configuration_keeps_its_types_and_restarts_the_pods() {
     let shipped = read_text(&root().join("config/maint.toml"));
-    let text = "mode = 'auto'\nrun.drain_timeout_seconds = 604800\ngates.coredns-hpa = 'off'\ncanary.always_pull = false\n\
-        run.return_timeout_seconds = '45m'\n\
+    let text = "mode = 'auto'\nrun.drain_timeout_seconds = 604800\ngates.coredns-hpa = 'off'\ncanary.always_pull = true\n\
+        run.return_timeout_seconds = '45m'\ncanary.enabled = true\n\
         windows = [{ name = 'a', days = ['mon'], start = '23:30', duration = '5h', zone = 'UTC' }]\n\
         drain.rules = [{ name = 'a', pods = 'app=a', order = -5 }]";
     let config = json!(text.parse::<toml::Table>().expect("TOML"));
     let rows =
         [json!({"config": config}), json!({"configToml": text}), json!({"configToml": shipped, "config": config})];
     for values in &rows {
-        assert_eq!(Ok(settings(&chart("maint", values), "maint")), Settings::parse(text, "expected"));
+        assert_eq!(settings(&chart("maint", values), "maint"), with_checks(text));
     }
     let pods = |values: &Value| {
         let text = template("maint", values).expect("the chart renders");
@@ -336,7 +364,7 @@ fn the_notes_name_each_key_that_config_overrides() {
     }
 
     let both = json!({"configToml": "mode = 'approve'", "config": {"mode": "auto"}});
-    assert_eq!(Ok(settings(&chart("maint", &both), "maint")), Settings::parse("mode = 'auto'", "expected"));
+    assert_eq!(settings(&chart("maint", &both), "maint"), with_checks("mode = 'auto'"));
 }
 
 #[test]
@@ -462,7 +490,7 @@ fn bad_values_are_rejected() {
         (json!({"replicas": 0}), "replicas"),
         (json!({"config": {"gates": {"gitops": false}}}), "gitops"),
         (json!({"configToml": "mode ="}), "configToml is not valid TOML"),
-        (json!({"config": {"canary": {"enabled": true}}}), "set canary.enabled=true"),
+        (json!({"canary": {"enabled": false}, "config": {"canary": {"enabled": true}}}), "set canary.enabled=true"),
         (json!({"configToml": "[[hooks]]\npost.job.image = 'i'"}), "set hooks.enabled=true"),
         (json!({"configToml": "[[drain.rules]]\nname = 'a'\nsurge = true"}), "set surge.enabled=true"),
         (

@@ -55,6 +55,7 @@ fn the_values_of_every_fixture_render_a_configuration_that_can_reboot() {
         expected.kured.sentinel.enabled = settings.kured.sentinel.enabled;
         expected.drain.steer = true;
         expected.drain.pre_pull = true;
+        expected.canary.enabled = true;
         // The chart adds kured's namespace.
         assert!(settings.trusted_namespaces.starts_with(&expected.trusted_namespaces), "{name}");
         expected.trusted_namespaces.clone_from(&settings.trusted_namespaces);

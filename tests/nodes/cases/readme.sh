@@ -91,7 +91,6 @@ assert_equal "$(as_user "maint config show 2>/dev/null")" "${settings/"${old_ima
 stays_healthy 1
 
 log "the new image creates kured's sentinel, and is the canary without a registry"
-enable_canary
 before=$(boot_id worker2)
 as_user "maint reboot worker2 --yes"
 was_verified worker2 "$before" kured

@@ -120,15 +120,6 @@ END
 # has_setting PATTERN: the last leader has published such a line.
 has_setting() { as_user "maint config show" | grep -E "$1"; }
 
-# Changes the switch in the values, and runs the README's Helm command again.
-enable_canary() {
-  sed -i '/^canary:/{n; s/false/true/}' "$CHECKOUT/values.yaml"
-  as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
-  kubectl -n maint rollout status deployment/maint --timeout=120s
-  # The last leader has the new settings.
-  wait_until 120 as_user "maint config show | grep -A1 -F '[canary]' | grep 'enabled = true'"
-}
-
 # was_verified NODE BOOT_ID_BEFORE ACTION
 was_verified() {
   has_rebooted "$1" "$2"
