@@ -106,7 +106,7 @@ fn the_action_follows_the_eviction_of_a_pinned_application_within_seconds() {
 }
 
 #[test]
-fn the_cordon_outlasts_the_return_only_by_the_start_of_one_pod() {
+fn the_checks_before_an_early_uncordon_run_side_by_side() {
     let scenario = Scenario {
         configure: |settings| {
             settings.image = Some("sim.invalid/maint:1".to_owned());
@@ -127,7 +127,9 @@ fn the_cordon_outlasts_the_return_only_by_the_start_of_one_pod() {
     let (at, run) = uncordon.expect("an uncordon");
     assert!(run["status"]["canary"]["reason"] == "Passed" && run["status"]["host"]["after"].is_object(), "{run}");
 
-    let limit = super::defaults::timing().start + Duration::from_secs(1);
+    // The node's API server returns meanwhile, which only a poll shows.
+    let timing = super::defaults::timing();
+    let limit = timing.start.max(timing.server_lag) + Duration::from_secs(1);
     let waited = at.duration_since(steps[0].at).unsigned_abs();
     assert!(waited <= limit, "{waited:?} > {limit:?}\n{}", result.details());
 }

@@ -12,7 +12,7 @@ use crate::config::Settings;
 use crate::facts::{Facts, spec_of};
 use crate::mutant;
 use crate::run::steps::drain::storage;
-use crate::run::steps::{canary, host, pre_pull, soak};
+use crate::run::steps::{canary, early_uncordon, host, pre_pull, soak};
 
 /// The sources that every other step of a soak may reuse: configuration, and the matrix, which has its own interval.
 const LASTING: &[SourceId] = &[
@@ -86,6 +86,7 @@ impl ReadPolicy {
         fresh.extend(status.is_some_and(pre_pull::is_in_progress).then_some(SourceId::CanaryPods));
         let tries_canary = phase == Phase::Cordoning && settings.canary.enabled;
         fresh.extend((tries_canary || status.is_some_and(canary::is_in_progress)).then_some(SourceId::CanaryPods));
+        fresh.extend(status.into_iter().flat_map(early_uncordon::awaited_sources));
         let due = status.and_then(|status| soak::due(status, &settings.run)).map(|due| (due, now >= due));
         Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }
     }

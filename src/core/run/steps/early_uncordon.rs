@@ -6,10 +6,10 @@ use std::ops::ControlFlow::Continue;
 
 use super::{canary, cordon, host};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
-use crate::api::{Finding, GateId, Phase, Reason, Strategy, Time, after};
+use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Strategy, Time, after};
 use crate::drain::is_only_node;
 use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
-use crate::gates::recovery;
+use crate::gates::{recovery, spec_of};
 use crate::mutant;
 use crate::run::state::Run;
 use crate::run::transition::Flow;
@@ -82,6 +82,17 @@ pub fn needs_pods(status: &MaintenanceStatus) -> bool {
 /// Whether the run still has its cordon, and a workload may be down until that ends.
 pub fn may_be_awaited(status: &MaintenanceStatus) -> bool {
     status.cordon_off_at.is_none() && needs_pods(status)
+}
+
+/// The sources of the gates that keep such a cordon. A shared read of them would show late that they pass.
+pub fn awaited_sources(status: &MaintenanceStatus) -> Vec<SourceId> {
+    if status.phase != Phase::Verifying || !may_be_awaited(status) {
+        return Vec::new();
+    }
+
+    let blocks = |gate: &GateId| status.findings.iter().any(|found| found.gate == gate.as_str() && found.blocks());
+    let awaited = GateId::ALL.iter().copied().filter(|gate| *gate != GateId::KubeletReachability && blocks(gate));
+    awaited.filter_map(spec_of).flat_map(|gate| gate.reads_at(Moment::Verify)).collect()
 }
 
 fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
