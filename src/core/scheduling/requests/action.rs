@@ -115,10 +115,10 @@ impl Reboot<'_> {
         Ok(self.routes()?.best()?.action)
     }
 
-    /// Whether the node's pods decide between the routes. An unattended reboot stays kured's.
+    /// Whether the node's pods decide between the routes. A reboot that kured has requested stays kured's.
     pub fn depends_on_pods(&self, routes: &Routes) -> bool {
         let actions = || routes.usable.iter().map(|route| route.action);
-        matches!(self.requested, Requested::Manually { .. })
+        matches!(self.requested, Requested::Manually { is_queried: false, .. })
             && actions().next() == Some(Action::Kured)
             && actions().any(|action| action == Action::Pod)
     }
