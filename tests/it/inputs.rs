@@ -159,10 +159,18 @@ fn init_has_a_command_for_each_workload_and_one_sentence_about_flux() {
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
     std::fs::write(path.join("home.json"), list.to_string()).expect("written");
 
-    let path = path.display().to_string();
-    for (options, sentences) in [(vec![], 1), (vec!["-v"], 3)] {
-        let run = maint(&[vec!["init", "--from", &path], options].concat());
+    let advice = |options: &[&str]| {
+        let run = maint(&[&["init", "--from", &path.display().to_string()], options].concat());
         let commands = run.stderr.lines().filter(|line| line.trim_start().starts_with("kubectl -n home patch "));
-        assert_eq!((commands.count(), run.stderr.matches("if Flux").count()), (3, sentences), "{run}");
+        (commands.count(), run.stderr.matches("if Flux").count())
+    };
+    // While kured evicts the pods, one change of kured replaces a command for each of them.
+    assert_eq!(advice(&[]), (0, 1));
+
+    for file in ["daemonsets.yaml", "pods.yaml"].map(|name| path.join(name)) {
+        let text = std::fs::read_to_string(&file).expect("read");
+        let text = text.replace("--drain-timeout=15m", "--drain-pod-selector=maint.dev/drained-by-kured");
+        std::fs::write(file, text).expect("written");
     }
+    assert_eq!((advice(&[]), advice(&["-v"])), ((3, 1), (3, 3)));
 }

@@ -102,14 +102,14 @@ fn names_data_that_would_stay_behind() {
                   volumes: [{name: zones, hostPath: {path: /srv/zones}}]\n    nodeName: worker2";
     let (_folder, path) = edited_dump("pods.yaml", "    nodeName: worker2", volume);
     // DNS cannot stay for the reboot.
-    for (options, code) in [(vec![], 3), (vec!["--manual"], 0)] {
+    for options in [vec![], vec!["--manual"]] {
         let run = maint(&[vec!["plan", "worker2", "--from", &path], options].concat());
         assert!(run.stdout.contains("coredns-697968c856-7kxqp uses host path /srv/zones"), "{}", run.stdout);
-        assert_eq!(run.code, code);
+        assert_eq!(run.code, 3);
     }
 
     let order = maint(&["plan", "--manual", "--from", &path]);
-    let is_named = |line: &str| line.contains("at risk: ") && line.contains("uses host path /srv/zones");
+    let is_named = |line: &str| line.contains("worker2: blocked by ") && line.contains("uses host path /srv/zones");
     assert!(order.stdout.lines().any(is_named), "{order}");
 }
 
