@@ -186,6 +186,7 @@ pub(super) mod tests {
     }
 
     fn evict_of(history: &mut HistoryBuilder, need: Need, kind: &str, replicas: i64) {
+        history.spec("n1", |spec| spec["scope"] = json!("reboot"));
         control(history, kind, replicas);
         evict(history, need);
     }
@@ -213,6 +214,7 @@ pub(super) mod tests {
         ("that of one of several", false, |history| evict_of(history, Need::EmptyDir, "ReplicaSet", 2)),
         ("scratch space", false, |history| evict_of(history, Need::Scratch, "StatefulSet", 1)),
         ("an emptyDir beside a claim", false, |history| {
+            history.spec("n1", |spec| spec["scope"] = json!("reboot"));
             control(history, "StatefulSet", 1);
             equip(history, Need::EmptyDir);
             let claim = json!({"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}});

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use maint_core::api::names;
 use maint_core::config::{DrainSettings, MonitorSettings, Settings};
 use serde_json::{Value, json};
 
@@ -133,7 +134,7 @@ impl Site {
     fn objects(&self, now: Timestamp) -> Vec<Value> {
         let namespace = |name: &str| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
         let dns = json!({"k8s-app": "kube-dns"});
-        let mut objects = vec![namespace("maint"), namespace(ACTION_NAMESPACE)];
+        let mut objects = vec![namespace("maint"), namespace(ACTION_NAMESPACE), namespace(names::CANARY)];
         objects.extend(defaults::controllers(now).into_iter().filter(|controller| controller["kind"] == "Lease"));
         objects.extend(fixture::application("kube-system", "coredns", &dns, 2).into_iter().take(1));
         objects.push(json!({"apiVersion": "v1", "kind": "Service",
