@@ -9,7 +9,7 @@ use super::{Flag, FlagOrigin, Flags, kured_container};
 use crate::api::Fix;
 use crate::command::Command;
 use crate::config::{PodSelection, Settings};
-use crate::facts::{Container, DaemonSet, Facts, Observation, Pod};
+use crate::facts::{Container, DaemonSet, Facts, KuredPod, Observation, Pod};
 use crate::text::{quoted, sanitize};
 use crate::{code, command};
 
@@ -42,7 +42,7 @@ pub fn drain_selects(facts: &Facts, node: &str, pod: &Pod) -> bool {
     }
 
     let on_node = pods.valid().filter(|kured| kured.node_name.as_deref() == Some(node) && !kured.is_finished());
-    let mut flags: Vec<Flags> = on_node.filter_map(|kured| kured.flags()).collect();
+    let mut flags: Vec<Flags> = on_node.filter_map(KuredPod::flags).collect();
     // The next pod has the flags of the template. No node is handed over before that pod runs.
     if flags.is_empty() {
         flags = flags_for_node(facts, node);

@@ -77,7 +77,7 @@ impl Run<'_> {
         for part in effects.by_ref().take(MAX_LASTING_EFFECTS) {
             match part.reason {
                 Reason::EmptyDirDataLost | Reason::SystemPathLeftBehind | Reason::PodAddressChanges => {
-                    self.predict_of_eviction(part.message.clone())
+                    self.predict_of_eviction(part.message.clone());
                 }
                 reason if CHECKED_LATER.contains(&reason) => self.predict(part.message.clone()),
                 _ => self.warn(&part.message),
