@@ -35,6 +35,7 @@ const LINE_LIMIT: usize = 8 * 1024 * 1024;
 
 /// The relevant fields of an object in a watch event.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "each belongs to another kind of object or another trigger")]
 pub struct WatchEvent {
     /// `namespace/name`, or the name alone.
     pub name: String,
