@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::plan::keeps_running;
 use super::pod_names::{self, any_of, literal};
-use super::spared::Spared;
+use super::spared::{Spared, SparedFor};
 use crate::api::StoppedPods;
 use crate::api::names::{
     ANNOTATION_SHUTDOWN, SERVICE_BINDING, SHUTDOWN_POLICY, STATE_CONFIG_MAP, STATE_SHUTDOWN_RELEASED_KEY,
@@ -79,8 +79,12 @@ impl Rules {
         let mut waiting = BTreeSet::new();
         for pod in facts.target_pods.valid().filter(|pod| waits_for_room(pod, record)) {
             let is_spared = keeps_running(pod, spared, settings).is_some();
+            // A pod that has never run has no state to keep.
+            let is_needed = spared
+                .need_of(pod, settings)
+                .is_some_and(|need| !matches!(need, SparedFor::State | SparedFor::AttachedState));
             // The others matter once the start has released all pods but those that wait for their nodes.
-            if spared.need_of(pod, settings).is_none() && (is_spared || waiting.len() < MAX_WAITING) {
+            if !is_needed && (is_spared || waiting.len() < MAX_WAITING) {
                 mixed.insert(pod.metadata.namespace.clone());
                 waiting.insert(format!("{}/{}", literal(&pod.metadata.namespace), literal(&pod.metadata.name)));
             }

@@ -75,6 +75,20 @@ fn a_spared_pod_that_lacked_room_does_not_get_that_of_the_stopped_ones() {
 }
 
 #[test]
+fn a_member_that_lacked_room_waits_although_the_others_keep_their_state() {
+    let with_state = |index| with(member("db", index), json!({"spec": {"volumes": [{"name": "db", "emptyDir": {}}]}}));
+    let condition =
+        json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "Insufficient memory"});
+    let waiting = with(pending(with_state(1)), json!({"status": {"conditions": [condition]}}));
+    let case = world(&[with_state(0), waiting]).case();
+
+    let spared = plan(&case).spared;
+    let rules = Rules::of(now(), &spared, &record::empty(now()), &case.facts, &case.settings);
+    assert_eq!(spared.workloads.len(), 1);
+    assert!(matches(&rules.policy(None), "waiting", "shop/db-1"));
+}
+
+#[test]
 fn the_service_may_bind_only_the_replacements_and_only_to_their_nodes() {
     let record = record_of(&world(&[on("worker1", app("web", "aaaaa")), member("cache", 1)]).case());
     let case = world(&[pending(app("web", "bbbbb")), pending(app("other", "bbbbb"))]).case();
