@@ -1,6 +1,6 @@
 //! Image names, and the images that a node reports.
 
-use super::{Fields, Shared, SharedString};
+use super::{Fields, Malformed, Shared, SharedString};
 
 /// The kubelet lists at most this many images, the largest first (the default of `nodeStatusMaxImages`).
 const MAX_LISTED: usize = 50;
@@ -64,16 +64,22 @@ pub struct LocalImages {
 }
 
 impl LocalImages {
-    /// `None` if the list is missing or invalid.
+    /// `None` if the list is missing. An invalid one names no image, and proves nothing about any.
     pub(super) fn of(status: &Fields<'_>) -> Option<Shared<Self>> {
-        let images = status.objects("images").ok().filter(|images| !images.is_empty())?;
+        let invalid = || Some(Self { names: Box::default(), cut_at: Some(i64::MAX) });
+        Self::read(status).unwrap_or_else(|_| invalid()).map(Shared::from)
+    }
+
+    fn read(status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
+        let images = status.objects("images")?;
         let (mut names, mut smallest) = (Vec::new(), i64::MAX);
         for image in &images {
-            let size = image.optional_i64("sizeBytes").ok()?.unwrap_or_default();
+            let size = image.optional_i64("sizeBytes")?.unwrap_or_default();
             smallest = smallest.min(size);
-            names.extend(image.strings("names").ok()?.into_iter().map(|name| (SharedString::from(name), size)));
+            names.extend(image.strings("names")?.into_iter().map(|name| (SharedString::from(name), size)));
         }
-        Some(Self { names: names.into(), cut_at: (images.len() >= MAX_LISTED).then_some(smallest) }.into())
+        let cut_at = (images.len() >= MAX_LISTED).then_some(smallest);
+        Ok((!images.is_empty()).then(|| Self { names: names.into(), cut_at }))
     }
 
     /// The size of an image, if it is listed.
@@ -128,7 +134,7 @@ mod tests {
             (others(49), "maint.invalid/maint:a", Some(true)),
             (others(50), "maint.invalid/maint:a", Some(false)),
             (Value::Null, "maint.invalid/maint:a", None),
-            (json!([{"names": 1}]), "maint.invalid/maint:a", None),
+            (json!([{"names": 1}]), "maint.invalid/maint:a", Some(false)),
         ] {
             let status = json!({"images": images});
             let listed = LocalImages::of(&Fields::root("Node", &status).expect("an object"));

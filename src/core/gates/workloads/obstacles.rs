@@ -118,6 +118,9 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
         // A Service shows that a pod serves at its node's address.
         require_readable(draft, SourceId::LoadBalancers, &facts.load_balancers);
     }
+    if entries.iter().any(|entry| is_evicted(input, entry) && depends_on_nodes(entry.pod)) {
+        require_readable(draft, SourceId::Nodes, &facts.nodes);
+    }
     if pods().any(Pod::is_recreated) {
         require_namespaces(draft, input);
     }
@@ -130,6 +133,13 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
         read_built_in(draft, SourceId::PersistentVolumes, &facts.persistent_volumes);
     }
     require_claims(draft, input);
+}
+
+/// Whether only the nodes can show what a move costs the pod.
+fn depends_on_nodes(pod: &Pod) -> bool {
+    let content = &pod.node_content;
+    let has_claims = pod.placement.lasting_claims().next().is_some();
+    pod.would_move() && (has_claims || !content.images.is_empty() || !content.host_paths.is_empty())
 }
 
 /// Earlier roles cannot list Namespaces. That only warns, because it would block every node.
