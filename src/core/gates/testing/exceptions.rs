@@ -36,6 +36,8 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Workloads, &[Nodes, PodDisruptionBudgets, PersistentVolumes]),
     (GateId::Workloads, &[ValidatingWebhooks, MutatingWebhooks, WebhookEndpoints, OtherPods]),
     (GateId::Workloads, &[VolumeServices, VolumeEndpoints, LoadBalancers, Jobs, Namespaces, DaemonPods]),
+    (GateId::Workloads, &[KuredPods]),
+    (GateId::Host, &[TargetPods]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[CnpgPlugins, DatabasePods, PersistentVolumes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),
@@ -563,6 +565,23 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &[],
         &["spec.evictionStrategy", "status.migrationState", "status.migrationState.targetNode"],
     ),
+    // The pod has no imported image, host path or attached volume, or its node lacks that image or the taint.
+    (
+        GateId::Workloads,
+        TargetPods,
+        &["an image on one node"],
+        &["spec.containers.0.image", "spec.containers.0.imagePullPolicy"],
+    ),
+    (GateId::Workloads, TargetPods, &["a host path"], &["spec.containers*"]),
+    (GateId::Workloads, TargetPods, &["a host path", "a later taint"], &["spec.volumes*"]),
+    (
+        GateId::Workloads,
+        Nodes,
+        &["an image on one node"],
+        &["status.images.0.names", "status.images.0.names.0 deleted"],
+    ),
+    (GateId::Workloads, Nodes, &["a later taint"], &["spec.taints", "spec.taints.0 deleted"]),
+    (GateId::Workloads, Nodes, &["a later taint"], &["metadata.labels", "metadata.labels.disk deleted"]),
     // The object that is being deleted is not the pod's.
     (
         GateId::Workloads,
