@@ -340,17 +340,18 @@ fn kured_gate_is_skipped_for_other_actions() {
             }
         }
     };
+    let with_pod = format!("{NIGHT}[action.pod]\nenabled = true\nimage = \"i@sha256:0\"\n");
     let rows = [
-        ("kured alone", NIGHT.to_owned(), None, Verdict::Blocked),
-        (
-            "a pod acts",
-            format!("{NIGHT}[action.pod]\nenabled = true\nimage = \"i@sha256:0\"\n"),
-            Some(Action::Pod),
-            Verdict::Clear,
-        ),
+        ("kured alone", NIGHT, false, None, Verdict::Blocked),
+        ("a pod acts", &with_pod, true, Some(Action::Pod), Verdict::Clear),
+        ("nothing requests the pod, so kured reboots", &with_pod, false, None, Verdict::Blocked),
     ];
-    for (row, text, action, verdict) in rows {
-        let preview = preview_of(&settings(&text), not_gated);
+    for (row, text, is_requested, action, verdict) in rows {
+        let preview = preview_of(&settings(text), |world| {
+            not_gated(world);
+            let request = maintenance("worker2", "unattended", "Pending", "01:00:00");
+            world.of(SourceId::Maintenances).extend(is_requested.then_some(request));
+        });
         assert_eq!(
             (preview.acts.action, preview.verdict),
             (action, verdict),

@@ -495,3 +495,15 @@ fn two_members_on_one_node_stay_with_the_advised_rule() {
     assert_eq!(outcome(&case), "stays");
     assert_eq!(next_step(&view(&case), &EvictionHistory::default(), now()).waiting, []);
 }
+
+#[test]
+fn a_kured_that_does_not_query_maint_still_reboots_at_night() {
+    let mut world = cluster(&[empty_dir, kured]);
+    kured_container_is(&mut world, "args", json!([]));
+    for (trigger, expected) in [(Trigger::Unattended, Action::Kured), (Trigger::Manual, Action::Pod)] {
+        let mut case = Case { trigger, ..world.case() };
+        case.settings = Settings::parse("action.pod.enabled = true", "file").unwrap();
+        assert_eq!(drain_input(&case.input()).action, Some(expected), "{trigger}");
+        assert_eq!(finding(&case, GateId::Kured).blocks(), expected == Action::Kured, "{trigger}");
+    }
+}

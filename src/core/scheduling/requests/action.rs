@@ -90,7 +90,10 @@ impl Reboot<'_> {
                 .sentinel()
                 .map(|path| by_kured(Some(path), "maint creates kured's sentinel file, and kured reboots")),
         };
-        let pod = if self.settings.action.pod.enabled {
+        let has_kured = matches!(find_locks(self.facts), LockLocations::Found(_));
+        let pod = if self.requested == Requested::BySentinel && has_kured {
+            Err("kured reboots a node that has its sentinel file".to_owned())
+        } else if self.settings.action.pod.enabled {
             Ok(Route { action: Action::Pod, sentinel: None, how: "a privileged pod runs the reboot command" })
         } else {
             Err("it is not enabled: set [action.pod] enabled = true".to_owned())
