@@ -1,9 +1,9 @@
 //! Finds pods that are stuck terminating, which a drain would wait for until its deadline.
 
-use crate::api::{Action, Evidence, Reason, Status};
+use crate::api::{Evidence, Reason, Status};
 use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
-use crate::facts::DaemonSet;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::facts::{DaemonSet, Pod};
+use crate::gates::{Draft, GateInput, Problem, drain_input};
 use crate::kured::{Flag, installations};
 use crate::text::duration;
 
@@ -16,7 +16,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
         }
         let (status, effect) = match entry.disposition {
             Disposition::Evict(_) | Disposition::Unevictable(_) => (Status::Block, "the drain would wait for it"),
-            Disposition::Stays(StayReason::Finished) if kured_waits(input, overdue) => {
+            Disposition::Stays(StayReason::Finished) if kured_waits(input, entry.pod, overdue) => {
                 (Status::Block, "kured's drain would wait for it")
             }
             Disposition::Stays(StayReason::Finished) => (Status::Warn, "it has finished, so the drain ignores it"),
@@ -35,11 +35,10 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
 
 /// Whether kured drains the node and waits for a finished pod. It skips one only after `--skip-wait-for-delete-timeout`
 /// (`skipDeletedFilter` in kubectl's `drain/filters.go`).
-fn kured_waits(input: &GateInput<'_>, overdue: i64) -> bool {
-    let action = input.run.and_then(|run| run.action);
+fn kured_waits(input: &GateInput<'_>, pod: &Pod, overdue: i64) -> bool {
     let daemon_sets: Vec<&DaemonSet> = input.facts.daemon_sets.valid().collect();
     let skips = |limit: i64| (1..overdue).contains(&limit);
-    action.is_none_or(|action| action == Action::Kured)
+    drain_input(input).is_evicted_by_kured(pod, input.facts)
         && installations(&daemon_sets)
             .iter()
             .any(|installation| !installation.template.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(skips))

@@ -305,6 +305,15 @@ fn drains_that_cannot_finish() -> Table {
                 w.of(DaemonSets).push(kured_daemon_set());
             })
             .blocks(PodStuckTerminating, "kured's drain"),
+        when("stuck and finished, with a kured that drains nothing")
+            .cluster(|w| {
+                terminating(w, 777_600, "Failed");
+                let mut kured = kured_daemon_set();
+                kured["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    json!([crate::kured::drain_selector_argument()]);
+                w.of(DaemonSets).push(kured);
+            })
+            .warns(PodStuckTerminating, "the drain ignores it"),
         when("Rook's blocking budget")
             .cluster(|w| rook(w, budget("osd-host", 2, 2, 2)))
             .blocks(RookBlocksDrain, "shop/osd-host"),
