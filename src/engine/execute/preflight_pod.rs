@@ -22,15 +22,18 @@ pub(super) fn of_run(settings: &Settings, run: &Maintenance, of: &Preflight, nam
     let mut pod = manifest(settings, of, name, node);
     let host = run.status.as_ref().and_then(|status| status.host.as_ref()).filter(|_| *of == Preflight::Host);
     let paths: Vec<&str> = host.iter().flat_map(|host| host.directories.keys()).map(String::as_str).collect();
-    if paths.is_empty() {
-        return pod;
-    }
-
-    for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
-        let variable = EnvVar { name: ENV_DIRECTORIES.into(), value: Some(paths.join("\n")), value_from: None };
-        container.env.get_or_insert_default().push(variable);
+    if !paths.is_empty() {
+        name_directories(&mut pod, &paths.join("\n"));
     }
     pod
+}
+
+fn name_directories(pod: &mut Pod, paths: &str) {
+    for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
+        let variables = container.env.get_or_insert_default();
+        variables.retain(|variable| variable.name != ENV_DIRECTORIES);
+        variables.push(EnvVar { name: ENV_DIRECTORIES.into(), value: Some(paths.to_owned()), value_from: None });
+    }
 }
 
 /// Builds the pod. Admission and the kubelet treat it like the real one.
@@ -47,7 +50,11 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
         Preflight::Host => {
             // Only maint's own image has this step, whatever image the action has.
             let program = Program { subcommand: "examine-host", script: "" };
-            action_pod::privileged(settings, name, node, program.container("action", settings, "", &[], &[]))
+            let container = program.container("action", settings, "", &[], &[]);
+            let mut pod = action_pod::privileged(settings, name, node, container);
+            // A policy that refuses this variable must refuse the first examination too, which comes before the drain.
+            name_directories(&mut pod, "/");
+            pod
         }
         Preflight::Pull { image, is_always } => pull_pod::manifest(name, node, image, *is_always),
         Preflight::Canary => canary_pod::manifest(settings, name, node, ""),
@@ -77,6 +84,13 @@ mod tests {
             let pod = json!(of_run(&Settings::default(), &run, &of, "a", "n1"));
             let env = pod["spec"]["containers"][0]["env"].as_array().expect("variables");
             assert_eq!(env.contains(&variable), of == Preflight::Host);
+
+            let first = json!(manifest(&Settings::default(), &of, "a", "n1"));
+            let names = |pod: &serde_json::Value| {
+                let env = pod["spec"]["containers"][0]["env"].as_array().expect("variables");
+                env.iter().map(|variable| variable["name"].clone()).collect::<Vec<_>>()
+            };
+            assert_eq!(names(&first), names(&pod), "admission treats every examination alike");
         }
     }
 
