@@ -71,7 +71,7 @@ pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
             wait(if status.intent.is_some() { "granted" } else { "question" }, status.message.clone(), None)
         }
         Phase::Returning if kured.seen_lock.is_some() => {
-            wait("acts", "kured holds its lock and is draining and rebooting the node".to_owned(), None)
+            wait("acts", "kured holds its lock and is rebooting the node".to_owned(), None)
         }
         Phase::BackingOut if kured.closing.is_some() => wait("closing", status.message.clone(), None),
         _ => None,

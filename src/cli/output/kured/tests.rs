@@ -72,7 +72,7 @@ fn live_line_shows_the_kured_wait_and_its_limit() {
         (
             "its lock",
             by_kured("Returning", |_, kured| kured.seen_lock = Some(text("01:21:20").to_string())),
-            "Returning: kured holds its lock and is draining and rebooting the node",
+            "Returning: kured holds its lock and is rebooting the node",
         ),
         ("draining", by_kured("Draining", |_, _| {}), "Draining"),
     ];
@@ -134,7 +134,7 @@ fn details_show_query_grant_lock_and_next_step() {
             "  period  1m
   grant   used once
   lock    taken by kured at 2026-11-30T01:21:20Z
-  next    kured holds its lock and is draining and rebooting the node",
+  next    kured holds its lock and is rebooting the node",
         ),
         (
             "withdrawn",
