@@ -101,6 +101,7 @@ pub use observation::{FailureKind, Item, Listed, Malformed, ObjectName, Observat
 pub use occupancy::Occupancy;
 pub use persistent_volume::PersistentVolume;
 pub use persistent_volume_claim::PersistentVolumeClaim;
+pub(crate) use pod::SCRATCH_WORDS;
 pub use pod::{
     Cause, Constraints, Content, Diagnosis, EmptyDir, Exit, HOST_NAME, OwnVolume, Placement, Pod, PodPhase,
     SecurityLevel, SecurityPolicy, Spreading, Taints, Violations,

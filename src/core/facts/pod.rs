@@ -23,6 +23,7 @@ pub(super) use diagnosis::Messages;
 pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use node_content::NodeContent;
 pub(super) use node_content::{host_path, plugged_device};
+pub(crate) use own_volumes::SCRATCH_WORDS;
 pub use own_volumes::{Content, OwnVolume};
 pub use placement::HOST_NAME;
 pub use placement::{EmptyDir, Placement};

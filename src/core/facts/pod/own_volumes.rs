@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::facts::{Fields, Malformed};
 
-/// Directories whose content need not last, wherever they are in a path.
+/// Directories whose content need not last.
 #[rustfmt::skip]
-const SCRATCH_WORDS: [&str; 15] = [
+pub(crate) const SCRATCH_WORDS: [&str; 15] = [
     "tmp", "temp", "cache", "scratch", "run", "socket", "sockets", "csi", "log", "logs", "shm", "certs", "lock", "transcode",
     "transcodes",
 ];

@@ -38,7 +38,8 @@ pub(crate) fn check<'a>(
         if let Some(pod) = find(uid) {
             let name = pod.metadata.full_name();
             let message = format!("pod {name} has lost its data: {path} on node {node} was emptied during the reboot");
-            let problem = Problem::block(Reason::PodAwayFromData, message, state_of("Pod", &name, "empty", "its data"));
+            let evidence = state_of("Pod", &name, &format!("{path} is empty"), "its data");
+            let problem = Problem::block(Reason::PodAwayFromData, message, evidence);
             // A restored directory cannot be told from one that the application has filled again.
             let accept = code!("maint resume {} --accept", quoted(node));
             draft.push(problem.needs(format!("the content of {path} and a restart of its containers, then {accept}")));

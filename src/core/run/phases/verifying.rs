@@ -13,6 +13,9 @@ use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::run::steps::{acceptance, canary, cordon, early_uncordon, host, success, verification};
 use crate::run::transition::{Next, enter, hold, stay};
 
+/// How long a container that has started without its disk may take to restart by itself.
+const RESTART_SECONDS: i64 = 60;
+
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
     verification::restart_if_rebooted(run, node)?;
@@ -45,7 +48,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if !passes {
         run.status.healthy_sweeps = 0;
         run.status.last_sweep = None;
-        if verification::is_hold_due(run, &findings) {
+        if verification::is_hold_due(run, &findings) || only_the_user_can_help(run, node, &findings) {
             return hold_for_failed_gate(run, &findings);
         }
         if findings.iter().any(|finding| finding.blocks() && finding.gate != GateId::Host) {
@@ -56,6 +59,17 @@ pub fn step(run: &mut Run<'_>) -> Next {
         return stay();
     }
     count_passed_sweep(run, node, &findings)
+}
+
+/// Whether nothing blocks but pods without their data, and the uncordon that other applications wait for has happened.
+fn only_the_user_can_help(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool {
+    let is_away = |finding: &Finding| finding.gate == GateId::Host && finding.reason == Reason::PodAwayFromData;
+    let stored = run.status.findings.iter().find(|stored| stored.gate == GateId::Host.as_str() && stored.blocks());
+    let since = stored.and_then(|stored| stored.since.as_ref()?.instant());
+
+    findings.iter().filter(|finding| finding.blocks()).all(is_away)
+        && since.is_some_and(|since| run.input.now >= after(since, RESTART_SECONDS))
+        && !early_uncordon::is_awaited(run, node)
 }
 
 fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {

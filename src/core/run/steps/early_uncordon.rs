@@ -64,6 +64,11 @@ pub fn for_waiting_workloads(run: &mut Run<'_>, node: &Node, findings: &[Finding
     uncordon(run, node, &format!("uncordoning before all paths are verified, because only this node admits {names}"))
 }
 
+/// Whether a workload is down until the run removes its cordon.
+pub fn is_awaited(run: &Run<'_>, node: &Node) -> bool {
+    run.status.cordon_off_at.is_none() && !waiting_workloads(run, node).is_empty()
+}
+
 /// Whether a held run would uncordon its node if it were Verifying, and has not tried that yet.
 pub fn has_become_due(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool {
     run.status.cordon_off_at.is_none()

@@ -276,6 +276,10 @@ fn a_directory_that_the_reboot_has_emptied_holds_the_run() {
         let is_told = sim.status().outbox.iter().any(|entry| entry.text.contains("/data/notes on node"));
         assert_eq!(is_told, is_held, "{name}");
         if is_held {
+            // Only a held run can be accepted, so the hold must not wait for the timeout.
+            let instant = |time: &Option<crate::api::Time>| time.as_ref().and_then(crate::api::Time::instant).unwrap();
+            let waited = instant(&sim.status().held_at).duration_since(instant(&sim.status().returned_at));
+            assert!(waited.as_secs() <= 120, "{name}: {}", sim.describe());
             resume_accept(&mut sim);
             sim.run_until(crate::api::Phase::Succeeded, 0);
             assert!(sim.status().warnings.concat().contains("was emptied"), "{name}: {}", sim.describe());

@@ -2,7 +2,7 @@
 
 use crate::api::SourceId;
 use crate::api::v1alpha1::HostDirectory;
-use crate::facts::{Facts, Node, Observation};
+use crate::facts::{Facts, Node, Observation, SCRATCH_WORDS};
 use crate::gates::host::GATE;
 use crate::gates::host::pods::may_have_data;
 use crate::host::{DEFAULT_DATA_PATHS, overlaps};
@@ -10,9 +10,6 @@ use crate::run::state::Run;
 
 /// The sources of [`needed_mounts`].
 pub const READS: [SourceId; 3] = [SourceId::TargetPods, SourceId::PersistentVolumes, SourceId::LonghornNodes];
-
-/// A directory with one of these words in its name may be empty after any boot.
-const SCRATCH_WORDS: [&str; 6] = ["cache", "run", "temp", "tmp", "transcode", "transcodes"];
 
 /// Stores the data directories of the node's applications, which the later examinations read.
 pub fn note_directories(run: &mut Run<'_>, node: &Node) {
