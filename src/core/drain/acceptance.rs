@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::classify::{Disposition, StayReason, describe_losses};
-use super::labels::identifying_labels;
+use super::labels::labels_for_rule;
 use super::loss::{self, Loss};
 use super::view::{DrainView, PodEntry};
 use super::workload::workload_of;
@@ -34,7 +34,7 @@ fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Acce
 
     let (namespace, (_, name)) = (&entry.pod.metadata.namespace, workload_of(entry.pod)?);
     let mut rule = Vec::new();
-    if let Some(labels) = identifying_labels(view, entry.pod) {
+    if let Some(labels) = labels_for_rule(view, entry.pod) {
         let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let quoted = |text: &str| toml::Value::from(text).to_string();
         rule = vec![

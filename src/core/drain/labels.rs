@@ -18,10 +18,33 @@ const NAME_LABELS: [&str; 8] = [
     "name",
 ];
 
-/// `None` if they would also select a known pod of another workload in its namespace.
-pub(super) fn identifying_labels<'p>(view: &DrainView<'_>, pod: &'p Pod) -> Option<BTreeMap<&'static str, &'p String>> {
-    let labels: BTreeMap<&str, &String> =
-        NAME_LABELS.into_iter().filter_map(|key| Some((key, pod.metadata.labels.get(key)?))).collect();
+/// The labels that differ between the pods of a workload, or between its versions.
+const CHANGING_LABELS: [&str; 8] = [
+    "pod-template-hash",
+    "controller-revision-hash",
+    "statefulset.kubernetes.io/pod-name",
+    "apps.kubernetes.io/pod-index",
+    "app.kubernetes.io/version",
+    "helm.sh/chart",
+    "chart",
+    "version",
+];
+
+type Selector<'p> = BTreeMap<&'p str, &'p String>;
+
+/// The labels that are known to last, for an affinity. `None` if they would also select a pod of another workload.
+pub(super) fn identifying_labels<'p>(view: &DrainView<'_>, pod: &'p Pod) -> Option<Selector<'p>> {
+    unique_labels(view, pod, |key| NAME_LABELS.contains(&key))
+}
+
+/// The same for a drain rule, which can use the user's own labels too. If one of those changes, the pod only stays again.
+pub(super) fn labels_for_rule<'p>(view: &DrainView<'_>, pod: &'p Pod) -> Option<Selector<'p>> {
+    identifying_labels(view, pod).or_else(|| unique_labels(view, pod, |key| !CHANGING_LABELS.contains(&key)))
+}
+
+fn unique_labels<'p>(view: &DrainView<'_>, pod: &'p Pod, is_used: impl Fn(&str) -> bool) -> Option<Selector<'p>> {
+    let all = pod.metadata.labels.entries().map(|(key, value)| (key.as_str(), value));
+    let labels: Selector<'p> = all.filter(|(key, _)| is_used(key)).collect();
     let is_mistaken = |other: &Pod| {
         other.metadata.namespace == pod.metadata.namespace
             && !is_same_workload(other, pod)

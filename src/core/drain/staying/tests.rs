@@ -255,11 +255,17 @@ fn kured_container_is(world: &mut World, field: &str, value: Value) {
 
 #[test]
 fn the_rule_of_init_accepts_the_loss() {
-    for changes in [&[empty_dir as Change][..], &[member, empty_dir, kured], &[host_path, attached]] {
+    fn own_label(world: &mut World) {
+        world.of(TargetPods)[0]["metadata"]["labels"] = json!({"io.kompose.service": "web", "pod-template-hash": "1"});
+    }
+    let rows: [&[Change]; 4] =
+        [&[empty_dir], &[member, empty_dir, kured], &[host_path, attached], &[empty_dir, own_label]];
+    for changes in rows {
         let mut case = cluster(changes).case();
         let rules = crate::setup::init::review(&mut case.facts, &case.settings, now()).rules;
         assert_eq!(rules.iter().map(|one| one.workload.as_str()).collect::<Vec<_>>(), ["shop/web"]);
 
+        assert!(!rules[0].rule.concat().contains("pod-template-hash"), "{rules:?}");
         case.settings.drain = Settings::parse(&rules[0].rule.join("\n"), "pasted").unwrap().drain;
         assert_eq!(outcome(&case), "leaves");
     }
