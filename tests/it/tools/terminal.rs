@@ -126,7 +126,12 @@ fn the_answer_comes_first_and_fits_on_a_screen() {
     let items: Vec<Value> = (0..13).flat_map(|number| pod(number).as_array().cloned().expect("a list")).collect();
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
     std::fs::write(path.join("more.json"), list.to_string()).expect("written");
-    let plan = |flags: &str| with_kubeconfig("", &format!("maint plan worker2 --from {} {flags}", path.display()));
+
+    // Without this rule, the pods would not be evicted at all.
+    let rule = "[[drain.rules]]\nname = 'teams'\nnamespaces = ['team-0', 'team-1', 'team-2', 'team-3', 'team-4']\nthen = 'evict'";
+    let (_settings, config) = crate::support::folder(&[("maint.toml", rule)]);
+    let command = format!("maint plan worker2 --from {} --config {config}/maint.toml", path.display());
+    let plan = |flags: &str| with_kubeconfig("", &format!("{command} {flags}"));
     let (short, full) = (plan(""), plan("-v"));
     assert!(height(&short) <= 35 && short.contains("14 pods from") && short.contains("briefly down"), "{short}");
     assert!(full.contains("application-12-5d9c7b-x") && full.contains("planned steps"), "{full}");
