@@ -143,7 +143,10 @@ mod tests {
 
     #[test]
     fn what_only_an_init_container_writes_is_scratch() {
-        let container = |policy: Option<&str>, is_read_only: bool| json!({"restartPolicy": policy, "volumeMounts": [{"name": "data", "mountPath": "/data", "readOnly": is_read_only}]});
+        let container = |policy: Option<&str>, is_read_only: bool| {
+            let mount = json!({"name": "data", "mountPath": "/data", "readOnly": is_read_only});
+            json!({"restartPolicy": policy, "volumeMounts": [mount]})
+        };
         let rows = [(None, true, Scratch), (None, false, State), (Some("Always"), true, State)];
         for (policy, only_reads, expected) in rows {
             let spec =

@@ -1,7 +1,8 @@
 //! Examines the node's host with a privileged pod that only reads. Gate `host` judges the reports.
 //!
 //! A request, Acting and Verifying each wait for a result of their own, and repeat the examination while the gate
-//! blocks. A drain with pinned pods gets the result for Acting before it evicts them. An attempt is stored before its pod is created, and has its own pod name, so no result counts twice.
+//! blocks. A drain with pinned pods gets the result for Acting before it evicts them. An attempt is stored before
+//! its pod is created, and has its own pod name, so no result counts twice.
 //!
 //! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, where
 //! they never worked: with the manifests or the image of an earlier release, or on a host that the pod cannot enter.

@@ -51,8 +51,11 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
         return None;
     }
     let Findings { obstacles, leftovers, commands } = find(input);
-    let kured = queries_any_installation(input.facts)
-        .then(|| "kured still queries maint, and starts no reboot until you remove its flags; remove --drain-pod-selector too, or kured drains no node".to_owned());
+    let kured = queries_any_installation(input.facts).then(|| {
+        "kured still queries maint, and starts no reboot until you remove its flags; \
+         remove --drain-pod-selector too, or kured drains no node"
+            .to_owned()
+    });
     if leftovers.is_empty() {
         return Some(not_installed(input, kured));
     }
