@@ -24,7 +24,6 @@ mod output;
 mod own_pod;
 mod page;
 mod request;
-mod sim;
 mod stops;
 mod subcommands;
 mod terminal;
@@ -209,10 +208,8 @@ enum Command {
     /// Show whether a maintenance window is open, and when the next one opens
     Windows(windows::Windows),
     /// Pause all maintenance
-    #[command(alias = "pause")]
     Halt(halt::Halt),
     /// Resume maintenance after a halt
-    #[command(alias = "unpause")]
     Unhalt(author::Requester),
     /// Stop all applications and databases, so that the nodes can be switched off
     Shutdown(commands::shutdown::Shutdown),
@@ -226,7 +223,6 @@ enum Command {
     /// Exclude a node from maintenance
     Hold(hold::Hold),
     /// Remove the hold from a node
-    #[command(alias = "unhold")]
     Release(hold::Release),
     /// Print the CustomResourceDefinitions for `kubectl apply -f -`
     Crds,
@@ -245,10 +241,7 @@ enum Command {
     Notify(commands::notify::Notify),
     /// Watch one night of maintenance on a simulated cluster (needs no cluster)
     Demo(demo::Demo),
-    /// Run many simulations with injected faults and report violations (needs no cluster)
-    Sim(sim::Sim),
     /// Print the completion script for a shell
-    #[command(alias = "completions")]
     Completion(commands::completion::Completion),
     /// Print the version
     Version,
@@ -273,7 +266,6 @@ pub async fn run() -> Exit {
     let profile = match cli.verb {
         Command::Serve(_) => logging::LogProfile::Service,
         Command::Demo(_) => logging::LogProfile::Demo,
-        Command::Sim(_) => logging::LogProfile::Sim,
         _ => logging::LogProfile::Command,
     };
     logging::init(cli.common.verbose, profile);
@@ -330,7 +322,6 @@ async fn dispatch(cli: &Cli) -> anyhow::Result<Exit> {
         Command::Config(config) => config.run(&cli.common).await,
         Command::Notify(notify) => Box::pin(notify.run(&cli.common)).await,
         Command::Demo(demo) => demo.run(&cli.common).await,
-        Command::Sim(sim) => sim.run(&cli.common).await,
         Command::Completion(completion) => completion.run(),
         Command::Version => commands::version::run(&cli.common),
         Command::OnNode(on_node) => on_node.run(),

@@ -90,7 +90,7 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Build and try the binary
         run: |
-          cargo build --locked --release
+          cargo build --locked --release --bin maint
           target/release/maint check worker2 --from tests/fixtures/three-node-k3s
           tar -czf "$ARCHIVE" LICENSE -C target/release maint
       - uses: actions/upload-artifact@v4

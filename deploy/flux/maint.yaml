@@ -57,6 +57,13 @@ spec:
       sourceRef:
         kind: GitRepository
         name: maint
+  # By default, Flux does not retry a failure. These two keys need Flux 2.7 or later.
+  install:
+    strategy:
+      name: RetryOnFailure
+  upgrade:
+    strategy:
+      name: RetryOnFailure
   uninstall:
     # The pre-delete hook waits for a run in flight.
     timeout: 30m

@@ -66,12 +66,13 @@ error: unexpected argument '--force' found
 
 /// Words from other tools, and what they are called here.
 const SYNONYMS: &[(&[&str], &str)] = &[
-    (&["stop", "suspend", "freeze", "disable"], "`maint halt` pauses all maintenance"),
-    (&["continue", "unfreeze", "enable"], "`maint unhalt` ends a halt; `maint resume` continues a Held run"),
+    (&["stop", "pause", "suspend", "freeze", "disable"], "`maint halt` pauses all maintenance"),
+    (&["continue", "unpause", "unfreeze", "enable"], "`maint unhalt` ends a halt; `maint resume` continues a Held run"),
     (
         &["uncordon"],
         "`maint resume NODE` verifies and uncordons the node of a Held run; `maint release NODE` ends a hold",
     ),
+    (&["unhold"], "`maint release NODE` ends a hold"),
     (&["cordon", "exclude"], "`maint hold NODE` keeps maint away from a node"),
     (&["drain", "exec"], "`maint run NODE -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it"),
     (&["poweroff", "power-off"], "`maint shutdown` stops all applications before a power-off"),
@@ -270,6 +271,8 @@ mod tests {
     fn suggests_by_meaning_and_then_by_spelling() {
         let rows = [
             ("stop", "`maint halt`"),
+            ("pause", "`maint halt`"),
+            ("unhold", "`maint release NODE`"),
             ("uncordon", "`maint resume NODE`"),
             ("uninstall", "`helm uninstall`"),
             ("stauts", "`maint status`?"),

@@ -13,8 +13,6 @@ pub enum LogProfile {
     Service,
     /// The demo, which shows the service's warnings in its own output.
     Demo,
-    /// The simulator, which runs many services whose logs would be noise.
-    Sim,
 }
 
 /// Initializes logging. Only the service logs at info by default. `-v` enables info and `-vv` enables debug.
@@ -22,7 +20,6 @@ pub fn init(verbose: u8, profile: LogProfile) {
     // The demo's first `-v` selects its own log.
     let verbose = verbose.saturating_sub(u8::from(profile == LogProfile::Demo));
     let level = match verbose {
-        0 if profile == LogProfile::Sim => "off",
         0 if profile == LogProfile::Demo => "error",
         0 if profile == LogProfile::Service => "warn,maint=info",
         0 => "warn",

@@ -7,7 +7,8 @@ use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Override};
 use maint_core::api::{
-    Action, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, Verdict, names,
+    Action, CRD_REMEDY, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, Verdict,
+    describe_missing, names,
 };
 use maint_core::command::Command;
 use maint_core::config::{Scope, Settings};
@@ -105,6 +106,30 @@ impl RequestArgs {
     pub async fn set_author(&self, session: &Session, spec: &mut MaintenanceSpec) -> Result<(), Failure> {
         spec.set_author(&session.author(self.who.name()?).await);
         Ok(())
+    }
+
+    /// Refuses a new run if the service would ignore a part of the request, or the API server would drop one. The leader
+    /// checks all fields of the CRDs again before a start, so it also decides if their schema cannot be read here.
+    /// Fails with exit code 3.
+    pub async fn require_support(&self, session: &Session) -> Result<(), Failure> {
+        if self.dry_run {
+            return Ok(());
+        }
+
+        // A leader of another release needs other fields in the status than this version does.
+        let mut missing = session.requests.missing_fields().await.known().cloned().unwrap_or_default();
+        missing.retain(|field| field.starts_with("Maintenance.spec."));
+        let why = match &session.installation.published {
+            Some(leader) if leader.is_outdated => {
+                format!("the service is outdated (version {})", sanitize(&leader.version))
+            }
+            _ if !missing.is_empty() => describe_missing(&missing),
+            _ => return Ok(()),
+        };
+        Err(Failure {
+            exit: Exit::Blocked,
+            text: format!("nothing was requested, because {why}\n  hint: {CRD_REMEDY}"),
+        })
     }
 
     /// Takes the start timeout from a request that is blocked for good, so that the leader ends it at once, as it would after

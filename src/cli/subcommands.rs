@@ -8,7 +8,7 @@ pub const GROUPS: &[(&str, &[&str])] = &[
     ("Power the cluster off and on", &["shutdown", "start"]),
     ("Pause and protect", &["halt", "unhalt", "skip", "hold", "release", "breaker", "lock"]),
     ("Set up", &["init", "config", "notify", "crds", "completion", "version"]),
-    ("Try it without a cluster", &["demo", "sim"]),
+    ("Try it without a cluster", &["demo"]),
     ("Run in the cluster", &["serve", "canary"]),
 ];
 

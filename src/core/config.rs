@@ -33,6 +33,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{GateId, Moment, Policy};
 
+pub use crate::api::v1alpha1::Severity;
 pub use action::{ActionSettings, PodAction};
 pub use alerts::{Alerts, SilenceSettings};
 pub use breaker::BreakerSettings;
@@ -45,7 +46,7 @@ pub use http_auth::HttpAuth;
 pub use kured::{KuredSettings, SentinelPod};
 pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
-pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource, Severity};
+pub use notify::{Notify, ReceiverKind, ReceiverSettings, SecretSource};
 pub use parse::{ConfigError, ConfigErrors};
 pub use pools::{NodeLimit, Pool};
 pub use requests::RequestSettings;

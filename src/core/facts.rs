@@ -21,7 +21,6 @@ mod devices;
 mod ended_runs;
 mod endpoint_slice;
 pub mod flux;
-mod harm;
 mod horizontal_pod_autoscaler;
 mod hosts;
 mod image;
@@ -59,6 +58,7 @@ mod request;
 mod resources;
 mod restriction;
 mod room;
+mod run_record;
 mod service;
 mod shutdown_policy;
 mod source;
@@ -81,11 +81,10 @@ pub use daemon_set::{Container, DaemonSet};
 pub use deployment::{Deployment, Rollout};
 pub use devices::{Device, Devices};
 pub use endpoint_slice::{Endpoint, EndpointSlice};
-pub use harm::Harm;
-pub(crate) use harm::HarmKind;
 pub use horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 pub use image::{ImageName, LocalImages};
 pub use job::{ChartRelease, Job};
+pub use kernels::Kernels;
 pub use kured_pod::{KuredPod, Resolver};
 pub use lease::{Leadership, Lease};
 pub use left_data::LeftData;
@@ -116,6 +115,8 @@ pub use request::Request;
 pub use resources::Resources;
 pub use restriction::{Restriction, UnknownHalt};
 pub(crate) use room::Room;
+pub(crate) use run_record::HarmKind;
+pub use run_record::RunRecord;
 pub use service::Service;
 pub use shutdown_policy::ShutdownPolicy;
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
@@ -149,6 +150,8 @@ macro_rules! declare_facts {
             pub kured_alerts: Listed<Alert>,
             /// The policy of a shutdown. It is read only during one, and is absent if it does not exist.
             pub shutdown_policy: Observation<ShutdownPolicy>,
+            /// The fields that the installed CRDs lack. Only the leader reads them, for a run that has not ended.
+            pub missing_fields: Observation<Vec<String>>,
             /// The results of the custom gates.
             pub custom: custom::CustomResults,
             /// When the leader ran the queries whose results replace the observer's own, by gate and node. The node is

@@ -1,16 +1,17 @@
 //! The list of what is wrong now: the nodes that are down, the volumes that are faulted, and the workloads that a reboot or
 //! a power cycle may have broken. The health verdict, alerts, reminders and window reports all render it.
 //!
-//! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. The list
-//! decides nothing about a run: the gates have their own rules.
+//! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. `watch`
+//! finds those that begin to fail after their run has ended.
 
 pub(crate) mod blockers;
-mod kernel;
 mod machines;
 mod records;
 #[cfg(test)]
 mod tests;
 mod text;
+pub(crate) mod watch;
+mod way_back;
 mod workloads;
 
 use jiff::Timestamp;
@@ -19,11 +20,11 @@ use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{NextStep, SourceId, WorkloadName};
 use crate::command::Command;
 use crate::config::{Mode, Settings};
-use crate::facts::Facts;
+use crate::facts::{Facts, RunRecord};
 use crate::scheduling::breaker::Breaker;
 use crate::working::Fault;
 
-pub(crate) use records::{Record, RunRecord};
+pub(crate) use records::Record;
 
 /// The sources that show the state of the nodes and the volumes.
 pub const MACHINE_SOURCES: [SourceId; 2] = [SourceId::Nodes, SourceId::LonghornVolumes];
@@ -36,7 +37,7 @@ pub const WORKLOAD_SOURCES: [SourceId; 4] =
 pub(crate) struct Input<'a> {
     pub facts: &'a Facts,
     pub settings: &'a Settings,
-    pub runs: &'a [RunRecord<'a>],
+    pub runs: &'a [&'a RunRecord],
     pub reports: &'a [MaintenanceReport],
     pub now: Timestamp,
 }

@@ -25,7 +25,7 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{Explanation, NextStep, SourceId, Status};
 use crate::command::Command;
 use crate::config::Settings;
-use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
+use crate::facts::{Facts, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
 
 pub use lock::holder_level;
@@ -57,7 +57,7 @@ crate::api::names! {
         Unknown = "unknown",
         /// maint cannot do its work.
         Broken = "broken",
-        /// A run is held, has failed or has left a workload down.
+        /// A run is held, has failed, has left a workload down, or has alerted of a node or a volume.
         Attention = "attention",
     }
 }
@@ -284,10 +284,7 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
         details.push(format!("kured's lock: {why}"));
     }
     details.extend(list_errors("reports", &facts.maintenance_reports));
-    // The viewer role of release 0.1.0 cannot list pods, which only warns.
-    if !matches!(facts.own_pods, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
-        details.extend(list_errors("replicas", &facts.own_pods));
-    }
+    details.extend(list_errors("replicas", &facts.own_pods));
     let next = NextStep::required("Check your access and the API server; see", Command::explain("ObservationFailed"));
     let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
     (!details.is_empty()).then_some(Problem { details, ..problem })

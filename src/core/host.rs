@@ -1,4 +1,4 @@
-//! What maint knows about the operating system of a node: kernel releases, and what storage needs.
+//! What maint knows about the operating system of a node: which software is newer, and what storage needs.
 
 use std::path::Path;
 
@@ -63,10 +63,28 @@ pub fn newer_kernel<'a>(running: &str, installed: impl IntoIterator<Item = &'a s
     same.max_by_key(|release| version(release)).filter(|newest| version(newest) > version(running))
 }
 
-/// The numbers before the first letter: 6, 8, 0 and 49 in `6.8.0-49-generic`.
-fn version(release: &str) -> Vec<u64> {
-    let numeric = release.split(char::is_alphabetic).next().unwrap_or_default();
-    numeric.split(|character: char| !character.is_ascii_digit()).filter_map(|number| number.parse().ok()).collect()
+/// Compares versions such as `v1.34.3+k3s1` or `containerd://2.1.5-k3s1`. Those of different programs have no order.
+pub(crate) fn is_newer_program(own: &str, other: &str) -> bool {
+    let is_of_name = |character: char| !character.is_ascii_digit();
+    let (version, other_version) = (own.trim_start_matches(is_of_name), other.trim_start_matches(is_of_name));
+    own.strip_suffix(version) == other.strip_suffix(other_version) && numbers(version) > numbers(other_version)
+}
+
+/// The numbers of a release without its flavor, whose digits say nothing about its age.
+fn version(release: &str) -> Version {
+    numbers(release.strip_suffix(&flavor(release)).unwrap_or(release))
+}
+
+/// The numbers before the first letter, and then those of the build. Debian rebuilds `6.12.74+deb13` as `6.12.74+deb13+1`.
+type Version = (Vec<u64>, Vec<u64>);
+
+fn numbers(text: &str) -> Version {
+    let (upstream, build) = text.split_once(char::is_alphabetic).unwrap_or((text, ""));
+    (digit_groups(upstream), digit_groups(build))
+}
+
+fn digit_groups(text: &str) -> Vec<u64> {
+    text.split(|character: char| !character.is_ascii_digit()).filter_map(|number| number.parse().ok()).collect()
 }
 
 /// What follows the version, such as `cloud-amd64` or `rpi-2712`. RHEL and Fedora have no such part, so their flavor is
@@ -94,6 +112,10 @@ mod tests {
             ("6.1.0-18-amd64", "6.12.48+deb12-amd64", true),
             ("6.12.9+deb13-cloud-amd64", "6.12.48+deb13-cloud-amd64", true),
             ("6.12.9+deb13-cloud-amd64", "6.12.48+deb13-amd64", false),
+            ("6.12.74+deb13-amd64", "6.12.74+deb13+1-amd64", true),
+            ("6.12.74+deb13+1-amd64", "6.12.74+deb13-amd64", false),
+            ("6.12.74+deb13+1-cloud-arm64", "6.12.85+deb13-cloud-arm64", true),
+            ("6.12.43+deb12-amd64", "6.12.43+deb13-amd64", true),
             ("6.8.0-49-generic", "6.11.0-9-generic", true),
             ("6.8.0-49-generic", "6.8.0-1017-aws", false),
             ("6.6.31+rpt-rpi-v8", "6.6.51+rpt-rpi-v8", true),

@@ -14,29 +14,31 @@ extern crate self as maint_core;
 pub mod api;
 pub mod command;
 pub mod config;
+pub mod host;
+pub mod matrix;
 pub mod meta;
 pub mod mutants;
 pub mod text;
 
-// Facts about the cluster and its hosts.
+// Facts about the cluster.
 pub mod facts;
-pub mod host;
-pub mod matrix;
 mod working;
 
 // Rules that judge the facts.
 pub mod cordon;
 pub mod drain;
 pub mod election;
-pub mod failures;
 pub mod gates;
-mod host_data;
 pub mod kured;
-mod notification;
 pub mod scheduling;
 pub mod stop;
 pub mod trust;
 pub mod windows;
+
+// What is wrong, and how the user is told.
+pub mod failures;
+mod host_data;
+mod notification;
 
 // Procedures, with their stored state and their previews.
 pub mod monitor;

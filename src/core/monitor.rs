@@ -47,8 +47,8 @@ use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
-use crate::facts::{Facts, Metadata, ShutdownPolicy};
-use crate::failures::{self, Failures, RunRecord};
+use crate::facts::{Facts, Metadata, RunRecord, ShutdownPolicy};
+use crate::failures::{self, Failures, watch};
 use crate::gates::NO_NODE;
 use crate::gates::other_pods::is_small_cluster;
 use crate::post_check::{PostCheckInput, WORKLOAD_SOURCES, evaluate_at_settle, sources};
@@ -109,6 +109,8 @@ pub struct Step {
     pub examinations: Vec<HostPod>,
     /// Those to delete, because their result is stored.
     pub ended_examinations: Vec<Metadata>,
+    /// The finished runs that need a step, because a workload that they watch has begun to fail.
+    pub reopened: Vec<String>,
     /// A report to delete.
     pub expired: Option<MaintenanceReport>,
     /// The `kubelet-reachability` finding for a sweep, used to track when a failure started.
@@ -138,6 +140,8 @@ pub struct MonitorState {
     incidents: incidents::Incidents,
     /// Whether the pods are read to find out when an accepted workload recovers.
     follows_accepted: bool,
+    /// Whether they are read for the watch after a run.
+    is_watching: bool,
 }
 
 impl MonitorState {
@@ -159,7 +163,7 @@ impl MonitorState {
         }
 
         required.extend(self.dns.sources(settings, now));
-        if self.follows_accepted {
+        if self.follows_accepted || self.is_watching {
             required.extend(WORKLOAD_SOURCES);
         }
         if open(reports, ReportKind::PostCheck).is_some() {
@@ -177,6 +181,7 @@ impl MonitorState {
         let incident = next.incidents.step(&Input { reports: &with_updates(input.reports, &step.reports), ..*input });
         step.reports.extend(reports::changed(input, [incident]));
         let hosts = next.hosts.step(input);
+        (next.is_watching, step.reopened) = watch_workloads(input);
 
         step.state.extend(hosts.record.map(|record| (names::STATE_HOSTS_KEY, serde_json::json!(record).to_string())));
         (step.examinations, step.ended_examinations) = (hosts.create, hosts.delete);
@@ -288,6 +293,21 @@ impl MonitorState {
         }
         Duration::from_secs(if self.outages.has_new_miss(&before) { 1 } else { FAST_POLL_SECONDS.unsigned_abs() })
     }
+}
+
+/// Whether any finished run still watches its workloads, and the runs that have yet to notice a failing one.
+fn watch_workloads(input: &Input<'_>) -> (bool, Vec<String>) {
+    let Input { facts, settings, reports, now, .. } = *input;
+    let input = failures::Input { facts, settings, runs: &RunRecord::all(facts), reports, now };
+    let watching = watch::watching(&input);
+
+    let mut reopened = Vec::new();
+    for run in &watching {
+        if run.workloads.iter().any(|one| one.down_since.is_none() && watch::suspect(one, run, &input).is_some()) {
+            reopened.push(run.name.clone());
+        }
+    }
+    (!watching.is_empty(), reopened)
 }
 
 /// The reports as they are once the updates are written.

@@ -158,6 +158,8 @@ mutants! {
     ForgetsHistory, "forgets-history", "the timeline keeps only its last entries";
     ShowsSecrets, "shows-secrets", "delivery errors contain the receiver's URL";
     NeverReports, "never-reports", "no window report is created";
+    LosesRoutineResults, "loses-routine-results", "a chat gets no message for a night before its window has closed";
+    TellsEachResult, "tells-each-result", "the message of a night does not wait for the other runs";
     ReportsAllVerified, "reports-all-verified", "the window report counts every finished run as verified";
     WritesAllTheTime, "writes-all-the-time", "a Maintenance is reconciled continuously and written every time";
     IgnoresBusyHost, "ignores-busy-host", "a shutdown inhibitor or a package manager does not keep a run waiting";

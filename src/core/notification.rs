@@ -11,14 +11,14 @@ mod tests;
 use jiff::Timestamp;
 
 use crate::api::stored_text::{self, REMINDER};
-use crate::api::v1alpha1::{Content, DowntimeStatus, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm};
-use crate::api::{Attention, Explanation, MessageKind, NextStep, Phase, Time, after};
+use crate::api::v1alpha1::{Content, DowntimeStatus, OutboxEntry, ShortForm, is_resolved};
+use crate::api::{Attention, Explanation, MessageKind, NextStep, Time, after};
 use crate::command::{Command, plain};
 use crate::config::{Settings, Severity};
 use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
-pub(crate) use calls::{Calls, OpenCalls, ProblemKey};
+pub(crate) use calls::{Calls, ProblemKey};
 pub(crate) use short::{OtherProblem, SUBJECT_CHARACTERS, few};
 
 /// Maximum number of entries in an outbox.
@@ -49,12 +49,10 @@ impl Notification {
         Self { kind, severity, content, others: Vec::new() }
     }
 
-    /// Restores a queued notification without the marks of a reminder. Release 0.1.0 stored only a text.
-    pub(crate) fn of(entry: &OutboxEntry, headline: &str) -> Option<Self> {
-        let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, headline);
-        let Some(content) = entry.content.clone() else {
-            return Some(restored.lines(entry.text.lines().map(str::to_owned)).needs_action(true));
-        };
+    /// Restores a queued notification without the marks of a reminder.
+    pub(crate) fn of(entry: &OutboxEntry) -> Option<Self> {
+        let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, "");
+        let content = entry.content.clone()?;
         restored.content = Content { resolves: Vec::new(), reminder: false, known_to: Vec::new(), ..content };
         if is_reminder(entry) {
             let Content { headline, lines, .. } = &mut restored.content;
@@ -193,21 +191,9 @@ impl Notification {
     }
 }
 
-/// Whether an entry of the outbox replaces this one or reports the end of its problem.
-pub fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
-    outbox.iter().filter_map(|later| later.content.as_ref()).any(|content| content.resolves.contains(&entry.id))
-}
-
-/// The problems and instructions that no later notification resolves, oldest first.
-pub(crate) fn open(outbox: &[OutboxEntry]) -> impl DoubleEndedIterator<Item = &OutboxEntry> {
-    let can_end =
-        |entry: &&OutboxEntry| entry.severity != Severity::Info.as_str() || entry.kind == MessageKind::Go.as_str();
-    outbox.iter().filter(can_end).filter(move |entry| !is_resolved(outbox, entry))
-}
-
-/// Only the headline marks a reminder that an older version or an older CRD has stored.
+/// Whether the entry repeats an earlier one.
 pub(crate) fn is_reminder(entry: &OutboxEntry) -> bool {
-    entry.content.as_ref().is_some_and(|content| content.reminder || stored_text::is_reminder(&content.headline))
+    entry.content.as_ref().is_some_and(|content| content.reminder)
 }
 
 /// The seconds until the first reminder of a notification, or 0 for none. Only a critical one is repeated on the same
@@ -224,62 +210,4 @@ pub(crate) fn first_reminder_seconds(entry: &OutboxEntry, settings: &Settings) -
 pub(crate) fn is_reminder_due(last: &OutboxEntry, since: Timestamp, first: i64, now: Timestamp) -> bool {
     let Some(sent) = last.created_at.instant() else { return first > 0 };
     first > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(first))
-}
-
-/// When a run left Pending. A long timeline loses that entry, but the outbox retains the first notification.
-pub(crate) fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
-    let cordoning = status.timeline.iter().find(|entry| entry.phase == Phase::Cordoning).map(|entry| &entry.at);
-    let started = || status.outbox.iter().find(|entry| entry.kind == MessageKind::Started.as_str());
-    cordoning.or_else(|| started().map(|entry| &entry.created_at))?.instant()
-}
-
-impl MaintenanceStatus {
-    /// The content of the latest notification that the run is held.
-    pub(crate) fn last_hold(&self) -> Option<&Content> {
-        self.outbox.iter().rfind(|entry| entry.kind == MessageKind::Held.as_str())?.content.as_ref()
-    }
-}
-
-impl Maintenance {
-    /// Whether the run was held, and is now checking its node or the cluster again. A user can still accept it.
-    pub fn has_left_hold(&self) -> bool {
-        matches!(self.phase(), Phase::Verifying | Phase::Uncordoning | Phase::Settling)
-            && self.status.as_ref().is_some_and(|status| status.held_at.is_some())
-    }
-
-    /// When the run left Pending, if it has.
-    pub fn started(&self) -> Option<Timestamp> {
-        started_at(self.status.as_ref()?)
-    }
-
-    /// The duration of the run, from its start until its end or `now`. The wait of its request does not count. `None`
-    /// if it has not started.
-    pub fn run_seconds(&self, now: Timestamp) -> Option<i64> {
-        let status = self.status.as_ref()?;
-        // A terminal phase is entered only once, so its start is the end of the run.
-        let ended =
-            status.step_started_at.as_ref().filter(|_| self.phase().is_terminal()).and_then(crate::api::Time::instant);
-        Some(ended.unwrap_or(now).duration_since(started_at(status)?).as_secs().max(0))
-    }
-}
-
-/// `kernel 6.8.0-48 -> 6.8.0-49`, if the run observed both.
-pub(crate) fn kernel_change(status: &MaintenanceStatus) -> Option<String> {
-    let node = status.node.as_ref().filter(|node| !node.kernel_before.is_empty() && !node.kernel_after.is_empty())?;
-    let (before, after) = (&node.kernel_before, &node.kernel_after);
-    Some(if before == after { format!("kernel {after} (unchanged)") } else { format!("kernel {before} -> {after}") })
-}
-
-/// `kubelet v1.34.3+k3s1 -> v1.34.4+k3s1`, if the run observed both and they differ.
-pub(crate) fn kubelet_change(status: &MaintenanceStatus) -> Option<String> {
-    let node = status.node.as_ref()?;
-    let (before, after) = (&node.kubelet_before, &node.kubelet_after);
-    (!before.is_empty() && !after.is_empty() && before != after).then(|| format!("kubelet {before} -> {after}"))
-}
-
-/// `held (NodeNotBack)`, if the run was ever held.
-pub(crate) fn earlier_hold(status: &MaintenanceStatus) -> Option<String> {
-    let was_held = status.held_at.is_some() || status.timeline.iter().any(|entry| entry.phase == Phase::Held);
-    let outcome = status.last_hold().map(|content| &content.outcome).filter(|outcome| !outcome.is_empty());
-    was_held.then(|| outcome.map_or_else(|| "held".to_owned(), |outcome| format!("held ({outcome})")))
 }

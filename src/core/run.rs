@@ -83,7 +83,7 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, hooks, host, host_data, jobs, outages, pre_pull, verification, workloads};
+use steps::{canary, denial, failing, hooks, host, host_data, jobs, pre_pull, verification, workloads};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -110,7 +110,7 @@ pub use steps::preflight::image::PodImage;
 /// Whether a run has finished, is cleaned up and waits for no workload.
 pub fn is_complete(maintenance: &Maintenance) -> bool {
     maintenance.phase().is_terminal()
-        && maintenance.unrecovered().is_empty()
+        && !maintenance.status.as_ref().is_some_and(MaintenanceStatus::has_failing_workloads)
         && !maintenance.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
 
@@ -186,6 +186,7 @@ fn observe(run: &mut Run<'_>, phase: Phase) {
     pre_pull::observe(run);
     hooks::evaluate(run);
     if phase.is_in_flight() {
+        run.skip_dropped_checks();
         host_data::track(run);
     }
 }
@@ -211,7 +212,7 @@ fn advance(run: &mut Run<'_>, phase: Phase) -> ControlFlow<()> {
     }
     workloads::join(run);
     jobs::record_interruptions(run, phase);
-    outages::report(run);
+    failing::during_run(run);
     surge::restore(run);
     ControlFlow::Continue(())
 }

@@ -127,6 +127,12 @@ pub(crate) fn is_known_to_work(pod: &Pod, now: Timestamp) -> bool {
     is_stable(pod, now) && (pod.restarts == 0 || has_exit || !is_recent())
 }
 
+/// The same, and it has been Ready for a while. A new pod that keeps crashing is Ready once without a crash in its status.
+pub(crate) fn is_proven(pod: &Pod, now: Timestamp) -> bool {
+    let is_new = |since| (since..after(since, STABLE_SECONDS)).contains(&now);
+    is_known_to_work(pod, now) && !readiness_changed(pod).is_some_and(is_new)
+}
+
 /// Whether a pod is working, or was so after the run `started`. The run must then bring its workload back.
 pub(crate) fn has_worked(pod: &Pod, started: Option<Timestamp>, now: Timestamp) -> bool {
     let was_ready = readiness_changed(pod).zip(started).is_some_and(|(changed, started)| {

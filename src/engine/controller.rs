@@ -6,6 +6,7 @@
 //! The reconcilers share their reads, and a waiting run skips its steps (decision 0013).
 
 mod cached_facts;
+mod crd_check;
 mod dns;
 mod drain;
 mod evictions;
@@ -45,6 +46,7 @@ pub use receiver_checks::ReceiverChecks;
 pub use reconciler::{Ports, Reconciler, ReconcilerEnd};
 pub use recorder::Sinks;
 pub use reporter::{ReportContext, Reporter};
+pub use review::Leftovers;
 pub use state_writer::{PendingState, StateWriter};
 pub use steering::{Steering, TaintWriter};
 pub use watch::{KubeWatches, MaintenanceChanges, WatchEvent, WatchEvents, WatchTarget, Watches};

@@ -29,7 +29,7 @@ use crate::client::api::{self, patch_as, post_as};
 use crate::execute::{Calls, KubeCalls, WriteError, decode, lock_request};
 use crate::runtime::Clock;
 
-pub use shutdown::{Outcome, ServiceStart, Shown, Shutdowns, StartError, Started};
+pub use shutdown::{Outcome, Shown, Shutdowns, StartError, Started};
 pub use stops::{LEADER_TIMEOUT, Stops};
 
 /// The field manager of a user's writes.
@@ -111,15 +111,6 @@ impl Requests {
     pub async fn create(&self, maintenance: &Maintenance) -> Result<Maintenance, WriteError> {
         let request = api::all::<Maintenance>().create(&post_as(USER_MANAGER), api::body(maintenance)?)?;
         decode(&*self.calls.call(request).await?)
-    }
-
-    /// Returns a Maintenance as the API server would store it. An outdated CRD drops the fields that it lacks.
-    ///
-    /// # Errors
-    /// See [`Self::create`].
-    pub async fn create_as_dry_run(&self, maintenance: &Maintenance) -> Result<Maintenance, WriteError> {
-        let dry_run = PostParams { dry_run: true, ..post_as(USER_MANAGER) };
-        decode(&*self.calls.call(api::all::<Maintenance>().create(&dry_run, api::body(maintenance)?)?).await?)
     }
 
     /// Creates a pending Maintenance on behalf of the service. Returns false if another replica already created it.

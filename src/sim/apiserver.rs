@@ -124,6 +124,8 @@ pub struct Store {
     pub webhooks: Webhooks,
     /// The most objects of maint's kinds in a page that has a limit. A small value makes a short history long.
     pub history_page: usize,
+    /// The OpenAPI document of maint's kinds. Writes are not pruned by it.
+    pub open_api: Arc<Value>,
 }
 
 impl Store {
@@ -142,6 +144,7 @@ impl Store {
             random: Random::new(seed),
             wakers: Vec::new(),
             history_page: usize::MAX,
+            open_api: Arc::clone(&discovery::OPEN_API),
             webhooks: Webhooks::default(),
         };
         for name in ["default", "kube-system", "kube-public", "kube-node-lease"] {
@@ -169,6 +172,14 @@ impl Store {
     /// The kinds that are served.
     pub const fn kinds(&self) -> &Kinds {
         &self.kinds
+    }
+
+    /// Makes the CRD of Maintenances one that lacks this field of `spec` or `status`.
+    pub fn remove_crd_field(&mut self, part: &str, field: &str) {
+        let schema = &mut Arc::make_mut(&mut self.open_api)["components"]["schemas"]["dev.maint.v1alpha1.Maintenance"];
+        if let Some(fields) = schema["properties"][part]["properties"].as_object_mut() {
+            fields.remove(field);
+        }
     }
 
     /// Serves a kind without a CustomResourceDefinition object.

@@ -14,7 +14,7 @@ pub mod fixture;
 mod garbage;
 mod hosts;
 mod images;
-pub(crate) mod jobs;
+pub mod jobs;
 pub mod longhorn;
 pub mod needs;
 mod nodes;
@@ -33,19 +33,17 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-pub(crate) use canary::{DNS_DENIAL, denial_key};
+pub use canary::{DNS_DENIAL, denial_key};
 pub use crashes::CRASH_LOG;
-pub(crate) use deployments::{HASH_LABEL, controller_uid, template_hash};
+pub use deployments::{HASH_LABEL, controller_uid, template_hash};
 pub use hosts::{
     DATA_DISK, HostFault, KERNEL_SENSITIVE, bad_kernel, has_reboot_file, reboot_file, restart_with_disk,
     runs_bad_kernel, runs_without_disk,
 };
 pub use images::LARGE_IMAGE;
-pub(crate) use images::{has_large_image, lacks_image};
+pub use images::{has_large_image, lacks_image};
 pub(crate) use nodes::next_version;
-#[cfg(test)]
-pub(crate) use scheduler::has_room;
-pub(crate) use scheduler::satisfies_anti_affinity;
+pub use scheduler::{has_room, satisfies_anti_affinity};
 pub use settings::{Outage, Settings};
 
 use self::longhorn::Longhorn;
@@ -357,6 +355,14 @@ impl World {
         for due in nodes.into_iter().map(ClusterEvent::Kubelet) {
             let writes = fire(&mut self.state, &inner.store, &due, now);
             self.apply(inner, &due, writes, now);
+        }
+    }
+
+    /// Ends the running containers of the pods with this label `app`, if the settings make them crash.
+    pub fn crash(&mut self, inner: &Inner, application: &str, now: Timestamp) {
+        for pod in inner.store.all("", "pods").filter(|pod| pod["metadata"]["labels"]["app"] == application) {
+            let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
+            self.schedule(now, Duration::ZERO, ClusterEvent::Crash(key, object::uid(pod).to_owned()));
         }
     }
 

@@ -8,8 +8,6 @@ mod narrator;
 pub mod pace;
 pub mod scenarios;
 mod story;
-#[cfg(test)]
-mod tests;
 mod volumes;
 
 use std::cell::RefCell;
@@ -30,9 +28,9 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::next_version;
-use crate::scenarios::Baseline;
-use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
-use crate::scenarios::{Plan, Transport};
+use crate::faults::Chances;
+use crate::installation::kured::{KuredEnd, KuredInstallation, NODES};
+use crate::installation::{Baseline, Installation, Transport};
 use crate::trace::Step;
 use listeners::Listeners;
 use narrator::{NARRATOR_CLIENT, Narrator};
@@ -85,8 +83,10 @@ pub struct Outcome {
     pub report: Option<MaintenanceReport>,
     /// When the scenario ended.
     pub at: Timestamp,
-    /// The result of the underlying simulation.
-    pub simulation: KuredResult,
+    /// The state before the first step.
+    pub baseline: Baseline,
+    /// The steps of the scenario.
+    pub steps: Vec<Step>,
 }
 
 /// Builds the demo's runtime: one thread, with virtual time that advances only when all tasks are idle.
@@ -98,7 +98,7 @@ pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
 /// A narrated simulation.
 pub struct Demo<'a> {
     scenario: &'a DemoScenario,
-    sim: KuredSimulation,
+    sim: KuredInstallation,
     start: Timestamp,
     pacer: Pacer,
     listeners: Option<&'a Listeners>,
@@ -109,7 +109,7 @@ impl<'a> Demo<'a> {
     /// [`runtime`]. With listeners, users can connect, and the cluster's clock catches up with the system clock after
     /// the scenario ends.
     pub fn new(scenario: &'a DemoScenario, start: Timestamp, pace: Pace, listeners: Option<&'a Listeners>) -> Self {
-        let mut setup = scenario.simulation.setup(&plan());
+        let mut setup = scenario.simulation.setup(SEED, |_| {});
         setup.begin = start;
         setup.settings.windows = scenario.windows(start);
         // Lets users request reboots themselves.
@@ -130,9 +130,14 @@ impl<'a> Demo<'a> {
                 assign_addresses(inner, &listeners.addresses());
             });
         }
-        let sim = KuredSimulation::new(Transport::Api, setup, &plan());
+        let sim = KuredInstallation::new(Installation::new(Transport::Api, setup));
         let pacer = Pacer::new(sim.base.cluster.clock(), pace);
         Self { scenario, sim, start, pacer, listeners }
+    }
+
+    /// The cluster with maint.
+    pub fn installation(&self) -> &Installation {
+        &self.sim.base
     }
 
     /// The settings of the service.
@@ -159,7 +164,7 @@ impl<'a> Demo<'a> {
     pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let mut ended = Err(io::Error::other("the simulated cluster stopped before the scenario ended"));
         // The trace includes the warm-up, so the history starts before that.
-        let baseline = self.sim.base.start();
+        let baseline = self.sim.base.start(Chances::default(), Chances::default());
         let script = async { ended = self.narrate(baseline, output).await };
         let listeners = async {
             match self.listeners {
@@ -189,19 +194,20 @@ impl<'a> Demo<'a> {
         let at_rest = tokio::select! {
             biased;
             result = poll_until_error(&narration, &self.sim) => return Err(result),
-            () = self.scenario.simulation.run_script(&self.sim) => true,
+            () = self.sim.settle_after((self.scenario.simulation.script)(&self.sim)) => true,
             () = sleep(left.unsigned_abs()) => false,
         };
         let mut narration = narration.into_inner();
         narration.poll(&self.sim)?;
-        let simulation = self.sim.base.finish(baseline, at_rest, |history| KuredEnd::of(&self.sim, history));
-        let mut differences = self.scenario.simulation.differences(&simulation);
+        let steps = self.sim.base.cluster.lock().trace.take();
+        let end = KuredEnd::of(&self.sim, &steps);
+        let mut differences = self.scenario.simulation.differences(&end, at_rest);
         differences.extend(self.scenario.missing_output(&narration.printed));
-        let report = simulation.end.reports.first().cloned();
+        let report = end.reports.first().cloned();
         if let Some(ending) = report.as_ref().and_then(|report| story::ending(report, self.now())) {
             narration.output.story(&ending)?;
         }
-        let outcome = Outcome { differences, report, at: self.now(), simulation };
+        let outcome = Outcome { differences, report, at: self.now(), baseline, steps };
         if self.listeners.is_some() {
             // The trace is no longer needed.
             self.sim.base.cluster.lock().trace.keep(false);
@@ -235,10 +241,6 @@ fn assign_addresses(inner: &mut Inner, addresses: &[IpAddr]) {
     }
 }
 
-fn plan() -> Plan {
-    Plan { seed: SEED, ..Plan::default() }
-}
-
 struct Narration<'a, A> {
     output: &'a mut A,
     narrator: Narrator,
@@ -249,7 +251,7 @@ struct Narration<'a, A> {
 }
 
 impl<A: DemoOutput> Narration<'_, A> {
-    fn poll(&mut self, sim: &KuredSimulation) -> io::Result<()> {
+    fn poll(&mut self, sim: &KuredInstallation) -> io::Result<()> {
         let now = sim.base.cluster.clock().now();
         let (mut lines, mut story) = (Vec::new(), Vec::new());
         {
@@ -278,7 +280,7 @@ impl<A: DemoOutput> Narration<'_, A> {
 }
 
 /// Polls and prints until the output fails.
-async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, sim: &KuredSimulation) -> io::Error {
+async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, sim: &KuredInstallation) -> io::Error {
     loop {
         if let Err(error) = narration.borrow_mut().poll(sim) {
             return error;
@@ -287,7 +289,7 @@ async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, 
     }
 }
 
-impl KuredSimulation {
+impl KuredInstallation {
     /// Adds a narrator line to the trace.
     fn narrate(&self, text: &str) {
         let mut step = Step::act(NARRATOR_CLIENT, self.base.cluster.clock().now());

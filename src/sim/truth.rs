@@ -119,6 +119,8 @@ pub struct Truth {
     pub queries: BTreeSet<(Sender, String, String)>,
     /// The attempts to deliver a notification, in order.
     pub attempts: Vec<SentNotification>,
+    /// Whether the receiver is a chat, which does not get every notification.
+    pub has_chat: bool,
     /// When a replica was killed, was frozen or lost its pod. One that exits by itself is not listed.
     pub interruptions: Vec<(String, Timestamp)>,
     /// Each state of the network, with its start. The first applies from the beginning.

@@ -30,6 +30,7 @@ mod run_canary;
 mod run_commands;
 mod run_dns;
 mod run_leaders;
+mod run_outdated;
 mod run_parallel;
 mod run_roll;
 mod run_steering;

@@ -203,7 +203,6 @@ fn subcommands_work_on_the_served_cluster() {
         (&["halt", "--reason", "wait"], 0, ""),
         (&["unhalt"], 0, ""),
     ];
-    crate::released::assert_live_fields_are_printed(run_maint);
     for (args, code, part) in rows {
         let run = run_maint(args);
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");

@@ -110,7 +110,7 @@ fn an_everyday_word_leads_to_its_guide() {
         assert!(text.contains(&format!("From runbooks/guide/{guide}.md.")), "{word}: {text}");
         assert!(!text.contains("BackupRunning"), "{text}");
     }
-    assert!(search("pause").contains("`maint help halt`"));
+    assert!(search("pause").contains("\n- halt\n") && search("unhalt").contains("`maint help unhalt`"));
     assert!(search("pause").contains("maint skip n2"), "a title is no answer without text");
     assert!(search("upgrade").starts_with("# Upgrade\n"));
     assert!(search("uninstall").starts_with("# Uninstall\n"));

@@ -1,6 +1,5 @@
 //! Tests that `status`, `doctor` and `report` agree on the health of a cluster, and the doctor's API requests.
 
-use maint_core::api::crds;
 use maint_core::api::names::LABEL_OWN_PODS;
 use serde_json::{Value, json};
 
@@ -31,7 +30,7 @@ fn installed(ready: &str, state: &Value) -> Api {
         "spec": {"kind": "window", "window": {"opening": "night-2026-11-30", "startsAt": "", "endsAt": ""}},
         "status": {"verdict": "quiet"},
     });
-    let api = Api::new().with_leader().with_objects([replica, report]).with_objects(crds().expect("schemas"));
+    let api = Api::new().with_leader().with_objects([replica, report]);
     api.with_response(REVIEWS, 201, allowed(true)).refuse(OTHER_KUBELET_PATH, 403, "the policy denied the request")
 }
 

@@ -70,6 +70,28 @@ fn every_form_of_a_dump_has_the_same_verdicts() {
 }
 
 #[test]
+fn a_file_that_cannot_be_read_gets_the_cause() {
+    let unmarked = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "a": "a".repeat(10_000_000)});
+    let large = json!({"apiVersion": "v1", "kind": "List", "items": [node]}).to_string();
+    let deep =
+        format!("[[notify.webhook]]\nname = 'a'\nurl_env = 'U'\ntemplate = '{{{{ 1{} }}}}'", "+1".repeat(10_000));
+    let no_mark = "UTF-16 without a byte order mark (save it as UTF-8)";
+    let rows = [
+        (["check", "--from"], unmarked(&raw_lists().concat()), no_mark),
+        (["config", "check"], unmarked("mode = 'auto'\n"), no_mark),
+        (["check", "--from"], large.into_bytes(), "input:1: Node n1 is larger than the limit of 10 MB for one object"),
+        (["config", "check"], deep.into_bytes(), "receiver `a`: invalid template: more than 500 operators"),
+    ];
+    for ([command, argument], bytes, expected) in rows {
+        let (_folder, path) = folder(&[]);
+        std::fs::write(format!("{path}/input"), bytes).expect("written");
+        let run = maint(&[command, argument, &format!("{path}/input")]);
+        assert!(run.code == 1 && run.stderr.contains(expected), "{expected}: {run}");
+    }
+}
+
+#[test]
 fn reads_a_dump_and_a_configuration_from_pipes() {
     let (_folder, path) = folder(&[("dump", &raw_lists().concat())]);
     let script = r#"cat "$1/dump" | "$0" init --from - | "$0" config check -"#;

@@ -88,7 +88,7 @@ fn writes_go_only_to_the_installation() {
         &["halt"],
         &["unhalt"],
         &["hold", "worker1", "--reason", "r"],
-        &["unhold", "worker2"],
+        &["release", "worker2"],
         &["cancel", "r"],
         &["reboot", "worker1", "-y"],
     ];
@@ -97,7 +97,7 @@ fn writes_go_only_to_the_installation() {
         assert!(run.code == 2 && run.stderr.contains("installed in namespace ops, not in default"), "{run}");
     }
     assert_eq!(api.writes(), []);
-    assert_eq!(api.maint(&["pause"]).code, 0);
+    assert_eq!(api.maint(&["halt"]).code, 0);
     assert_eq!(api.writes()[0].0, halt);
 
     let two = Api::new().with_objects([state("a", night()), state("b", night())]);

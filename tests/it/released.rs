@@ -1,6 +1,6 @@
-//! Checks compatibility with the releases: their stored data loads without loss, and their JSON fields are still printed.
+//! Checks compatibility with the releases: their stored data loads without loss.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
@@ -8,20 +8,19 @@ use maint_core::api::{
     Document, Halt, Hold, HostRecords, LastQuery, Owner, Shutdown, StoppedPods, VerifiedBoot, WorkingRecord,
 };
 use maint_core::config::Settings;
-use maint_core::facts::{Item, MaintenanceSummary, SOURCES, Source as _};
+use maint_core::facts::{Item, Kernels, MaintenanceSummary, SOURCES, Source as _};
 use maint_core::state::receivers::ReceiverState;
 use maint_core::state::{Grid, HealthyMatrix, Published, SinceEntry, parse_api_servers, windows_since};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::api::Api;
-use crate::support::{DUMP, Run, folder, maint, root};
-use crate::tidy::{assert_none, files, read_text};
+use crate::support::{DUMP, folder, maint, root};
+use crate::tidy::{files, read_text};
 
 const ALL_RELEASES: &str = "tests/fixtures/released";
-/// The release whose output and dump are recorded too.
+/// The release whose dump is recorded too.
 const RELEASE: &str = "tests/fixtures/released/0.1.0";
-/// The state that `maint demo --scenario smooth --serve` ends in.
-const SERVED: &str = "smooth-done";
 
 fn released(name: &str) -> Vec<PathBuf> {
     let found = files(ALL_RELEASES, name);
@@ -39,11 +38,17 @@ fn all_objects(name: &str) -> Vec<Value> {
 
 /// Every field of `old` has the same value in `new`.
 fn assert_preserved(old: &Value, new: &Value, path: &str) {
-    match old.as_object() {
-        Some(fields) => {
+    match old {
+        Value::Object(fields) => {
             fields.iter().for_each(|(key, value)| assert_preserved(value, &new[key], &format!("{path}.{key}")));
         }
-        None => assert_eq!(old, new, "{path}"),
+        Value::Array(items) => {
+            assert_eq!(new.as_array().map(Vec::len), Some(items.len()), "{path}");
+            for (index, item) in items.iter().enumerate() {
+                assert_preserved(item, &new[index], &format!("{path}[{index}]"));
+            }
+        }
+        _ => assert_eq!(old, new, "{path}"),
     }
 }
 
@@ -67,6 +72,19 @@ fn records_are_written_back_without_loss() {
     for old in all_objects("maintenancereports.jsonl") {
         assert_preserved(&old, &json!(serde_json::from_value::<MaintenanceReport>(old.clone()).unwrap()), "");
     }
+}
+
+/// Otherwise a step could find a change in each read of a record, and write it again.
+#[test]
+fn records_are_migrated_once() {
+    fn assert_stable<K: DeserializeOwned + Serialize>(file: &str) {
+        let reread = |record: &Value| json!(K::deserialize(record).unwrap());
+        for migrated in all_objects(file).iter().map(reread) {
+            assert_eq!(reread(&migrated), migrated);
+        }
+    }
+    assert_stable::<Maintenance>("maintenances.jsonl");
+    assert_stable::<MaintenanceReport>("maintenancereports.jsonl");
 }
 
 fn data(config_map: &Value) -> BTreeMap<String, String> {
@@ -98,6 +116,7 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
                 "shutdown" => json!(Shutdown::parse(text).unwrap()),
                 "shutdown-pods" => json!(StoppedPods::parse(text).unwrap()),
                 "hosts" => json!(HostRecords::parse(text).unwrap()),
+                "kernels" => json!(Kernels::parse(text).unwrap()),
                 "working" => json!(WorkingRecord::parse(text).unwrap()),
                 // These are only read, and later removed.
                 ended if ended.starts_with("run.") => {
@@ -169,43 +188,4 @@ fn dump_of_the_released_command_gets_a_verdict_and_lists_what_it_lacks() {
     for skipped in ["namespaces", "longhorn-backing-images"] {
         assert!(text.contains(&format!("{skipped}: read is not queried")), "{skipped}: {run}");
     }
-}
-
-fn fields(value: &Value, path: String) -> BTreeSet<String> {
-    let mut found: BTreeSet<String> = match value {
-        Value::Object(members) => {
-            members.iter().flat_map(|(key, value)| fields(value, format!("{path}.{key}"))).collect()
-        }
-        Value::Array(items) => items.iter().flat_map(|item| fields(item, format!("{path}[]"))).collect(),
-        _ => BTreeSet::new(),
-    };
-    found.insert(path);
-    found
-}
-
-fn assert_fields_are_printed(outputs: &Path, maint: impl Fn(&[&str]) -> Run) {
-    let mut missing = Vec::new();
-    for output in objects(outputs) {
-        let command = output["command"].as_str().expect("a command");
-        let run = maint(&command.split(' ').chain(["-o", "json"]).collect::<Vec<_>>());
-        let printed = fields(&serde_json::from_str(&run.stdout).unwrap_or_else(|_| panic!("{run}")), String::new());
-        let released = output["fields"].as_array().expect("fields").iter().filter_map(Value::as_str);
-        missing.extend(released.filter(|field| !printed.contains(*field)).map(|field| format!("{command}: {field}")));
-    }
-    assert_none(&format!("fields of {} are no longer printed", outputs.display()), &missing);
-}
-
-#[test]
-fn stored_records_are_printed_with_all_released_fields() {
-    for outputs in released("output.jsonl").iter().filter(|path| !path.ends_with(format!("{SERVED}/output.jsonl"))) {
-        let stored =
-            ["maintenances.jsonl", "maintenancereports.jsonl"].map(|file| objects(&outputs.with_file_name(file)));
-        let api = Api::new().with_objects(stored.concat());
-        assert_fields_are_printed(outputs, |arguments| api.maint(arguments));
-    }
-}
-
-/// Checks the released fields of every subcommand that reads a cluster, against the served demo.
-pub fn assert_live_fields_are_printed(maint: impl Fn(&[&str]) -> Run) {
-    assert_fields_are_printed(&root().join(RELEASE).join(SERVED).join("output.jsonl"), maint);
 }

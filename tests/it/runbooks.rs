@@ -6,7 +6,7 @@ use crate::support::{DUMP, folder, maint, maint_with};
 use crate::tidy::{assert_none, files, read_text, relative_path};
 
 /// Subcommands that never end, have their own cluster or wait for the leader's next poll. They are only parsed.
-const NOT_EXECUTED: [&str; 5] = ["serve", "demo", "sim", "canary", "notify"];
+const NOT_EXECUTED: [&str; 4] = ["serve", "demo", "canary", "notify"];
 
 /// The name and text of each page for users.
 fn pages() -> Vec<(String, String)> {

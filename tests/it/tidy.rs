@@ -1,11 +1,12 @@
 //! Checks repository conventions that the compiler cannot. `MAINT_BLESS=1` rewrites generated files instead of
 //! comparing them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod layers;
+
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::LazyLock;
 
 use regex::Regex;
 
@@ -153,6 +154,7 @@ fn dependencies_point_toward_core() {
         ("src/core/Cargo.toml", &[], &io),
         ("src/engine/Cargo.toml", &["maint-core"], &["anyhow", "clap"]),
         ("src/sim/Cargo.toml", &["maint-core", "maint-engine"], &["anyhow", "clap"]),
+        ("tests/nights/Cargo.toml", &["maint-core", "maint-engine", "maint-sim"], &[]),
         ("Cargo.toml", &["maint-core", "maint-engine", "maint-sim"], &[]),
     ];
     for (manifest, allowed, forbidden) in rows {
@@ -163,84 +165,27 @@ fn dependencies_point_toward_core() {
     }
 }
 
-/// The top-level modules that a source names outside its tests. `depth` is the number of modules in the source's path.
-fn imports(text: &str, depth: usize) -> BTreeSet<String> {
-    static ROOT: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"crate::|(super::)+").expect("a pattern"));
-    let product: String = code(product(text)).map(|(_, line)| line).collect();
-    let first = |path: &str| path.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-    let mut found = BTreeSet::new();
-    for root in ROOT.find_iter(&product) {
-        let (steps, rest) = (root.as_str().matches("super").count(), &product[root.end()..]);
-        if (1..depth).contains(&steps) {
-            continue;
-        }
-        found.insert(first(rest));
-        // The members of a group, as in `crate::{api::Phase, text}`.
-        let mut open = 0;
-        for (at, sign) in rest.char_indices() {
-            open += i32::from(sign == '{') - i32::from(sign == '}');
-            match (open, sign) {
-                (0, _) => break,
-                (1, '{' | ',') => found.extend([first(&rest[at + 1..])]),
-                _ => {}
-            }
-        }
-    }
-    found.remove("");
-    found
-}
-
-#[test]
-fn imports_are_found_in_every_spelling() {
-    let rows: &[(&str, usize, &[&str])] = &[
-        ("use crate::facts::{Node, Pod};", 2, &["facts"]),
-        ("use crate::{\n    api::{Phase, Reason},\n    text,\n};", 1, &["api", "text"]),
-        ("super::super::report::conditions(run)", 2, &["report"]),
-        ("use super::report;", 1, &["report"]),
-        ("use super::run::Run;", 2, &[]),
-        ("// crate::run\n#[cfg(test)]\nmod tests {\n    use crate::run;\n}", 1, &[]),
-    ];
-    for (text, depth, expected) in rows {
-        assert_eq!(Vec::from_iter(imports(text, *depth)), *expected, "{text}");
-    }
-}
-
 #[test]
 fn distant_modules_are_named_from_the_crate() {
-    assert_none("use `crate::`", &uses("src", "super::super", &["/properties"]));
-}
-
-#[test]
-fn the_modules_of_core_form_no_cycle() {
-    let mut graph: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for path in files("src/core", ".rs") {
-        let name = relative_path(&path.with_extension(""));
-        let parts: Vec<&str> = name.split('/').skip(2).collect();
-        if !parts.iter().any(|part| ["tests", "testing", "properties"].contains(part)) {
-            let others = imports(&read_text(&path), parts.len()).into_iter().filter(|to| to != parts[0]);
-            graph.entry(parts[0].to_owned()).or_default().extend(others);
-        }
+    for folder in ["src", "tests/nights"] {
+        assert_none("use `crate::`", &uses(folder, "super::super", &["/properties"]));
     }
-    assert!(graph["gates"].contains("facts"), "imports were not recognized");
-    // Remove the modules that import no remaining one. Only a cycle and its dependents stay.
-    for _ in 0..graph.len() {
-        let remaining: BTreeSet<String> = graph.keys().cloned().collect();
-        graph.retain(|_, imports| !imports.is_disjoint(&remaining));
-    }
-    assert!(graph.is_empty(), "these modules import each other: {graph:#?}");
 }
 
 /// Mutants are only for the simulator and must be enabled explicitly.
 #[test]
 fn default_and_image_builds_have_no_mutants() {
-    for manifest in ["Cargo.toml", "src/core/Cargo.toml", "src/engine/Cargo.toml", "src/sim/Cargo.toml"] {
-        let text = read_text(&root().join(manifest));
+    for (folder, has_mutants) in
+        [(".", false), ("src/sim", false), ("src/core", true), ("src/engine", true), ("tests/nights", true)]
+    {
+        let manifest = format!("{folder}/Cargo.toml");
+        let text = read_text(&root().join(&manifest));
         let features = text.parse::<toml::Table>().expect("TOML").get("features").cloned();
         let default = features.as_ref().and_then(|features| features.get("default"));
         assert_eq!(default, None, "{manifest} has default features");
-        // The binary's package must not mention the feature at all.
+        // The other packages must not mention the feature at all.
         let lines = text.lines().filter(|line| line.contains("planted") && !line.starts_with('#')).count();
-        assert_eq!(lines, usize::from(manifest != "Cargo.toml"), "{manifest}");
+        assert_eq!(lines, usize::from(has_mutants), "{manifest}");
     }
     for path in files("deploy", "") {
         let flags = ["all-features", "features planted", "features=planted"];

@@ -1017,7 +1017,7 @@ spec:
                     nullable: true
                     type: string
                   kernelWait:
-                    description: Set if the drain has waited for replacements that run on another kernel.
+                    description: Set if the drain has waited for replacements that run on other software.
                     nullable: true
                     properties:
                       seconds:
@@ -2022,6 +2022,9 @@ spec:
                     items:
                       type: string
                     type: array
+                  architecture:
+                    description: The label `kubernetes.io/arch`.
+                    type: string
                   bootIdAfter:
                     description: Boot ID after the node returned.
                     type: string
@@ -2069,6 +2072,9 @@ spec:
                       The number of the node's pods in each workload, budget and database at the
                       start. Set only if runs may overlap.
                     type: object
+                  runtimeBefore:
+                    description: Container runtime and its version at the start.
+                    type: string
                   servedAt:
                     additionalProperties:
                       type: string
@@ -2284,8 +2290,8 @@ spec:
                           type: string
                         omittedFor:
                           description: >-
-                            The receivers that have had a quiet report this week. Those that are chats do
-                            not get this one.
+                            The receivers that have had a quiet report this week, or all its results. Those
+                            that are chats do not get this one.
                           items:
                             type: string
                           type: array
@@ -2300,7 +2306,9 @@ spec:
                             type: string
                           type: array
                         quiet:
-                          description: Whether it is a window report with nothing new to say.
+                          description: >-
+                            Whether it is a window report with nothing new to say, or the routine start or
+                            result of a run.
                           type: boolean
                         reason:
                           description: The reason of the finding that caused the notification.
@@ -2587,6 +2595,29 @@ spec:
                           description: A line for a shell.
                           type: string
                       type: object
+                    software:
+                      description: >-
+                        For a workload that has failed after the run, the software of its node. Only
+                        the nodes that lack it wait.
+                      nullable: true
+                      properties:
+                        architecture:
+                          default: ""
+                          description: The label `kubernetes.io/arch`.
+                          type: string
+                        kernel:
+                          default: ""
+                          description: The kernel's release.
+                          type: string
+                        kubelet:
+                          default: ""
+                          description: The kubelet's version.
+                          type: string
+                        runtime:
+                          default: ""
+                          description: The container runtime with its version.
+                          type: string
+                      type: object
                     state:
                       description: >-
                         For a workload that is down, a digest of its counts and of what stops its pod.
@@ -2597,6 +2628,12 @@ spec:
                       type: boolean
                   type: object
                 type: array
+              resultAcceptedBy:
+                description: >-
+                  The user who has accepted the workloads that the finished run has left failing
+                  or moved, and does not wait for.
+                nullable: true
+                type: string
               returnedAt:
                 description: When maint observed that the node had returned.
                 nullable: true
@@ -2703,8 +2740,8 @@ spec:
                 type: array
               unrecovered:
                 description: |-
-                  The workloads that a finished run has left down, and in any phase those that are away from their data. No run
-                  starts until each is back, or `resume` accepts them.
+                  The workloads that a finished run has left down or that have failed on newer software since, and in any phase those
+                  that are away from their data. Other runs wait until each is back, or `resume` accepts them.
                 items:
                   description: >-
                     A problem at the end of a run that did not exist at its start, or has become
@@ -2741,6 +2778,29 @@ spec:
                         command:
                           default: ""
                           description: A line for a shell.
+                          type: string
+                      type: object
+                    software:
+                      description: >-
+                        For a workload that has failed after the run, the software of its node. Only
+                        the nodes that lack it wait.
+                      nullable: true
+                      properties:
+                        architecture:
+                          default: ""
+                          description: The label `kubernetes.io/arch`.
+                          type: string
+                        kernel:
+                          default: ""
+                          description: The kernel's release.
+                          type: string
+                        kubelet:
+                          default: ""
+                          description: The kubelet's version.
+                          type: string
+                        runtime:
+                          default: ""
+                          description: The container runtime with its version.
                           type: string
                       type: object
                     state:
@@ -2813,12 +2873,22 @@ spec:
                 items:
                   description: A controller and its Ready pods before the drain.
                   properties:
+                    crashedAt:
+                      description: >-
+                        When it last crashed, if that was in the day before the cordon, RFC 3339 UTC.
+                        It is then not watched.
+                      nullable: true
+                      type: string
                     crashedBeforeCommit:
                       description: Whether a replacement crashed before the commit, and no pod has worked since.
                       type: boolean
                     dataIsShared:
                       description: Whether its host paths were all on a network share at the cordon.
                       type: boolean
+                    downSince:
+                      description: Since when its pods have been seen failing, RFC 3339 UTC. Absent while it works.
+                      nullable: true
+                      type: string
                     hostPaths:
                       additionalProperties:
                         type: string
@@ -2826,6 +2896,11 @@ spec:
                         The host paths behind the claims of its pods on the node, by the claim's name.
                         The map can be truncated.
                       type: object
+                    images:
+                      description: >-
+                        A digest of its images at the cordon. Set if it is watched after the run, for
+                        as long as it has these images.
+                      type: string
                     kind:
                       description: The controller's kind, such as Deployment.
                       type: string
@@ -3394,8 +3469,8 @@ spec:
                           type: string
                         omittedFor:
                           description: >-
-                            The receivers that have had a quiet report this week. Those that are chats do
-                            not get this one.
+                            The receivers that have had a quiet report this week, or all its results. Those
+                            that are chats do not get this one.
                           items:
                             type: string
                           type: array
@@ -3410,7 +3485,9 @@ spec:
                             type: string
                           type: array
                         quiet:
-                          description: Whether it is a window report with nothing new to say.
+                          description: >-
+                            Whether it is a window report with nothing new to say, or the routine start or
+                            result of a run.
                           type: boolean
                         reason:
                           description: The reason of the finding that caused the notification.

@@ -110,8 +110,8 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage, replacements: R
         let has_account = stage == Stage::Installed && !matches!(denied, Observation::Absent { .. });
         (denied, if has_account { requests.is_probe_unconfined().await } else { Observation::NotQueried })
     };
-    let (observed, kubernetes, crds, (denied, is_probe_unconfined)) =
-        tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.installed_crds(), access);
+    let (observed, kubernetes, missing_fields, (denied, is_probe_unconfined)) =
+        tokio::join!(Observed::read(session), requests.kubernetes_version(), requests.missing_fields(), access);
     let is_action_unconfined = match facts.nodes.valid().next() {
         Some(node) if stage == Stage::Installed && settings.action.pod.enabled => {
             requests.is_action_unconfined(settings, &node.metadata.name).await
@@ -125,7 +125,7 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage, replacements: R
         health: observed.health(session),
         stored: observed.stored_runs + observed.stored_reports,
         kubernetes,
-        crds,
+        missing_fields,
         leader_version: installation.source.leader_version.clone(),
         denied,
         replacements,

@@ -146,12 +146,6 @@ pub(super) async fn stop_runs(session: &Session, node: &str, hold: &HoldDocument
         Ok(runs) => (runs, None),
         Err(error) => (Vec::new(), Some(explain(error, Permission::READ))),
     };
-    if session.installation.published.as_ref().is_some_and(|leader| !leader.supports_skips) {
-        // It ignores the copy of the hold, so only its response shows that the run ends.
-        for stopped in runs.iter_mut().filter(|stopped| stopped.effect().prevents_action()) {
-            stopped.unordered.get_or_insert_with(|| "the leader is of an earlier release".to_owned());
-        }
-    }
     let confirmation = if runs.is_empty() { Ok(()) } else { confirm_stops(session, &mut runs).await };
     let mut lines = stops::describe_all(&runs);
     if let Some(why) = confirmation.err().filter(|_| !runs.iter().all(Stopped::is_handled)) {

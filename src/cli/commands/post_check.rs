@@ -48,7 +48,7 @@ const DEFAULT_TIMEOUT: &str = "10m";
 #[command(after_help = HELP)]
 pub struct PostCheck {
     /// Nodes to require and check in addition to the control-plane nodes [default: all nodes]
-    #[arg(long, alias = "node", value_name = "A,B", value_delimiter = ',')]
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
     nodes: Vec<String>,
     /// The same as --nodes
     #[arg(value_name = "NODE", conflicts_with = "nodes")]

@@ -94,6 +94,7 @@ impl Reboot {
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
+        self.request.require_support(session).await?;
         self.request.set_author(session, &mut spec).await?;
         if action_of_scope(&scope.name).is_some_and(|action| self.action != Some(action)) {
             terminal::stderr(

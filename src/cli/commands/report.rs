@@ -5,7 +5,7 @@ use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::health::{Health, Level};
 use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
-use maint_core::report::WindowVerdict;
+use maint_core::report::{WindowVerdict, report_so_far};
 use maint_core::{code, command, const_code};
 use maint_engine::execute::ReportList;
 
@@ -21,7 +21,7 @@ const MAX_NAMES_IN_ERROR: usize = 10;
 #[derive(Debug, Args)]
 pub struct Report {
     /// Name of the report or its window, or `post-check`, `sweep`, `halt` or `breaker` for the latest of that kind [default: the
-    /// latest window report]
+    /// open window so far, or else the latest window report]
     name: Option<String>,
     /// Allow runs to start although this post-check has not passed, until the next post-check starts; all gates still
     /// apply
@@ -40,7 +40,13 @@ impl Report {
             if self.accept.is_some() { Session::open_for_writes(common).await? } else { Session::open(common).await? };
         let ReportList { reports, malformed, .. } = session.reports(&|report| self.names(report)).await?;
         warn_skipped(&malformed)?;
-        let mut report = match self.choose(reports) {
+        let observed = if self.name.is_none() { Some(Box::pin(Observed::read(&session)).await) } else { None };
+        let so_far = observed.as_ref().and_then(|observed| {
+            let input = observed.input(&session.settings);
+            report_so_far(input.settings, input.maintenances, input.facts, input.now)
+        });
+        let title = if so_far.is_some() { "this window\n" } else { "the last window\n" };
+        let mut report = match so_far.map_or_else(|| self.choose(reports), Ok) {
             // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
             Err(failure) => return self.print_no_check(&session, common).unwrap_or_else(|| Err(failure.into())),
@@ -49,15 +55,12 @@ impl Report {
         if let Some(reason) = &self.accept {
             report = accept(&session, &report, self.who.name()?, reason).await?;
         }
-        let health = match self.name {
-            None => Some(Box::pin(Observed::read(&session)).await.health(&session)),
-            Some(_) => None,
-        };
+        let health = observed.map(|observed| observed.health(&session));
         let now = session.now();
         let document = ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) };
         common.print(&document, |_, style| {
             let current = health.as_ref().map(|health| problems(health, style, now)).unwrap_or_default();
-            let title = if current.is_empty() { "" } else { "the last window\n" };
+            let title = if current.is_empty() { "" } else { title };
             format!("{current}{title}{}", report_text(&report, style, now))
         })?;
         if self.accept.is_some() {

@@ -75,6 +75,7 @@ impl Run {
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
+        self.request.require_support(session).await?;
         self.request.set_author(session, &mut spec).await?;
         let (node, pending) = load_target(session, &self.node).await?;
         let action =

@@ -10,11 +10,11 @@ use clap::Args;
 use maint_core::jiff::SignedDuration;
 use maint_core::shutdown::{Plan, Procedure, SOURCES, WITHOUT_PARAMETER, Warning};
 use maint_core::text::duration;
-use maint_engine::request::{Outcome, ServiceStart, Shown};
+use maint_engine::request::{Outcome, Shown};
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
-use self::result::{OLD_SERVICE, describe};
+use self::result::describe;
 use crate::cli::author::Requester;
 use crate::cli::cluster::Session;
 use crate::cli::confirmation::leader;
@@ -114,18 +114,18 @@ impl Shutdown {
         };
         let cancel = |run: &_| session.command(&author, run);
         let stop = async {
-            tokio::join!(shutdowns.shut_down(&mut procedure, limit, &cancel, &mut show), service_start(&session, limit))
+            tokio::join!(shutdowns.shut_down(&mut procedure, limit, &cancel, &mut show), has_service(&session, limit))
         };
         let mut interrupts = Interrupts::listen()?;
-        let (outcome, service) = tokio::select! {
+        let (outcome, has_service) = tokio::select! {
             biased;
-            () = interrupts.next() => (None, ServiceStart::None),
-            (outcome, service) = Box::pin(stop) => (Some(outcome), service),
+            () = interrupts.next() => (None, false),
+            (outcome, has_service) = Box::pin(stop) => (Some(outcome), has_service),
         };
 
         let is_withdrawn = matches!(outcome, Some(Outcome::Refused(_))) && shutdowns.withdraw().await;
         let stored = shutdowns.store_failure(&mut procedure, outcome.as_ref()).await;
-        let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, service, is_withdrawn);
+        let (exit, result, mut lines) = describe(outcome.as_ref(), &procedure, has_service, is_withdrawn);
         if procedure.lacks_parameter {
             lines.push(format!("warning: {WITHOUT_PARAMETER}"));
         }
@@ -135,7 +135,7 @@ impl Shutdown {
 
         let unfinished = if exit == Exit::Success { &[][..] } else { &procedure.unfinished };
         let fields = json!({"result": result, "safeToPowerOff": exit == Exit::Success, "seconds": elapsed().as_secs(),
-            "unfinished": unfinished, "startsAutomatically": service != ServiceStart::None,
+            "unfinished": unfinished, "startsAutomatically": has_service,
             "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
         // The exit code says whether a power-off is safe, also if nobody reads the text.
@@ -154,23 +154,19 @@ impl Shutdown {
 
         if self.input.is_live() {
             let session = Session::open(common).await?;
-            let service = Box::pin(service_start(&session, SERVICE_TIMEOUT)).await;
-            let old = (service == ServiceStart::Lifts).then(|| Warning::new(OLD_SERVICE.to_owned()));
-            report
-                .warnings
-                .splice(..0, old.into_iter().chain(session.shutdowns().refusals(&plan, TRIAL_TIMEOUT).await));
+            report.warnings.splice(..0, session.shutdowns().refusals(&plan, TRIAL_TIMEOUT).await);
         }
         Ok(report)
     }
 }
 
-/// What the service is known to do after the power-on. The check takes at most `limit`.
-async fn service_start(session: &Session, limit: Duration) -> ServiceStart {
+/// Whether the service is known to start the applications after the power-on. The check takes at most `limit`.
+async fn has_service(session: &Session, limit: Duration) -> bool {
     let check = async {
         let is_running = session.leader_settings().monitor.is_enabled() && leader(session).await.is_ok();
-        if is_running { session.shutdowns().service_start().await } else { ServiceStart::None }
+        is_running && session.shutdowns().may_service_start().await.unwrap_or(false)
     };
-    session.clock.timeout(SERVICE_TIMEOUT.min(limit), check).await.unwrap_or(ServiceStart::None)
+    session.clock.timeout(SERVICE_TIMEOUT.min(limit), check).await.unwrap_or(false)
 }
 
 /// The first line, with the others indented below it.

@@ -65,9 +65,7 @@ impl Skip {
         let ends_at = period.ends_at.ok_or_else(|| self.refusal(Exit::Usage, "the window is always open"))?;
         let window = period.occurrence.id();
         let reason = self.reason.clone().unwrap_or_else(|| format!("skips window {window}"));
-        // A leader of an earlier release leaves the cordon, as for any hold.
-        let skip = session.installation.published.as_ref().is_none_or(|leader| leader.supports_skips);
-        let wanted = Hold { by, username, reason, until: Some(ends_at), skip };
+        let wanted = Hold { by, username, reason, until: Some(ends_at), skip: true };
         let (hold, is_new) = store(&session, node.clone(), &wanted).await?;
         let unreadable = Hold { skip: false, ..wanted };
         let Affected { runs, lines, list_error } =

@@ -20,6 +20,11 @@ use super::error::{DumpError, Location};
 
 /// The maximum depth of lists in lists.
 const MAX_DEPTH: usize = 4;
+/// The maximum size of one object as JSON. An API server stores at most 1.5 MiB by default, and a decoded object can take
+/// a hundred times the memory of its text.
+const MAX_OBJECT_MEGABYTES: usize = 10;
+/// How much of an object's kind and name an error shows.
+const MAX_NAME_CHARS: usize = 300;
 
 /// One object.
 #[derive(Debug)]
@@ -216,12 +221,17 @@ impl Objects {
                     location.error(format!("{kind} has no items field"), "the file is truncated; save it again")
                 );
             }
+            _ if (api_version, kind) == (names::OUTPUT_API_VERSION, Snapshot::KIND) => {
+                self.add_snapshot(location, json)?;
+            }
+            _ if json.as_str().len() > MAX_OBJECT_MEGABYTES * 1_000_000 => {
+                let object = maint_core::text::shorten(&format!("{kind} {}", text("name")), MAX_NAME_CHARS);
+                let problem = format!("{object} is larger than the limit of {MAX_OBJECT_MEGABYTES} MB for one object");
+                return Err(location.error(problem, "remove that object from the file"));
+            }
             _ if (api_version, kind) == ("v1", "Status") => {
                 let (subject, coverage) = Coverage::of_status(location, json.as_str())?;
                 self.mark(subject, coverage);
-            }
-            _ if (api_version, kind) == (names::OUTPUT_API_VERSION, Snapshot::KIND) => {
-                self.add_snapshot(location, json)?;
             }
             _ => {
                 self.count += 1;

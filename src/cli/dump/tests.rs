@@ -502,6 +502,23 @@ fn foreign_content_is_skipped_and_a_damaged_list_is_unknown() {
 }
 
 #[test]
+fn the_size_limit_is_for_one_object_and_never_shortens_a_list() {
+    let padded = |name: &str, bytes: usize| {
+        let mut node = node(name, "1");
+        node["padding"] = json!("a".repeat(bytes));
+        node
+    };
+    let outcome = |nodes: &[Value]| {
+        let files = [("a", list(&[volume("v", "longhorn-system")])), ("nodes.json", list(nodes))];
+        outcome::<Node>(&files, true, &Settings::default())
+    };
+
+    assert_eq!(outcome(&[padded("a", 9_999_000), padded("b", 2_000)]), "known 2 bad 0");
+    let refused = outcome(&[node("a", "1"), padded("b", 10_000_000)]);
+    assert!(refused.starts_with("failed partial: nodes.json:1: Node b is larger than the limit of 10 MB"), "{refused}");
+}
+
+#[test]
 fn a_truncated_file_never_shortens_a_list() {
     let json = list(&[node("a", "1"), node("b", "1")]);
     let yaml = format!("apiVersion: v1\nitems:\n- {}\n- {}\nkind: List\n", node("a", "1"), node("b", "1"));

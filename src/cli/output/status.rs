@@ -39,23 +39,7 @@ pub struct StatusInput<'a> {
     pub forecast: &'a Forecast,
 }
 
-maint_core::api::names! {
-    /// The overall status.
-    StatusVerdict, "verdict", {
-        /// Nothing is wrong, or there are only warnings.
-        Fine = "fine",
-        /// Some data could not be read, and nothing worse is known.
-        Unknown = "unknown",
-        /// maint cannot do its work, as with a broken path or a stuck lock.
-        Broken = "broken",
-        /// A node's latest run failed, and no run is held.
-        Failed = "failed",
-        /// A run is held and needs operator action.
-        Held = "held",
-    }
-}
-
-/// The result of `maint status`. Changes within `maint.dev/v1` are additive.
+/// The result of `maint status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReport {
@@ -65,8 +49,6 @@ pub struct StatusReport {
     pub source: String,
     /// maint's own namespace.
     pub namespace: String,
-    /// The overall status.
-    pub verdict: StatusVerdict,
     /// What is wrong, and the commands that help.
     pub health: Health,
     /// What is expected in the next window.
@@ -93,8 +75,6 @@ pub struct StatusReport {
     pub nodes: Vec<NodeRow>,
     /// The runs: held ones first, then in progress, then pending.
     pub runs: Vec<RunRow>,
-    /// What could not be read or parsed, and why.
-    pub unread: Vec<String>,
 }
 
 /// The current leader.
@@ -196,13 +176,6 @@ impl StatusReport {
             header: Header::new("StatusReport", now),
             source: input.source.to_owned(),
             namespace: settings.namespace.clone(),
-            verdict: match health.level {
-                Level::Ok | Level::Warning => StatusVerdict::Fine,
-                Level::Unknown => StatusVerdict::Unknown,
-                Level::Broken => StatusVerdict::Broken,
-                Level::Attention if health.find(ProblemKind::RunHeld).is_some() => StatusVerdict::Held,
-                Level::Attention => StatusVerdict::Failed,
-            },
             halt: if let Ok(Restriction::Active(halt)) = facts.halt(settings, now) { Some(halt) } else { None },
             leader: lease.known().map(|lease| Leader {
                 holder: lease.holder.clone(),
@@ -215,7 +188,6 @@ impl StatusReport {
             reports: open_reports::rows(&facts.maintenance_reports),
             nodes: facts.nodes.valid().map(|node| node_row(node, facts, &boots, now)).collect(),
             runs: runs.into_iter().map(|(_, run)| run).collect(),
-            unread: health.find(ProblemKind::Unreadable).map(|problem| problem.details.clone()).unwrap_or_default(),
             health,
         }
     }

@@ -7,7 +7,7 @@ use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
 use maint_core::command;
 use maint_core::config::{Mode, Settings, Zone};
-use maint_core::health::{Level, Problem};
+use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::matrix::PathVerdict;
 use maint_core::report::FindingReport;
 use maint_core::state::{Grid, VERSION};
@@ -150,7 +150,7 @@ impl View {
             let runs =
                 |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
             Body {
-                complete: read.status.unread.is_empty(),
+                complete: is_complete(&read.status),
                 facts: facts(&read.status, &read.windows, &zone),
                 nodes: nodes(overview, &read.status),
                 running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
@@ -170,6 +170,11 @@ impl View {
             body,
         }
     }
+}
+
+/// Whether everything could be read.
+fn is_complete(status: &StatusReport) -> bool {
+    status.health.find(ProblemKind::Unreadable).is_none()
 }
 
 fn verdict(status: &StatusReport, explained: &Explained) -> (Item, Listing<Item>) {
@@ -237,7 +242,7 @@ fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[Strin
     };
     let leader = match status.leader.as_ref().filter(|leader| leader.alive) {
         Some(leader) => ["Leader", "Active", leader.holder.as_str()],
-        None if status.leader.is_none() && !status.unread.is_empty() => ["Leader", "Unknown", "see the verdict"],
+        None if status.leader.is_none() && !is_complete(status) => ["Leader", "Unknown", "see the verdict"],
         None => ["Leader", "None", "no run starts or continues"],
     };
     [window, nodes, mode.map(str::to_owned), leader.map(str::to_owned)]

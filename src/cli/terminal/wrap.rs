@@ -5,6 +5,8 @@
 //! wraps it and it can still be copied.
 
 use maint_core::command;
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::escape::color_at;
@@ -13,12 +15,6 @@ use super::escape::color_at;
 const MARKERS: [&str; 10] = ["√", "‼", "×", "?", "–", "-", "*", "OK", "WARN", "BLOCK"];
 /// The widest paragraph that is easy to read.
 const PARAGRAPH_COLUMNS: usize = 100;
-
-/// Text that stays on one line, and the spaces before it.
-struct Piece<'a> {
-    gap: usize,
-    text: &'a str,
-}
 
 /// The columns that a text takes on the screen.
 pub fn columns(text: &str) -> usize {
@@ -56,23 +52,24 @@ fn is_excerpt(line: &str) -> bool {
 }
 
 fn line(text: &str, width: usize) -> String {
-    let mut pieces = pieces(text);
-    let Some(first) = pieces.first_mut() else { return String::new() };
+    let (first, content) = split_indent(text);
     // A narrow terminal has no room for a deep indent.
-    if first.gap > width / 2 {
-        first.gap = 6;
-    }
-    let indent = first.gap;
-    let start_of = |index: usize| {
-        pieces.iter().take(index).map(|piece| piece.gap + columns(piece.text)).sum::<usize>()
-            + pieces.get(index).map_or(0, |piece| piece.gap)
-    };
-    let last_path = pieces.iter().rposition(|piece| piece.gap > 1).filter(|index| *index > 0).map(start_of);
-    match last_path {
-        Some(start) if start <= width / 2 => fill(&pieces, start, width, false),
-        Some(_) => fill(&pieces, indent + 4, width, true),
-        None if has_marker(text) => fill(&pieces, start_of(1), width, false),
-        None => fill(&pieces, indent + 2, width, false),
+    let first = if first > width / 2 { 6 } else { first };
+    let text = format!("{:first$}{}", "", content.trim_end_matches(' '));
+
+    let words = words(&text[first..]);
+    let column_after = |index: usize| first + words.iter().take(index + 1).map(advance).sum::<usize>();
+    match words.iter().rposition(ends_cell).map(column_after) {
+        Some(last_cell) if last_cell <= width / 2 => hanging(&text, last_cell, width),
+        Some(_) => {
+            // A cell that does not fit starts a new line.
+            let cells: Vec<String> = words.split_inclusive(ends_cell).map(joined).collect();
+            let cells: Vec<Word<'_>> = cells.iter().map(|cell| measured(cell)).collect();
+            let rows = fill(&cells, first, first + 4, width);
+            rows.iter().map(|row| hanging(row, first + 4, width)).collect::<Vec<_>>().join("\n")
+        }
+        None if has_marker(content) => hanging(&text, column_after(0), width),
+        None => hanging(&text, first + 2, width),
     }
 }
 
@@ -84,53 +81,69 @@ fn has_marker(line: &str) -> bool {
 
 /// Wraps a line, with its continuation lines at a given column.
 pub fn hanging(text: &str, indent: usize, width: usize) -> String {
-    fill(&pieces(text), indent, width, false)
-}
-
-/// Puts as many pieces on each line as fit. With `by_cell`, a cell that does not fit starts a new line.
-fn fill(pieces: &[Piece<'_>], indent: usize, width: usize, by_path: bool) -> String {
-    let mut text = String::new();
-    let mut column = 0;
-    let mut rest = pieces;
-    while let Some((piece, after)) = rest.split_first() {
-        let size = columns(piece.text);
-        let cell = after.iter().take_while(|next| by_path && piece.gap > 1 && next.gap == 1);
-        let needed = size + cell.map(|next| 1 + columns(next.text)).sum::<usize>();
-        // A piece that is too long moves to the left, if it then fits.
-        let shifted = |start: usize| if size <= width { start.min(width - size) } else { start };
-        let spaces = if text.is_empty() {
-            shifted(piece.gap)
-        } else if column + piece.gap + needed <= width || (size > width && column + piece.gap <= indent) {
-            piece.gap
-        } else {
-            text.push('\n');
-            column = 0;
-            shifted(indent)
-        };
-        text.extend(std::iter::repeat_n(' ', spaces));
-        text.push_str(piece.text);
-        column += spaces + size;
-        rest = after;
-    }
-    text
-}
-
-/// Splits a line into words, commands and `code spans`.
-fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
-    let mut pieces = Vec::new();
-    loop {
-        let from = rest.trim_start_matches(' ');
-        if from.is_empty() {
-            return pieces;
+    let (first, content) = split_indent(text);
+    let (mut words, mut column) = (words(content), first);
+    for word in &mut words {
+        // A word that fits on no line stays beside its label.
+        if word.width > width && column <= indent {
+            word.width = width.saturating_sub(column);
         }
-        let (text, after) = from.split_at(piece_length(from));
-        pieces.push(Piece { gap: rest.len() - from.len(), text });
+        column += advance(word);
+    }
+
+    let mut rows = fill(&words, first, indent, width);
+    for row in &mut rows {
+        // A word that is too long moves to the left, if it then fits.
+        if let Some(shifted) = row.strip_prefix(&" ".repeat(columns(row).saturating_sub(width))) {
+            *row = shifted.to_owned();
+        }
+    }
+    rows.join("\n")
+}
+
+/// Puts as many words on each line as fit. The first line starts at column `first`, and the others at `indent`.
+fn fill(words: &[Word<'_>], first: usize, indent: usize, width: usize) -> Vec<String> {
+    let room = [first, indent].map(|start| f64::from(u32::try_from(width.saturating_sub(start)).unwrap_or(u32::MAX)));
+    let rows = wrap_first_fit(words, &room).into_iter().zip(std::iter::once(first).chain(std::iter::repeat(indent)));
+    rows.map(|(row, start)| (" ".repeat(start) + &joined(row)).trim_end_matches(' ').to_owned()).collect()
+}
+
+fn split_indent(text: &str) -> (usize, &str) {
+    let content = text.trim_start_matches(' ');
+    (text.len() - content.len(), content)
+}
+
+/// Splits a line without its indent into words, commands and `code spans`.
+fn words(mut rest: &str) -> Vec<Word<'_>> {
+    let mut words = Vec::new();
+    while !rest.is_empty() {
+        let after = rest[word_length(rest)..].trim_start_matches(' ');
+        words.push(measured(&rest[..rest.len() - after.len()]));
         rest = after;
     }
+    words
+}
+
+/// A text that stays on one line, with the spaces after it. textwrap alone would count the marks of a command.
+fn measured(text: &str) -> Word<'_> {
+    Word { width: columns(text.trim_end_matches(' ')), ..Word::from(text) }
+}
+
+fn joined(words: &[Word<'_>]) -> String {
+    words.iter().flat_map(|word| [word.word, word.whitespace]).collect()
+}
+
+/// The columns from the start of a word to that of the next.
+fn advance(word: &Word<'_>) -> usize {
+    word.width + word.whitespace.len()
+}
+
+fn ends_cell(word: &Word<'_>) -> bool {
+    word.whitespace.len() > 1
 }
 
 /// The bytes before the first space that is neither in a command nor in a code span.
-fn piece_length(text: &str) -> usize {
+fn word_length(text: &str) -> usize {
     let commands: Vec<_> = command::places(text).collect();
     let mut outside = text.match_indices([' ', '`']).filter(|(at, _)| !commands.iter().any(|place| place.contains(at)));
 
@@ -192,6 +205,9 @@ mod tests {
             ("one two three four five six seven", "one two three four five six\n  seven"),
             ("a rather long first cell  its two words", "a rather long first cell\n    its two words"),
             ("                          needs a window", "      needs a window"),
+            ("  ‼ one two three four five 67 eight", "  ‼ one two three four five 67\n    eight"),
+            ("1. a-word-that-is-longer-than-a-line two", "1. a-word-that-is-longer-than-a-line\n   two"),
+            ("  × gate  one a-word-that-nearly-fills-it", "  × gate  one\n   a-word-that-nearly-fills-it"),
             ("日本語 日本語 日本語 日本語 日本語", "日本語 日本語 日本語 日本語\n  日本語"),
             ("\u{1b}[32mone two three four five six 7\u{1b}[0m", "\u{1b}[32mone two three four five six 7\u{1b}[0m"),
         ];
@@ -217,6 +233,13 @@ mod tests {
             assert!(wrapped.contains(line), "{wrapped}");
             assert!(wrapped.lines().all(|row| columns(row) <= 30 || plain(row).trim() == line), "{wrapped}");
         }
+    }
+
+    #[test]
+    fn the_marks_of_a_command_take_no_room() {
+        let show = Command::verbatim("maint show n1-910a-1234");
+        let wrapped = lines(&format!("the run of node n1 is held now see: {show}"), 30);
+        assert_eq!(command::plain(&wrapped), "the run of node n1 is held now\n  see: maint show n1-910a-1234");
     }
 
     #[test]

@@ -41,8 +41,8 @@ struct Script {
     writes: Vec<String>,
     /// What happens just before the write with this number, starting at 1.
     event: Option<(usize, Event)>,
-    /// Whether the leader has published that it supports rolls.
-    supports_rolls: bool,
+    /// Whether the leader has published that it is outdated. `None` if it has published nothing.
+    is_outdated: Option<bool>,
 }
 
 /// The fake cluster.
@@ -124,8 +124,20 @@ impl Cluster {
 
     /// Makes the leader one that follows stored rolls.
     pub fn with_rolls(self) -> Self {
-        self.script().supports_rolls = true;
+        self.script().is_outdated = Some(false);
         self.leading(true)
+    }
+
+    /// Makes the leader one that lacks a feature.
+    pub fn with_outdated_leader(self) -> Self {
+        self.script().is_outdated = Some(true);
+        self.leading(true)
+    }
+
+    /// Removes a field of `spec` or `status` from the CRD.
+    pub fn without_field(self, part: &str, field: &str) -> Self {
+        self.api.lock().store.remove_crd_field(part, field);
+        self
     }
 
     /// Sets whether the leader's Lease exists and is renewed.
@@ -158,27 +170,6 @@ impl Cluster {
         });
         self.script().event = Some((number, event));
         self
-    }
-
-    /// Cancels this Maintenance for worker2 at the first write. Unless it exists by then, it is created.
-    pub fn cancelled_later(self, name: &'static str) -> Self {
-        let event: Event = Box::new(move |inner: &mut Inner| {
-            if inner.store.object(&maintenance_key(name)).is_none() {
-                inner.store.seed(maintenance_of_worker2(name, "Cancelled"), start()).expect("a known kind");
-            }
-            inner.store.edit(&maintenance_key(name), |maintenance: &mut Value| {
-                maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T01:00:00Z"});
-            });
-        });
-        self.script().event = Some((1, event));
-        self
-    }
-
-    /// Adds a Maintenance for worker2 that was cancelled earlier.
-    pub fn cancelled(self, name: &str) -> Self {
-        self.maintenance(name, "Cancelled").edit(&maintenance_key(name), |maintenance| {
-            maintenance["spec"]["cancel"] = json!({"by": "ben", "at": "2026-11-30T00:55:00Z"});
-        })
     }
 
     /// Adds an earlier request of `--tonight` for worker2, which a manual one has replaced.
@@ -288,14 +279,9 @@ impl Cluster {
             Access::from_config(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
         let choice = Choice { namespace: None, file: Some(("maint.toml".to_owned(), settings.clone())) };
         let mut installation = Installation::unknown(&choice, "not searched");
-        let leader = Published {
-            version: String::new(),
-            settings,
-            ignored: Vec::new(),
-            supports_rolls: true,
-            supports_skips: true,
-        };
-        installation.published = self.script().supports_rolls.then_some(leader);
+        let leader =
+            |is_outdated| Published { version: "0.2.0".to_owned(), settings, ignored: Vec::new(), is_outdated };
+        installation.published = self.script().is_outdated.map(leader);
         Session::new(installation, Clock::simulated(start()), Rng::seeded(7), access, self.api.client(0, CLIENT))
     }
 }

@@ -16,25 +16,33 @@ async fn reboot(cluster: &Cluster, arguments: &[&str], settings: &str, interrupt
     run_in(cluster, &arguments, interrupts, Settings::parse(settings, "f").expect("settings")).await
 }
 
-/// A leader with which the run on worker1 ends in this phase, and every other succeeds.
-fn first_ends(phase: &'static str) -> Cluster {
-    Cluster::new().leader(move |maintenance: &mut Value, _| {
-        maintenance["status"] =
-            status(if maintenance["spec"]["nodeName"] == "worker1" { phase } else { "Succeeded" }, "");
-    })
+#[tokio::test(start_paused = true)]
+async fn an_outdated_installation_gets_no_request() {
+    let commands: [&[&str]; 4] = [
+        &["reboot", "--yes", "worker2"],
+        &["reboot", "--yes", "--all"],
+        &["reboot", "--yes", "--all", "--tonight"],
+        &["run", "--yes", "worker2", "--scope", "reboot", "--", "true"],
+    ];
+    for command in commands {
+        let rows = [
+            (Cluster::new().with_outdated_leader(), "the service is outdated (version 0.2.0)"),
+            (Cluster::new().with_rolls().without_field("spec", "cause"), "drops Maintenance.spec.cause"),
+        ];
+        for (cluster, why) in rows {
+            let settings = Settings::parse(&format!("{AUTO}{WINDOW}{POD}"), "f").expect("settings");
+            let (exit, text) = run_in(&cluster, command, Interrupts::none(), settings).await;
+            assert!(exit == Exit::Blocked && text.contains(why) && text.contains("upgrade maint with"), "{text}");
+            assert!(cluster.writes().is_empty(), "{command:?}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_roll_stops_at_the_first_run_that_does_not_succeed() {
-    let rows =
-        [("Succeeded", Exit::Success, 2), ("Failed", Exit::NeedsAttention, 1), ("Held", Exit::NeedsAttention, 1)];
-    for (phase, exit, runs) in rows {
-        for output in ["text", "json"] {
-            let cluster = first_ends(phase);
-            let result = reboot(&cluster, &["--all", "--action", "pod", "-o", output], "", Interrupts::none()).await;
-            assert_eq!((result, cluster.writes().len()), ((exit, String::new()), runs), "{phase}");
-        }
-    }
+async fn the_leader_judges_the_fields_of_the_status() {
+    let cluster = Cluster::new().with_rolls().without_field("status", "host");
+    let result = reboot(&cluster, &["--all", "--action", "pod", "--detach"], POD, Interrupts::none()).await;
+    assert_eq!((result, cluster.writes().len()), ((Exit::Success, String::new()), 2));
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,6 +52,7 @@ async fn a_stored_roll_continues_only_without_a_node_that_was_left_out() {
         (("Succeeded", "Proven"), Exit::Success, ("Succeeded", "Proven")),
         (("Cancelled", "WishWithdrawn"), Exit::Success, ("Succeeded", "Proven")),
         (("Cancelled", "Cancelled"), Exit::NeedsAttention, ("Succeeded", "Proven")),
+        (("Failed", "DrainDeadline"), Exit::NeedsAttention, ("Cancelled", "RollStopped")),
         (("Held", "NodeNotBack"), Exit::NeedsAttention, ("Cancelled", "RollStopped")),
         (("Succeeded", "Proven"), Exit::NeedsAttention, ("Cancelled", "RollStopped")),
     ];
@@ -85,19 +94,6 @@ async fn a_roll_that_no_leader_picks_up_is_cancelled_from_its_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_roll_that_is_not_stored_leaves_out_a_node_whose_request_was_cancelled() {
-    let rows = [
-        (first_ends("Succeeded").maintenance("w", "Pending").cancelled_later("w"), Exit::NeedsAttention, 1),
-        (first_ends("Succeeded").cancelled_later("w"), Exit::NeedsAttention, 1),
-        (first_ends("Succeeded").cancelled("w"), Exit::Success, 2),
-    ];
-    for (cluster, exit, runs) in rows {
-        let result = reboot(&cluster, &["--all", "--action", "pod"], "", Interrupts::none()).await;
-        assert_eq!((result, cluster.writes().len()), ((exit, String::new()), runs));
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn only_ctrl_c_cancels_and_only_requests_that_have_not_started() {
     // Whether the signal is SIGTERM, the phase of the second run, and whether that is cancelled.
     let rows =
@@ -115,12 +111,11 @@ async fn only_ctrl_c_cancels_and_only_requests_that_have_not_started() {
 
 #[tokio::test(start_paused = true)]
 async fn ctrl_c_also_withdraws_the_request_that_is_watched() {
-    for (cluster, waits, requests) in [(Cluster::new().with_rolls(), 2, 2), (Cluster::new(), 1, 1)] {
-        let cluster = cluster.leader(|maintenance: &mut Value, _| maintenance["status"] = status("Pending", ""));
-        let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], POD, Interrupts::after(waits, false)).await;
-        let cancelled: Vec<bool> = cluster.specs().iter().map(|spec| spec["cancel"].is_object()).collect();
-        assert_eq!((exit, cancelled), (Exit::Interrupted, vec![true; requests]), "{text}");
-    }
+    let leader = |maintenance: &mut Value, _| maintenance["status"] = status("Pending", "");
+    let cluster = Cluster::new().with_rolls().leader(leader);
+    let (exit, text) = reboot(&cluster, &["--all", "--action", "pod"], POD, Interrupts::after(2, false)).await;
+    let cancelled: Vec<bool> = cluster.specs().iter().map(|spec| spec["cancel"].is_object()).collect();
+    assert_eq!((exit, cancelled), (Exit::Interrupted, vec![true; 2]), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -134,11 +129,10 @@ async fn a_roll_is_stored_even_if_the_last_response_is_lost() {
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_requested_after_an_interrupt_or_an_error() {
-    let rows: [(Cluster, &[&str], Interrupts, Exit); 9] = [
+    let rows: [(Cluster, &[&str], Interrupts, Exit); 8] = [
         (Cluster::new().with_rolls(), &["--all"], Interrupts::one(), Exit::Interrupted),
         (Cluster::new(), &["--all"], Interrupts::one(), Exit::Interrupted),
         (Cluster::new().maintenance("busy", "Draining"), &["--all"], Interrupts::none(), Exit::Conflict),
-        (Cluster::new(), &["--all", "--detach"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", "role=db"], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["-l", ""], Interrupts::none(), Exit::Usage),
         (Cluster::new(), &["worker1", "worker22"], Interrupts::none(), Exit::Usage),

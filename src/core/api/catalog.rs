@@ -51,6 +51,9 @@ macro_rules! reason_table {
         /// The leader's own pod runs on the target and cannot move away.
         LeaderOnTarget: Target, Perhaps, Protected, [NeedsAnotherNode],
             "a maint replica on another node that is Ready and takes the Lease";
+        /// maint's CRDs are outdated.
+        CrdsOutdated: Cluster, No, Protected, [HoldsQueue],
+            "an upgrade of maint with its chart or manifests, which include the CRDs";
         /// maint is in observe mode and starts no unattended runs.
         ObserveMode: Cluster, No, Protected, [HoldsQueue], "mode auto in the configuration";
         /// maint is in approve mode, and the request has no approval for this boot and window.

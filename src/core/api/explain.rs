@@ -195,13 +195,6 @@ fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Expl
     let named = match (&status.stopped_by, outcome) {
         (Some(by), _) => blocking.find(|finding| finding.gate == by.gate && finding.reason.as_str() == by.reason),
         (None, None) => blocking.find(|finding| finding.reason.as_str() == status.outcome.as_str()),
-        // An earlier release or its CRD has stored no field. The message names the finding.
-        (
-            None,
-            Some(
-                Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
-            ),
-        ) => blocking.find(|finding| super::stored_text::names_finding(&status.message, finding)),
         (None, Some(_)) => return None,
     };
     let of_catalog = |reason| general(Status::Block, Some(reason), "", None, &[]);
@@ -243,7 +236,7 @@ fn failure(outcome: Option<Outcome>, finding: Option<&Explanation>) -> &str {
         (Some(Outcome::HandoverTimeout), _) => "the hand-over timed out",
         (Some(Outcome::WindowClosed), _) => "the window closed",
         (Some(Outcome::StartTimeout), _) => "it could not start in time",
-        (Some(Outcome::ReplacementCrashed), _) => "an application crashes on the new kernel",
+        (Some(Outcome::ReplacementCrashed), _) => "an application crashes after its move",
         (Some(Outcome::KuredDrainFailed), _) => "kured's drain failed",
         (Some(Outcome::ActionNotStarted), _) => "the action did not start",
         (Some(Outcome::ActionFailed | Outcome::NodeDidNotReboot), _) => "the action failed",

@@ -40,8 +40,12 @@ impl NextStep {
             return Self::required(advice, command!("maint doctor"));
         }
 
-        let advice = "No other node starts until the workloads are back. Repair them, scale down or delete a \
-            Deployment or StatefulSet, or accept their state";
+        let is_late = workloads.iter().all(|workload| workload.software.is_some());
+        let advice = format!(
+            "No {} starts until the workloads are back. Repair them, scale down or delete a Deployment or \
+             StatefulSet, or accept their state",
+            if is_late { "node with older software" } else { "other node" }
+        );
         Self::required(advice, accept_command(name))
     }
 
@@ -354,7 +358,7 @@ impl Subject<'_> {
             }
             Ok(Outcome::PreHookFailed) => retry("Fix the pre-hook"),
             Ok(outcome @ Outcome::ReplacementCrashed) => NextStep::required(
-                "Bring the application back, and keep the kernel from it; see",
+                "Make sure that the application works on the other nodes; see",
                 Command::explain(outcome),
             ),
             Ok(Outcome::KuredDrainFailed) => retry("Fix the error in kured's log"),

@@ -100,7 +100,7 @@ names! {
         WishWithdrawn = "WishWithdrawn",
         /// The Maintenance was deleted.
         RecordDeleted = "RecordDeleted",
-        /// The replacement of an evicted pod kept crashing on a node with another kernel.
+        /// The replacement of an evicted pod kept crashing on a node with other software.
         ReplacementCrashed = "ReplacementCrashed",
         /// kured released its lock without rebooting, because its drain failed.
         KuredDrainFailed = "KuredDrainFailed",
@@ -142,6 +142,8 @@ names! {
         Test = "test",
         /// A window's report.
         Report = "report",
+        /// The results of a night's routine runs, which only chats get.
+        Night = "night",
         /// A post-check failed or passed.
         PostCheck = "post-check",
         /// Paths broke outside a run, or recovered.

@@ -88,7 +88,7 @@ pub struct WorkingRecord {
     pub boots: BTreeMap<String, String>,
     /// The workloads.
     pub workloads: WorkingPods,
-    /// The containers. Release 0.4.0 stores none.
+    /// The containers, if they are known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub containers: Option<Containers>,
     /// The start time of the last shutdown before the record.
@@ -101,12 +101,6 @@ impl WorkingRecord {
     pub fn has_other_boot(&self, node: &str, boot_id: &str) -> bool {
         self.boots.get(node).is_some_and(|boot| boot != boot_id)
     }
-
-    /// Whether it was made after the shutdown with this start time. That time is from the user's clock, so only a record of
-    /// release 0.4.0 is compared with it.
-    pub fn follows(&self, shutdown: Timestamp) -> bool {
-        if self.containers.is_some() { self.after_shutdown == Some(shutdown) } else { self.at > shutdown }
-    }
 }
 
 impl Document for WorkingRecord {
@@ -117,7 +111,7 @@ impl Document for WorkingRecord {
 /// stays for the post-check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[expect(clippy::struct_excessive_bools, reason = "earlier releases read these flags")]
+#[expect(clippy::struct_excessive_bools, reason = "a stored format")]
 pub struct Shutdown {
     /// The user who ran the command. No admission policy verifies the name.
     pub by: String,
@@ -131,7 +125,7 @@ pub struct Shutdown {
     /// The workloads that were in a crash loop, whatever the service had recorded of them.
     #[serde(default, skip_serializing_if = "WorkingPods::is_empty")]
     pub crashing: WorkingPods,
-    /// The containers that ran in those boots. Release 0.4.0 stores none.
+    /// The containers that ran in those boots, if they are known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub containers: Option<Containers>,
     /// By node, the databases whose primary can only start there.
@@ -143,7 +137,7 @@ pub struct Shutdown {
     /// Whether the policy has been created. From then on, its removal ends the shutdown.
     #[serde(default)]
     pub has_policy: bool,
-    /// When the command last showed that it still runs, by its own clock. Releases up to 0.5.0 store none.
+    /// When the command last showed that it still runs, by its own clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat: Option<Timestamp>,
     /// Whether the command has stopped everything. This is its last write before it exits with 0.
@@ -181,7 +175,7 @@ pub enum ShutdownResult<'a> {
     Finished,
     /// The command has ended without success.
     Failed(&'a ShutdownFailure),
-    /// The command is of a release that stores no success.
+    /// The command has stored neither a heartbeat nor a result.
     Unknown,
 }
 
@@ -194,9 +188,7 @@ impl ShutdownResult<'_> {
             Self::Failed(failure) => {
                 Some(format!("the shutdown has failed: {}; it is not safe to power off", failure.cause))
             }
-            Self::Unknown => Some(
-                "an earlier release has not stored the result; power off only if the command exited with 0".to_owned(),
-            ),
+            Self::Unknown => Some("its result is not stored; power off only if the command exited with 0".to_owned()),
         }
     }
 }
@@ -210,7 +202,7 @@ impl Shutdown {
         match &self.failure {
             Some(failure) => ShutdownResult::Failed(failure),
             None if self.has_finished => ShutdownResult::Finished,
-            // No release stops a pod before it has created the policy.
+            // No pod is stopped before the policy exists.
             None if self.heartbeat.is_some() || !self.has_policy => ShutdownResult::Unfinished,
             None => ShutdownResult::Unknown,
         }

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Document;
 
-/// Key `shutdown-pods` of ConfigMap `maint-control`. It is apart from the [`super::Shutdown`], which release 0.4.0 rewrites
-/// without the fields that it does not know.
+/// Key `shutdown-pods` of ConfigMap `maint-control`. The pods that the [`super::Shutdown`] with the same `since` has stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StoppedPods {

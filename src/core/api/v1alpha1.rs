@@ -10,6 +10,7 @@ mod canary;
 mod cause;
 mod check;
 mod command;
+mod course;
 mod dns;
 mod downtime;
 mod drain;
@@ -27,6 +28,7 @@ mod report;
 mod roll;
 mod short_form;
 mod skipped_check;
+mod software;
 mod stability;
 mod workload;
 
@@ -54,7 +56,8 @@ pub use host::{HostDirectory, HostFile, HostReport, HostStatus, MissedMount};
 pub use incident::{Incident, IncidentKind};
 pub use message::MessageTopic;
 pub use other_workloads::OtherWorkloads;
-pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery};
+pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery, Severity, is_resolved};
+pub(crate) use outbox::{OpenCalls, open_entries};
 pub use pre_pull::{PrePullStatus, PullState, PullStatus};
 pub use prediction::Prediction;
 pub use regression::{Regression, Remedy};
@@ -64,6 +67,8 @@ pub use report::{
 pub use roll::Roll;
 pub use short_form::ShortForm;
 pub use skipped_check::SkippedCheck;
+pub(crate) use software::Difference;
+pub use software::Software;
 pub use stability::StorageWait;
 pub use workload::WorkloadStatus;
 
@@ -124,7 +129,8 @@ impl Maintenance {
         serde_json = "::serde_json"
     )
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(!remote)]
 pub struct MaintenanceSpec {
     /// Name of the node.
     pub node_name: String,
@@ -189,7 +195,8 @@ pub struct MaintenanceSpec {
 
 /// The observed state of a run. Only the leader writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(remote = "Self", rename_all = "camelCase", default)]
+#[schemars(!remote)]
 pub struct MaintenanceStatus {
     /// The phase of the run. Empty means Pending.
     pub phase: Lenient<Phase>,
@@ -340,10 +347,13 @@ pub struct MaintenanceStatus {
     /// Those of them that are down with a lasting error, as `Kind namespace/name`. Each has been notified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outages: Vec<String>,
-    /// The workloads that a finished run has left down, and in any phase those that are away from their data. No run
-    /// starts until each is back, or `resume` accepts them.
+    /// The workloads that a finished run has left down or that have failed on newer software since, and in any phase those
+    /// that are away from their data. Other runs wait until each is back, or `resume` accepts them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unrecovered: Vec<Regression>,
+    /// The user who has accepted the workloads that the finished run has left failing or moved, and does not wait for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub result_accepted_by: Option<String>,
     /// The other workloads that are failing. Absent if the run does not compare them, as in a large cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_workloads: Option<Box<OtherWorkloads>>,
@@ -452,6 +462,12 @@ pub struct NodeStatus {
     /// Kubelet version after the node returned.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kubelet_after: String,
+    /// Container runtime and its version at the start.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub runtime_before: String,
+    /// The label `kubernetes.io/arch`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub architecture: String,
     /// Internal and external IP addresses at the start.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses_before: Vec<String>,

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HttpAuth;
 use crate::api::names;
+use crate::api::v1alpha1::Severity;
 
 names! {
     /// The protocol of a receiver, and the name of its list under `[notify]`.
@@ -24,18 +25,6 @@ names! {
         Discord = "discord",
         /// A URL that is requested after every window.
         Heartbeat = "heartbeat",
-    }
-}
-
-names! {
-    /// The severity of a notification, in ascending order.
-    Severity, "severity", {
-        /// Nothing is wrong.
-        Info = "info",
-        /// Something is wrong, and it can wait.
-        Warning = "warning",
-        /// Something is wrong, and it cannot wait.
-        Critical = "critical",
     }
 }
 

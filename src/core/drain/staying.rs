@@ -1,106 +1,33 @@
 //! Decides which pods stay on their node for its reboot, because a move would harm them.
 //!
 //! Such a pod restarts in place, as in a reboot without a drain. It is down like an evicted one, so its budget and the
-//! other guards of a drain still apply. [`super::loss`] says what a move costs.
+//! other guards of a drain still apply. [`move_cost`] says what a move costs.
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 
-use super::budgets::exceeded_limit;
-use super::classify::{Disposition, StayReason};
-use super::eviction::EvictionQueue;
-use super::guard::is_same_workload;
-use super::guarded::serves_dns;
-use super::loss::{self, Loss, NodeAddress, NodeDependencies, Weight};
-use super::operator::Operator;
-use super::rules::Treatment;
-use super::servers::{mounts_share_of_node, volume_clients};
-use super::view::{DrainInput, DrainView, PodEntry};
+use super::model::eviction::EvictionQueue;
+use super::model::view::{DrainInput, DrainView, PodEntry};
+use super::order::budgets::exceeded_limit;
+use super::order::servers::{mounts_share_of_node, volume_clients};
+use super::placement::move_cost;
+use super::pod::cannot_stay::CannotStay;
+use super::pod::classify::{Disposition, StayReason};
+use super::pod::guarded::serves_dns;
+use super::pod::loss::{Loss, NodeAddress, NodeDependencies, Weight};
+use super::pod::operator::Operator;
+use super::pod::rules::Treatment;
+use super::pod::workload::is_same_workload;
 use crate::api::v1alpha1::HostStatus;
 use crate::api::{POWER_OFF_SCOPE, Time, WorkloadName};
-use crate::config::{Scope, Settings};
+use crate::config::Settings;
 use crate::facts::{Content, Distribution, Facts, Pod, Storage, cnpg, components};
 
 /// A pod that tolerates an unreachable node for less than this is replaced during an ordinary reboot. The default of
 /// Kubernetes is 300.
 const MIN_TOLERATION_SECONDS: i64 = 120;
-
-/// What the decision needs to know about the maintenance. The default is a reboot that has not started.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct StayInput<'a> {
-    /// The kind of maintenance.
-    pub scope: Option<&'a Scope>,
-    /// The run's own examinations of the host.
-    pub host: Option<&'a HostStatus>,
-    /// The [decisions](DrainView::stay_decisions) of a run that has started. Its later steps read fewer sources, and
-    /// must not decide differently.
-    pub decisions: Option<&'a BTreeMap<String, bool>>,
-}
-
-/// Why a pod must leave its node although a move harms it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CannotStay {
-    /// kured's own drain selects it.
-    Kured,
-    /// The maintenance, whose scope this is, can take any time.
-    Scope(String),
-    /// The kubelet ends its pods when the host shuts down, so their controllers replace them.
-    GracefulShutdown,
-    /// It has a volume that is not known to survive a reboot while it is mounted.
-    Volume,
-    /// The same for an ephemeral volume that holds its state.
-    EphemeralVolume,
-    /// It mounts a volume from another pod of the node.
-    VolumeClient,
-    /// It mounts a share that the node itself exports.
-    OwnShare,
-    /// The kubelet rejects it after the boot, because its device plugin has not registered yet.
-    Device,
-    /// Kubernetes replaces it after its node was unreachable for this many seconds.
-    Toleration(i64),
-    /// The drain hands it over in an order that an operator depends on.
-    Operator,
-    /// Other pods of its workload on the node must not go down with it.
-    Replicas,
-    /// Its budget never lets it be down.
-    Budget,
-    /// The run needs it while the node is down.
-    NeededByRun,
-}
-
-impl CannotStay {
-    /// Whether the node is blocked, rather than the pod moved at this loss.
-    pub(super) const fn blocks(&self, loss: &Loss) -> bool {
-        match loss.weight() {
-            Weight::Breaks => true,
-            Weight::Erases => matches!(self, Self::Kured | Self::Replicas | Self::EphemeralVolume),
-            Weight::Doubtful => false,
-        }
-    }
-}
-
-/// A clause that follows "because".
-impl std::fmt::Display for CannotStay {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Kured => f.write_str("kured evicts it"),
-            Self::Scope(name) => write!(f, "scope {name} is not an ordinary reboot"),
-            Self::GracefulShutdown => f.write_str("the kubelet's graceful shutdown ends it"),
-            Self::Volume => f.write_str("it has a volume that may have to detach"),
-            Self::EphemeralVolume => f.write_str("that volume may have to detach"),
-            Self::VolumeClient => f.write_str("another pod of the node serves its volume"),
-            Self::OwnShare => f.write_str("its node exports a share that it mounts, which can hang the reboot"),
-            Self::Device => f.write_str("the kubelet rejects a pod with a plugin's device at the boot"),
-            Self::Toleration(seconds) => write!(f, "it tolerates an unreachable node for only {seconds}s"),
-            Self::Operator => f.write_str("its operator expects an eviction"),
-            Self::Replicas => f.write_str("several pods of its workload would be down together"),
-            Self::Budget => f.write_str("its budget does not let it go down with the node"),
-            Self::NeededByRun => f.write_str("the run needs it while the node is down"),
-        }
-    }
-}
 
 /// Keeps each pod that a move would harm, or notes why it cannot stay.
 pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
@@ -133,7 +60,7 @@ pub enum StateAtPowerOff {
 /// go off.
 pub fn state_at_power_off(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<StateAtPowerOff> {
     let node = pod.node_name.as_deref().filter(|_| pod.would_move())?;
-    let state = loss::own_state(pod, facts, settings)?;
+    let state = move_cost::own_state(pod, facts, settings)?;
     if Treatment::of(pod, &settings.drain).accepts_move
         || Operator::of_pod(pod).is_some()
         || obstacle_of_restart(pod).is_some()
@@ -155,17 +82,16 @@ enum Decision {
 }
 
 fn decision<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, input: &DrainInput<'_, '_>) -> Decision {
-    if !loss::is_protected(entry) {
+    if !entry.is_protected() {
         return Decision::Moves;
     }
 
-    let mut losses = loss::of(view, entry);
+    let mut losses = move_cost::of(view, entry);
     if let Some(decisions) = input.stay.decisions {
         match decisions.get(&key(entry.pod)) {
             Some(true) => return Decision::Stays(losses),
             Some(false) => return Decision::Moves,
-            // The pod has arrived since, or an outdated CRD has dropped the decisions. Only the start reads enough to judge
-            // an address.
+            // The pod has arrived since. Only the start reads enough to judge an address.
             None => losses.retain(|loss| !matches!(loss, Loss::Address(_))),
         }
     }
@@ -209,7 +135,7 @@ pub fn loss_by_replacement(
     if decisions.get(&key(pod)) != Some(&true) {
         return None;
     }
-    let state = loss::own_state(pod, facts, settings)?;
+    let state = move_cost::own_state(pod, facts, settings)?;
     let name = pod.metadata.full_name();
     Some(format!("pod {name} has replaced the one that was to stay on {node}, and has lost the data in its {state}"))
 }
@@ -218,7 +144,7 @@ pub fn loss_by_replacement(
 pub(super) fn address_of(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NodeAddress> {
     let losses = match &entry.disposition {
         Disposition::Stays(StayReason::Kept(losses)) => losses.clone(),
-        _ if loss::is_protected(entry) => loss::of(view, entry),
+        _ if entry.is_protected() => move_cost::of(view, entry),
         _ => return None,
     };
     losses.into_iter().find_map(|loss| if let Loss::Address(address) = loss { Some(address) } else { None })
@@ -236,7 +162,7 @@ impl DrainView<'_> {
         let depends = |entry: &PodEntry<'_>| {
             let pod = entry.pod;
             entry.cannot_stay.is_some()
-                || loss::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
+                || move_cost::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
                 || !pod.node_content.system_data_paths.is_empty()
                 || !NodeDependencies::of(pod, self.facts).is_empty()
         };
@@ -345,7 +271,7 @@ fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, losses: &[L
         return Some(CannotStay::NeededByRun);
     }
 
-    let waits = |other: &&PodEntry<'a>| other.pinned || !loss::of(view, other).is_empty();
+    let waits = |other: &&PodEntry<'a>| other.pinned || !move_cost::of(view, other).is_empty();
     let together: Vec<_> = view.to_evict().filter(|other| other.queue == entry.queue).filter(waits).collect();
     let limit = exceeded_limit(view, entry.budgets.first()?, &together)?;
     if limit == 0 {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::view::{DrainInput, DrainView};
+use super::model::view::{DrainInput, DrainView};
 use crate::api::{Action, after};
 use crate::config::Settings;
 use crate::facts::{

@@ -1,14 +1,18 @@
 //! Recognizes the pods that the cluster and maint depend on, as opposed to the user's applications.
 
-use super::{Facts, ImageName, Pod, Service, ServiceName, Webhook, network, services_of_receivers};
+use super::{DaemonSet, Facts, ImageName, Node, Pod, Service, ServiceName, Webhook, network, services_of_receivers};
 use crate::config::Settings;
 
 /// The ends of the names of the images with which the controller of a CSI driver attaches and provisions volumes.
 const CSI_SIDECARS: [&str; 4] = ["csi-attacher", "csi-provisioner", "external-attacher", "external-provisioner"];
 /// A part of the image name of the sidecar with which a CSI driver registers on a node.
 const CSI_NODE_SIDECAR: &str = "node-driver-registrar";
-/// Parts of the image names of kube-vip and of MetalLB's speaker.
-const ANNOUNCERS: [&str; 3] = ["kube-vip", "metallb/speaker", "metallb-speaker"];
+/// Parts of the image names of MetalLB's speaker.
+const SPEAKERS: [&str; 2] = ["metallb/speaker", "metallb-speaker"];
+/// The label of the nodes from which MetalLB does not announce. kubeadm sets it on the control plane.
+const NOT_FOR_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+/// The flag with which the speaker ignores that label.
+pub const IGNORE_EXCLUSION: &str = "--ignore-exclude-lb";
 /// Parts of the image names of the network plugins' controllers that use the host network.
 const NETWORK_OPERATORS: [&str; 3] = ["cilium/operator", "tigera/operator", "calico/typha"];
 /// The namespace of Flux's controllers.
@@ -31,7 +35,26 @@ const GATEWAY_LABELS: [&str; 2] =
 
 /// Whether the image is that of kube-vip or of MetalLB's speaker.
 pub fn announces_addresses(image: &str) -> bool {
-    ANNOUNCERS.iter().any(|name| image.contains(name))
+    image.contains("kube-vip") || is_speaker(image)
+}
+
+fn is_speaker(image: &str) -> bool {
+    SPEAKERS.iter().any(|name| image.contains(name))
+}
+
+/// The only node from which this DaemonSet announces, if it is MetalLB's speaker and the other Ready nodes are excluded.
+pub fn only_announcing_node<'a>(set: &DaemonSet, facts: &'a Facts) -> Option<&'a str> {
+    let speaker = set.containers.iter().find(|container| is_speaker(&container.image))?;
+    if speaker.args.iter().any(|arg| matches!(arg.strip_prefix(IGNORE_EXCLUSION), Some("" | "=true"))) {
+        return None;
+    }
+    let ready = facts.nodes.valid().filter(|node| node.is_ready());
+    let (excluded, announcing): (Vec<&Node>, Vec<&Node>) =
+        ready.partition(|node| node.metadata.labels.contains_key(NOT_FOR_LOAD_BALANCERS));
+    match announcing.as_slice() {
+        [only] if !excluded.is_empty() => Some(&only.metadata.name),
+        _ => None,
+    }
 }
 
 /// Whether the pod attaches or provisions the volumes of a CSI driver.

@@ -53,11 +53,15 @@ pub struct CiliumConfig {
     pub namespace: String,
     /// `data.ipam`, the IPAM mode.
     pub ipam: Option<String>,
+    /// Whether the agents announce the addresses of load balancers on the local network.
+    pub has_l2_announcements: bool,
 }
 
 impl CiliumConfig {
     /// The name that Cilium's chart gives the ConfigMap.
     pub const NAME: &'static str = "cilium-config";
+    /// The key that enables L2 announcements.
+    pub const L2_ANNOUNCEMENTS: &'static str = "enable-l2-announcements";
 }
 
 impl Source for CiliumConfig {
@@ -65,7 +69,8 @@ impl Source for CiliumConfig {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let Metadata { name, namespace, .. } = Metadata::of(root)?;
-        let ipam = if name == Self::NAME { root.string_map("data")?.remove("ipam") } else { None };
-        Ok(Self { namespace, ipam })
+        let mut data = if name == Self::NAME { root.string_map("data")? } else { BTreeMap::new() };
+        let has_l2_announcements = data.get(Self::L2_ANNOUNCEMENTS).is_some_and(|value| value == "true");
+        Ok(Self { namespace, ipam: data.remove("ipam"), has_l2_announcements })
     }
 }

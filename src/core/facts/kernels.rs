@@ -15,7 +15,7 @@ pub(crate) const OLD_KERNEL_DAYS: i64 = 90;
 /// Key `kernels` of ConfigMap `maint-state`, by node.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Kernels(BTreeMap<String, Kernel>);
+pub struct Kernels(BTreeMap<String, Kernel>);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Kernel {

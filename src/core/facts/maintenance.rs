@@ -5,16 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Harm, Malformed, Metadata, Reboot, Request, TriState};
-use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, WorkloadStatus};
+use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
+use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, Software, WorkloadStatus};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
-    Verified, names, stored_text,
+    Verified, migration, names,
 };
 
 /// The fields of a Maintenance that the gates and the queue read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct MaintenanceSummary {
     /// Name and uid.
     pub metadata: Metadata,
@@ -74,10 +73,8 @@ pub struct MaintenanceSummary {
     pub workload_namespaces: BTreeSet<String>,
     /// `status.unrecovered`
     pub unrecovered: Vec<Unrecovered>,
-    /// The failing workloads that it has recorded, and its open alerts. `None` if it has met no trouble.
-    pub harm: Option<Box<Harm>>,
-    /// Whether `status.otherWorkloads` is set.
-    pub has_compared_workloads: bool,
+    /// What the list of failures needs. No gate depends on it, so an invalid status does not make the run unreadable.
+    pub record: Option<Box<RunRecord>>,
     /// `status.acceptedFaults`
     pub accepted_faults: Option<Box<AcceptedFaults>>,
     /// `status.dataLeftAt`: when a pod last left its data on the node.
@@ -110,6 +107,8 @@ pub struct Unrecovered {
     pub needs: String,
     /// Whether it is away from its data, as opposed to down.
     pub is_away_from_data: bool,
+    /// The software on which it fails, if only the nodes without that wait.
+    pub software: Option<Software>,
     /// `podNodes` of its entry in `status.workloads`.
     pub pod_nodes: BTreeMap<String, String>,
 }
@@ -168,33 +167,21 @@ fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unre
         let workload = workloads.iter().find(|workload| name_of(workload).as_deref() == Some(object));
         Ok(Unrecovered {
             object: object.to_owned(),
-            message: stored_text::without_logs(entry.str("message")?),
+            message: migration::without_logs(entry.str("message")?),
             needs: entry.optional_str("needs")?.unwrap_or_default().to_owned(),
             is_away_from_data: entry.optional_str("reason")? == Some(Reason::PodAwayFromData.as_str()),
+            software: entry.optional_object("software")?.and_then(|software| software.deserialize().ok()),
             pod_nodes: workload.map(|workload| workload.string_map("podNodes")).transpose()?.unwrap_or_default(),
         })
     };
     status.objects("unrecovered")?.iter().map(read).collect()
 }
 
-/// Reads the whole status of a run that has met trouble, which few have. No gate depends on the result, so an invalid
-/// status does not make the run unreadable.
-fn harm(spec: &Fields<'_>, status: &Fields<'_>, workloads: &[Fields<'_>]) -> Option<Box<Harm>> {
-    let has_names = |fields: &Fields<'_>, key| fields.strings(key).is_ok_and(|names| !names.is_empty());
-    let has_entries = |key| status.objects(key).is_ok_and(|entries| !entries.is_empty());
-    let others = status.object_or_empty("otherWorkloads").ok()?;
-
-    let is_troubled = status.str("phase") == Ok(Phase::Held.as_str())
-        || has_names(status, "outages")
-        || ["unrecovered", "regressions", "incidents"].into_iter().any(has_entries)
-        || ["failingBefore", "newlyFailing"].into_iter().any(|key| has_names(&others, key))
-        || workloads.iter().any(|workload| workload.i64("ready") == Ok(0) || has_names(workload, "unready"));
-    if !is_troubled {
-        return None;
-    }
-
+/// Reads the whole status.
+fn record(root: &Fields<'_>, spec: &Fields<'_>, status: &Fields<'_>) -> Option<Box<RunRecord>> {
+    let (metadata, node) = (root.object("metadata").ok()?, spec.str("nodeName").ok()?);
     let resume = spec.optional_object("resume").ok().flatten().and_then(|resume| resume.deserialize().ok());
-    Some(Box::new(Harm::of(&status.deserialize().ok()?, resume.as_ref())))
+    Some(Box::new(RunRecord::of(metadata.str("name").ok()?, node, &status.deserialize().ok()?, resume.as_ref())))
 }
 
 /// Reads `acceptedFaults` of a status. An invalid one excuses nothing, so it does not make the run unreadable.
@@ -208,8 +195,7 @@ fn failed_surges(status: &Fields<'_>) -> Option<Vec<String>> {
         return None;
     }
     let pods = status.object("drain").ok()?.objects("pods").ok()?;
-    let surges =
-        |pod: &&Fields<'_>| pod.bool("surges") == Ok(true) || pod.str("cause").is_ok_and(stored_text::is_surge);
+    let surges = |pod: &&Fields<'_>| pod.bool("surges") == Ok(true) || pod.str("cause").is_ok_and(migration::is_surge);
     Some(pods.iter().filter(surges).filter_map(|pod| pod.str("name").ok().map(str::to_owned)).collect())
 }
 
@@ -312,8 +298,7 @@ impl Source for MaintenanceSummary {
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             unrecovered: unrecovered(&status, &workloads)?,
-            harm: harm(&spec, &status, &workloads),
-            has_compared_workloads: status.optional_object("otherWorkloads").is_ok_and(|others| others.is_some()),
+            record: record(root, &spec, &status),
             accepted_faults: accepted_faults(&status),
             data_left_at: status.optional_time("dataLeftAt")?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),

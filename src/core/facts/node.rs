@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Devices, Fields, Item, Listed, LocalImages, Malformed, Metadata, Resources, Shared, TriState};
+use crate::api::v1alpha1::Software;
 use crate::api::{Document, Lenient, Owner, SourceId, VerifiedBoot, names};
 use crate::config::Settings;
 use crate::meta::selector::LabelSelector;
@@ -36,6 +37,8 @@ pub struct Node {
     pub kernel_version: String,
     /// `status.nodeInfo.kubeletVersion`. Empty if it is not set.
     pub kubelet_version: super::SharedString,
+    /// `status.nodeInfo.containerRuntimeVersion`. Empty if it is not set.
+    pub runtime_version: super::SharedString,
     /// `status.nodeInfo.osImage`, such as `Ubuntu 24.04.2 LTS`. Empty if it is not set.
     pub os_image: super::SharedString,
     /// The CSI drivers that have registered with the kubelet, from [`Node::CSI_ANNOTATION`].
@@ -125,6 +128,16 @@ impl Taint {
 }
 
 impl Node {
+    /// What it runs now.
+    pub fn software(&self) -> Software {
+        Software {
+            architecture: self.metadata.labels.get("kubernetes.io/arch").cloned().unwrap_or_default(),
+            kernel: self.kernel_version.clone(),
+            kubelet: self.kubelet_version.to_string(),
+            runtime: self.runtime_version.to_string(),
+        }
+    }
+
     /// The owner annotation, if it is present and valid.
     pub fn owner(&self) -> Option<Owner> {
         self.metadata.annotations.get(names::ANNOTATION_OWNER).and_then(|text| Owner::parse(text).ok())
@@ -215,9 +228,15 @@ impl Node {
             && heartbeats.is_some_and(|(kubelet, etcd)| kubelet.duration_since(etcd).as_secs() > FORMER_MEMBER_SECONDS)
     }
 
+    /// Whether `MicroK8s` runs its API server and datastore here. It sets no role label, and serves on another port.
+    pub fn is_microk8s_server(&self) -> bool {
+        self.metadata.labels.contains_key("node.kubernetes.io/microk8s-controlplane")
+    }
+
     /// Whether it is a control-plane node, or an etcd member by its label, its condition or the settings.
     pub fn is_server(&self, settings: &Settings) -> bool {
         self.is_control_plane()
+            || self.is_microk8s_server()
             || self.is_etcd()
             || self.has_voter_condition()
             || settings.control_plane.etcd_members.contains(&self.metadata.name)
@@ -288,6 +307,7 @@ impl Source for Node {
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
             kubelet_version: info.optional_str("kubeletVersion")?.unwrap_or_default().into(),
+            runtime_version: info.optional_str("containerRuntimeVersion")?.unwrap_or_default().into(),
             os_image: info.optional_str("osImage")?.unwrap_or_default().into(),
             csi_drivers: csi_drivers(&annotations).into(),
             distribution: distribution(&info)?,

@@ -37,7 +37,9 @@ macro_rules! declare_overlay {
             pub fn overlay(&mut self, mut newer: Self, node: &str) {
                 // `take` leaves `NotAsked`, which `renew` ignores below.
                 refresh_node(&mut self.nodes, std::mem::take(&mut newer.nodes), node);
-                let Self { $($field,)* api_servers, matrix, alerts, kured_alerts, shutdown_policy, custom, relayed } = newer;
+                let Self {
+                    $($field,)* api_servers, matrix, alerts, kured_alerts, shutdown_policy, missing_fields, custom, relayed
+                } = newer;
                 self.relayed.extend(relayed);
                 $(refresh(&mut self.$field, $field);)*
                 refresh(&mut self.api_servers, api_servers);
@@ -45,6 +47,7 @@ macro_rules! declare_overlay {
                 refresh(&mut self.alerts, alerts);
                 refresh(&mut self.kured_alerts, kured_alerts);
                 refresh(&mut self.shutdown_policy, shutdown_policy);
+                refresh(&mut self.missing_fields, missing_fields);
                 self.custom.extend(custom);
             }
         }

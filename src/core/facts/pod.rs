@@ -17,6 +17,8 @@ use super::{
     TriState, VolumeServer,
 };
 use crate::api::{Lenient, SourceId, names};
+use crate::code;
+use crate::text::quoted;
 
 pub use constraints::{Constraints, Taints};
 pub(super) use diagnosis::Messages;
@@ -253,20 +255,39 @@ impl Pod {
         if let Some(message) = self.unschedulable() {
             return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
         }
-        match self.diagnosis.as_deref() {
+        let diagnosis = self.diagnosis.as_deref();
+        // After a power cut, every container has a last exit, which is not why it fails now.
+        let exit = diagnosis.and_then(|found| found.exit.as_ref()).filter(|exit| !exit.is_by_node());
+        match (diagnosis, exit) {
             _ if self.is_terminating() => "Terminating".to_owned(),
-            Some(Diagnosis { waiting: Some(cause), exit: Some(exit), .. }) if cause.reason == "CrashLoopBackOff" => {
+            (Some(Diagnosis { waiting: Some(cause), .. }), Some(exit)) if cause.reason == "CrashLoopBackOff" => {
                 format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause.reason)
             }
-            Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }) => cause.to_string(),
-            // After a power cut, every container has a last exit, which is not why it fails now.
-            Some(Diagnosis { exit: Some(exit), .. }) if exit.has_restarted && self.phase == PodPhase::Running => {
+            (Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }), _) => {
+                cause.to_string()
+            }
+            (_, Some(exit)) if exit.has_restarted && self.phase == PodPhase::Running => {
                 format!("{UNREADY}; last exit code {}: {}", exit.code, exit.cause.reason)
             }
-            Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause.reason),
+            (_, Some(exit)) => format!("last exit code {}: {}", exit.code, exit.cause.reason),
+            _ if self.awaits_containers() => {
+                let (namespace, name) = (quoted(&self.metadata.namespace), quoted(&self.metadata.name));
+                format!("its containers have not started; see {}", code!("kubectl -n {namespace} describe pod {name}"))
+            }
             _ if self.phase == PodPhase::Running => UNREADY.to_owned(),
             _ => format!("phase {}", self.phase),
         }
+    }
+
+    /// Whether the kubelet has not started the pod's containers in this boot, and reports no cause. Only the pod's Events
+    /// have it, such as a volume that does not mount.
+    pub fn awaits_containers(&self) -> bool {
+        let has_not_started = match self.diagnosis.as_deref() {
+            Some(Diagnosis { waiting: Some(_), .. }) => false,
+            Some(Diagnosis { exit: Some(exit), .. }) => exit.is_by_node() && !exit.has_restarted,
+            _ => self.phase == PodPhase::Pending,
+        };
+        has_not_started && self.node_name.is_some() && self.is_live() && !self.has_ready_condition()
     }
 
     /// Whether the pod runs this control-plane component, such as `etcd`. The kubelet appends the node name to a static

@@ -2,7 +2,7 @@
 
 use super::{Fields, Malformed};
 use crate::api::v1alpha1::{Roll, describe_request, describe_requester};
-use crate::api::{Author, RequestCause, Trigger};
+use crate::api::{Author, RequestCause, Trigger, migration};
 
 /// The request behind a Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -36,7 +36,10 @@ impl Request {
         // A snapshot keeps what is read, and does not need the users and reasons of manual runs.
         if text("trigger")? != Trigger::Manual.as_str() {
             let by = text("requestedBy")?;
-            cause = RequestCause::of(spec.optional_str("cause")?, by);
+            cause = match spec.optional_str("cause")? {
+                Some(cause) => cause.parse().ok(),
+                None => migration::request_cause(by),
+            };
             if cause.is_some() {
                 let author = Author::new(by, spec.optional_str("requestedByUsername")?);
                 description = Some(describe_request(&describe_requester(&author, cause), text("reason")?));

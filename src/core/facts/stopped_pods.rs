@@ -1,7 +1,7 @@
 //! Compares the pods that a shutdown has recorded with those that exist now.
 
 use super::{Facts, Occupancy, Pod};
-use crate::api::{Document as _, Shutdown, StoppedPod, StoppedPods, WorkingRecord, WorkloadName, names};
+use crate::api::{Document as _, Shutdown, StoppedPod, StoppedPods, WorkingRecord, WorkloadName, migration, names};
 use crate::config::Settings;
 use crate::text::hash;
 
@@ -9,7 +9,7 @@ use crate::text::hash;
 const REVISION_LABELS: [&str; 2] = [names::LABEL_TEMPLATE_HASH, "controller-revision-hash"];
 
 impl Facts {
-    /// The record of the last shutdown. There is none if it was made by release 0.4.0, or if the record cannot be parsed.
+    /// The record of the last shutdown. There is none if it is missing or cannot be parsed.
     pub fn stopped_pods(&self, settings: &Settings) -> Option<StoppedPods> {
         let text = self.config_map(settings, names::CONTROL_CONFIG_MAP)?.data.get(names::CONTROL_STOPPED_PODS_KEY)?;
         let since = self.shutdown(settings).document()?.since;
@@ -19,14 +19,18 @@ impl Facts {
     /// The service's record of the workloads that work. One that cannot be parsed is replaced by the next.
     pub fn working_record(&self, settings: &Settings) -> Option<WorkingRecord> {
         let text = self.config_map(settings, names::STATE_CONFIG_MAP)?.data.get(names::STATE_WORKING_KEY)?;
-        WorkingRecord::parse(text).ok()
+        let mut record = WorkingRecord::parse(text).ok()?;
+        migration::working_record(&mut record, self.shutdown(settings).document().map(|shutdown| shutdown.since));
+        Some(record)
     }
 
     /// The last shutdown, unless the service has recorded the workloads since. It does so only after a post-check has
     /// passed or was accepted.
     pub fn unverified_shutdown(&self, settings: &Settings) -> Option<Shutdown> {
         let shutdown = self.shutdown(settings).document()?.clone();
-        self.working_record(settings).is_none_or(|record| !record.follows(shutdown.since)).then_some(shutdown)
+        self.working_record(settings)
+            .is_none_or(|record| record.after_shutdown != Some(shutdown.since))
+            .then_some(shutdown)
     }
 }
 

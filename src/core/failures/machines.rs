@@ -24,9 +24,10 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
     let awaiting = input
         .runs
         .iter()
-        .find(|run| run.node == name && run.phase.is_in_flight() && run.is_committed && !run.has_returned);
+        .find(|run| run.node == *name && run.phase.is_in_flight() && run.is_committed && !run.has_returned);
+    let has_victim = |run: &str| workloads.iter().any(|one| one.is_of_run(run) && one.is_effect);
     let state = match awaiting {
-        Some(run) if run.phase != Phase::Held && !workloads.iter().any(|one| one.is_of_run(run.name)) => return None,
+        Some(run) if run.phase != Phase::Held && !has_victim(&run.name) => return None,
         Some(_) => State::NotReturned,
         None if ready.status == TriState::False => State::NotReady,
         None => State::Unreachable,

@@ -7,6 +7,7 @@ use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes, ReplicaSets, Workloa
 use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, names};
 use crate::config::Severity;
+use crate::facts::RunRecord;
 use crate::gates::testing::{World, ago, now};
 use crate::notification::{Notification, OtherProblem};
 
@@ -104,6 +105,30 @@ fn records_name_the_workloads_and_the_pods_say_how_they_are() {
         assert_eq!(failures.iter().map(Failure::headline).collect::<Vec<_>>(), expected, "{row}");
         assert_eq!(allows_no_action, is_fine, "{row}");
     }
+}
+
+#[test]
+fn a_held_run_hides_no_second_victim() {
+    let (failures, _) = list(|world| {
+        let mut pod = crashing("hobby-0");
+        pod["metadata"]["ownerReferences"] = json!([{"kind": "Hobby", "name": "hobby", "controller": true}]);
+        pod["spec"]["restartPolicy"] = json!("Always");
+        world.of(WorkloadPods).push(pod);
+        status(world)["otherWorkloads"] = json!({"newlyFailing": ["shop/hobby"]});
+        status(world)["timeline"] = json!([{"phase": "Cordoning", "at": ago(1200), "message": ""}]);
+    });
+    assert_eq!(failures.iter().map(Failure::subject).collect::<Vec<_>>(), ["web has crashed", "hobby has crashed"]);
+}
+
+#[test]
+fn a_reboot_in_progress_is_no_failure_although_a_moved_pod_fails() {
+    let (failures, _) = list(|world| {
+        world.switch_off_worker("worker2");
+        world.named(WorkloadPods, "web-a")["spec"]["nodeName"] = json!("worker1");
+        let rebooting = json!({"phase": "Returning", "returnedAt": null, "outages": ["Deployment shop/web"]});
+        json_patch::merge(status(world), &rebooting);
+    });
+    assert_eq!(failures.iter().map(Failure::subject).collect::<Vec<_>>(), ["web has crashed"]);
 }
 
 #[test]

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::records::RunRecord;
 use super::workloads::Pods;
 use super::{Failure, Failures, Object, State};
-use crate::api::v1alpha1::{Regression, ShortForm};
+use crate::api::v1alpha1::{Difference, Regression, ShortForm};
 use crate::api::{Attention, NextStep, WorkloadName};
 use crate::command;
-use crate::facts::{Facts, HarmKind, Pod};
+use crate::facts::{Facts, HarmKind, Pod, RunRecord};
 use crate::notification::{Notification, OtherProblem};
 use crate::text::{list, quoted};
 use crate::working::Fault;
@@ -179,7 +178,7 @@ pub(super) fn recorded(name: &WorkloadName, entry: Option<&Regression>, state: S
 pub(super) fn cause(
     pods: &Pods<'_>,
     pod: Option<&Pod>,
-    run: Option<&RunRecord<'_>>,
+    run: Option<&RunRecord>,
     kind: Option<HarmKind>,
     facts: &Facts,
     now: Timestamp,
@@ -211,16 +210,15 @@ pub(super) fn cause(
         (None, _) => format!("is not Ready on {node}"),
     };
 
-    // Only the workloads of the run's node are known to have worked on its kernel.
-    let before = run.and_then(|run| run.harm.as_ref()).filter(|_| kind != Some(HarmKind::Bystander));
-    let kernels = before.map(|harm| &harm.kernel_before).zip(host.map(|host| &host.kernel_version));
-    match kernels {
-        Some((old, new))
-            if old != new && !old.is_empty() && !new.is_empty() && Fault::of(pod, now) != Some(Fault::Image) =>
-        {
-            format!("{name} {problem}. {node} has kernel {new}; it worked on {old}.")
+    // Only the workloads of the run's node are known to have worked on its software, which explains no missing image.
+    let may_explain = kind != Some(HarmKind::Bystander) && Fault::of(pod, now) != Some(Fault::Image);
+    let Some((run, host)) = run.zip(host).filter(|_| may_explain) else { return format!("{name} {problem}.") };
+    match host.software().difference_from(&run.software_before) {
+        Some(Difference { part, own, other, is_update }) => {
+            let place = if is_update { other } else { format!("{} with {other}", run.node) };
+            format!("{name} {problem}. {node} has {part} {own}; it worked on {place}.")
         }
-        _ => format!("{name} {problem}."),
+        None => format!("{name} {problem}."),
     }
 }
 

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::records::{self, Record, RunRecord, Suspect};
-use super::{Excuse, Failure, Input, Object, State, kernel, machines, text};
-use crate::api::v1alpha1::Regression;
+use super::records::{self, Record, Suspect};
+use super::{Excuse, Failure, Input, Object, State, machines, text, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
-use crate::facts::{DaemonSet, HarmKind, Node, Pod};
+use crate::facts::{DaemonSet, HarmKind, Node, Pod, RunRecord};
 use crate::gates::accepted::{covering, daemon_pods, working_daemon_pods};
 use crate::gates::bystanders::has_only_standbys;
 use crate::gates::other_pods::is_small_cluster;
@@ -135,11 +134,11 @@ impl<'a> Cluster<'a> {
             }
             (.., Some(pods)) => {
                 let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
-                let way_back = moved.and_then(|(pod, run)| kernel::move_back(pod, run, facts, now));
+                let way_back = moved.and_then(|(pod, run)| way_back::of(name, pod, run, self.input));
                 let next = way_back.unwrap_or_else(|| text::inspection(pods, pod, now));
                 (text::cause(pods, pod, suspect.run, kind, facts, now), next)
             }
-            (_, Some(entry), None) if entry.unknown || Regression::are_unread(std::slice::from_ref(entry)) => {
+            (_, Some(entry), None) if entry.unknown => {
                 (text::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))
             }
             (_, entry, None) => (text::recorded(name, entry, state), text::pods_of_namespace(name)),
@@ -147,7 +146,7 @@ impl<'a> Cluster<'a> {
 
         // A run or a post-check that waits for the workload has found it worse than any acceptance allows.
         let is_awaited = kind.is_some_and(HarmKind::is_kept_current) || suspect.record == Record::PostCheck;
-        let by_user = suspect.run.and_then(|run| run.harm.as_ref()?.accepted_by.as_ref());
+        let by_user = suspect.run.and_then(|run| run.accepted_by.as_ref());
         let accepted = match (is_awaited, by_user) {
             (true, _) => None,
             (false, Some(user)) => Some(Excuse { is_by_user: true, description: format!("accepted by {user}") }),
@@ -159,11 +158,16 @@ impl<'a> Cluster<'a> {
         let is_held = suspect.run.is_some_and(|run| run.phase == Phase::Held);
         let accept = match (&suspect.record, suspect.run) {
             (Record::PostCheck, _) => Some(command!("maint report post-check --accept WHY")),
-            (_, Some(run)) if run.phase.is_terminal() || kind == Some(HarmKind::Hold) => Some(accept_command(run.name)),
+            (_, Some(run)) if run.phase.is_terminal() || kind == Some(HarmKind::Hold) => {
+                Some(accept_command(&run.name))
+            }
             _ => None,
         };
         let stops_reboots = match suspect.record {
-            Record::Run { kind, .. } => is_held || matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered),
+            Record::Run { kind, .. } => match suspect.entry.and_then(|entry| entry.software.as_ref()) {
+                Some(software) => watch::is_spreading(software, self.input),
+                None => is_held || matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered),
+            },
             Record::PostCheck => settings.monitor.post_check && suspect.check.is_some_and(|check| !check.routine),
             Record::Shutdown => state == State::Stopped,
             Record::Acceptance => false,
@@ -200,7 +204,7 @@ impl<'a> Cluster<'a> {
         }
 
         let Some(pods) = pods else {
-            let is_unread = suspect.entry.is_some_and(|entry| Regression::are_unread(std::slice::from_ref(entry)));
+            let is_unread = suspect.entry.is_some_and(|entry| entry.unknown);
             let is_recent = suspect.run.and_then(|run| run.ended).is_none_or(|at| now <= after(at, UNCHECKED_SECONDS));
             return match is_current {
                 true if !is_unread => Some(State::NotRecovered),
@@ -210,7 +214,7 @@ impl<'a> Cluster<'a> {
         if let (Some(HarmKind::LostAddress), Some(run)) = (kind, suspect.run) {
             let is_away = |pod: &&Pod| {
                 pod.node_name.as_deref().is_some_and(|node| node != run.node)
-                    && !was_moved_by_user(pod, run.node, facts, settings)
+                    && !was_moved_by_user(pod, &run.node, facts, settings)
             };
             return pods.live.iter().any(is_away).then_some(State::LostAddress);
         }
@@ -271,16 +275,15 @@ fn event(suspect: &Suspect<'_>, pod: Option<&Pod>) -> Option<String> {
     }
 }
 
-fn event_of_run(run: &RunRecord<'_>, kind: HarmKind, pod: Option<&Pod>) -> String {
+fn event_of_run(run: &RunRecord, kind: HarmKind, pod: Option<&Pod>) -> String {
     let has_moved = match kind {
         HarmKind::Bystander => false,
-        _ => pod.is_none_or(|pod| pod.node_name.as_deref() != Some(run.node)),
+        _ => pod.is_none_or(|pod| pod.node_name.as_deref() != Some(run.node.as_str())),
     };
-    let has_drained = run.harm.as_ref().is_some_and(|harm| harm.has_drained);
 
-    if run.has_rebooted && !(has_moved && has_drained) {
+    if run.has_rebooted && !(has_moved && run.has_drained) {
         format!("{} rebooted", run.node)
-    } else if has_drained && has_moved {
+    } else if run.has_drained && has_moved {
         format!("{} was drained", run.node)
     } else {
         format!("the run of {}", run.node)

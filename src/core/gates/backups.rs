@@ -120,16 +120,24 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
+    /// Longhorn reports the time of the snapshot, which can be much older than its backup.
+    fn started(&self) -> Option<Timestamp> {
+        self.progress.since.max(self.metadata.created)
+    }
+
+    fn why_abandoned(&self, now: Timestamp) -> Option<String> {
+        abandoned::why(self.started(), self.last_success, now)
+    }
+
     fn report(&self, draft: &mut Draft<'_>, now: Timestamp) {
-        let Self { kind, tool, metadata, progress, field, about, reason, last_success } = self;
-        // Longhorn reports the time of the snapshot, which can be much older than its backup.
-        let started = progress.since.max(metadata.created);
+        let Self { kind, tool, metadata, progress, field, about, reason, .. } = self;
+        let started = self.started();
         let phase = phase_or_new(&progress.phase);
         let since = started.map_or_else(String::new, |since| format!(", since {since}"));
         let operation = kind.to_lowercase();
         let name = format!("{tool} {operation} {}{about}", metadata.full_name());
         let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "finished");
-        if let Some(why) = abandoned::why(started, *last_success, now) {
+        if let Some(why) = self.why_abandoned(now) {
             let message = format!("{name} appears abandoned ({phase}{since}): {why}");
             return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(started));
         }

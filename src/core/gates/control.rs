@@ -6,6 +6,7 @@
 //!
 //! At `start` only:
 //! - The leader is not on the target, unless another replica can take over.
+//! - The CRDs have every field that the leader writes.
 //! - The mode allows the run. Mode `observe` blocks unattended runs, and mode `approve` those without an approval. A
 //!   check outside a run only warns, because it shows what would happen in mode `auto`.
 //! - For an unattended run, the circuit breaker is closed.
@@ -21,12 +22,12 @@ use crate::api::names::{
     ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY, CONTROL_SHUTDOWN_KEY,
 };
 use crate::api::{
-    Evidence, Finding, GateId, Moment, Phase, Policy, Reason, Remediation, ReportKind, SourceId, Status, Trigger,
-    Verdict, VerifiedBoot,
+    CRD_REMEDY, Evidence, Finding, GateId, Moment, Phase, Policy, Reason, Remediation, ReportKind, SourceId, Status,
+    Trigger, Verdict, VerifiedBoot, describe_missing,
 };
 use crate::code;
 use crate::config::Mode;
-use crate::facts::{MaintenanceReport, MaintenanceSummary, Node};
+use crate::facts::{MaintenanceReport, MaintenanceSummary, Node, Observation};
 use crate::mutant;
 use crate::scheduling::breaker::Breaker;
 use crate::stop::Stop;
@@ -42,6 +43,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::PostCheckRunning,
         Reason::PostCheckMissing,
         Reason::LeaderOnTarget,
+        Reason::CrdsOutdated,
         Reason::ObserveMode,
         Reason::ApprovalRequired,
         Reason::BreakerOpen,
@@ -74,6 +76,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     if input.moment == Moment::Start {
         check_leader_placement(input, &mut draft);
+        check_crds(input, &mut draft);
         if let Some(reports) =
             installed(input, &mut draft, SourceId::MaintenanceReports, &input.facts.maintenance_reports)
         {
@@ -169,6 +172,35 @@ pub(crate) fn leader_on_target(input: &GateInput<'_>) -> Problem {
     );
     let evidence = Evidence::new("the leader's pod", "spec.nodeName", input.target, "another node, or a Ready standby");
     Problem::block(Reason::LeaderOnTarget, message, evidence)
+}
+
+fn check_crds(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+    let evidence = |found: &str| Evidence::new("maint's CRDs", "schema", found, "every field");
+    let why = match &input.facts.missing_fields {
+        Observation::Known { value, .. } if !value.is_empty() => {
+            let message = format!("{}; {CRD_REMEDY}", describe_missing(value));
+            draft.block(Reason::CrdsOutdated, message, evidence("outdated"));
+            return;
+        }
+        Observation::Known { .. } => return,
+        // Only the leader's own version matters, so other programs go by what it has found for a request.
+        Observation::NotQueried => {
+            let mut requests = input.facts.maintenances.valid().filter(|run| run.phase == Phase::Pending);
+            let is_outdated =
+                requests.any(|run| run.blockers.iter().any(|reason| reason == Reason::CrdsOutdated.as_str()));
+            if is_outdated && input.run.is_none() {
+                draft.block(Reason::CrdsOutdated, "the CRDs are outdated", evidence("outdated"));
+            }
+            return;
+        }
+        Observation::Absent { .. } => "the API server does not publish it",
+        Observation::Failed { detail, .. } => detail,
+    };
+    draft.unknown(
+        Reason::ObservationFailed,
+        format!("cannot read the schema of maint's CRDs: {why}"),
+        evidence("unread"),
+    );
 }
 
 fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {

@@ -182,13 +182,17 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let recorded = facts
                 .maintenances
                 .valid()
-                .filter(|run| run.in_flight() || !run.unrecovered.is_empty())
+                .filter(|run| run.in_flight() || !run.unrecovered.is_empty() || is_watched(run, facts))
                 .flat_map(|run| &run.workload_namespaces);
             on_target.chain(recorded).map(|namespace| (namespace.clone(), String::new())).collect()
         }
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+fn is_watched(run: &MaintenanceSummary, facts: &Facts) -> bool {
+    run.record.as_ref().zip(facts.maintenances.at()).is_some_and(|(record, now)| record.may_watch(now))
 }
 
 fn examines_before_start(run: &MaintenanceSummary) -> bool {

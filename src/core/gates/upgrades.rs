@@ -42,6 +42,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Upgrades,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
     reads: &[
+        SourceId::Nodes,
         SourceId::UpgradePlans,
         SourceId::Jobs,
         SourceId::DaemonSets,
@@ -136,8 +137,10 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
         });
     } else if plan.is_pending() {
         let verb = if plan.cordons { "cordon" } else { "start on" };
+        let waits = complete.is_some_and(|complete| complete.reason == "Waiting");
+        let when = if waits { "when its window opens" } else { "at any time" };
         let message =
-            format!("upgrade plan {name} is not complete and may {verb} nodes at any time{}", format_cause(complete));
+            format!("upgrade plan {name} is not complete and may {verb} nodes {when}{}", format_cause(complete));
         let value = complete.map_or("missing", |complete| complete.status.as_str());
         let evidence = Evidence::new(&object, "status.conditions[Complete]", value, "True");
         draft.push(Problem::warn(Reason::UpgradePending, message, evidence).since(since));
@@ -202,7 +205,7 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
             draft.push(Problem::warn(Reason::HelmJobRunning, message, evidence).since(job.started));
             return;
         }
-        (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}"))
+        (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}{}", charts::version_skew(input, job)))
     };
     let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| input.facts.is_away(node, input.settings));
     draft.push(

@@ -10,7 +10,7 @@
 //! - Start: an evicted pod warns if it violates its namespace's Pod Security level, shares a `ReadWriteOnce` claim, or
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
 //! - Start: a pod that cannot stay blocks or warns, by [what it would lose](crate::drain::Loss). One that can move away
-//!   from another workload on its claim blocks.
+//!   from another long-running pod on its claim blocks.
 //! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:

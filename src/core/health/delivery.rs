@@ -89,9 +89,8 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Proble
     }
     let problem = |(receiver, entry): (&str, &OutboxEntry)| {
         let summary = format!("NOT DELIVERED: receiver {receiver} fails");
-        // Release 0.1.0 stored one error for all receivers.
-        let own = entry.pending.iter().find(|pending| pending.receiver == receiver && !pending.last_error.is_empty());
-        let error = own.map_or(&entry.last_error, |pending| &pending.last_error);
+        let own = entry.pending.iter().find(|pending| pending.receiver == receiver);
+        let error = own.map_or("", |pending| &pending.last_error);
         Problem::new(ProblemKind::NotDelivered, Level::Warning, summary, next()).detail(error)
     };
     failing.into_iter().map(problem).collect()

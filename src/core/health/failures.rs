@@ -3,24 +3,37 @@
 use std::collections::BTreeSet;
 
 use super::{HealthInput, Level, Problem, ProblemKind};
+use crate::api::v1alpha1::OpenCalls;
 use crate::api::{NextStep, Phase, SourceId};
-use crate::facts::HarmKind;
-use crate::failures::{self, Failure, Failures, MACHINE_SOURCES, Object, Record, RunRecord, State, WORKLOAD_SOURCES};
+use crate::facts::{HarmKind, RunRecord};
+use crate::failures::{self, Failure, Failures, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 
 fn with_input<T>(input: &HealthInput<'_>, read: impl FnOnce(&failures::Input<'_>) -> T) -> T {
     let HealthInput { facts, settings, reports, now, .. } = *input;
-    let runs = input.maintenances.iter().filter_map(|run| Some(RunRecord::of(run, run.status.as_ref()?)));
-    read(&failures::Input { facts, settings, runs: &runs.collect::<Vec<_>>(), reports, now })
+    let mut runs = Vec::new();
+    for run in input.maintenances {
+        let (node, resume) = (&run.spec.node_name, run.spec.resume.as_ref());
+        runs.extend(run.status.as_ref().map(|status| RunRecord::of(run.name(), node, status, resume)));
+    }
+    read(&failures::Input { facts, settings, runs: &Vec::from_iter(&runs), reports, now })
 }
 
 /// The further sources that the list needs. There are none while no record names a failure.
 pub(super) fn sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
     let has_records = with_input(input, failures::has_records);
     let has_alert = input.maintenances.iter().any(|run| run.phase() == Phase::Held)
+        || !called_by_runs(input).is_empty()
         || input.reports.iter().any(crate::monitor::has_open_call);
 
     let machines = MACHINE_SOURCES.into_iter().filter(|_| has_records || has_alert);
     machines.chain(WORKLOAD_SOURCES.into_iter().filter(|_| has_records)).collect()
+}
+
+/// The failures that an open alert of a run in flight names. The run may well go on, but the user is needed.
+pub(super) fn called_by_runs(input: &HealthInput<'_>) -> Vec<Object> {
+    let in_flight = input.maintenances.iter().filter(|run| run.phase().is_in_flight());
+    let calls = in_flight.filter_map(|run| Some(OpenCalls::of(&run.status.as_ref()?.outbox)));
+    calls.flat_map(|calls| calls.failures).filter_map(|key| Object::of_key(&key)).collect()
 }
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
@@ -29,13 +42,15 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         |name: &String| input.maintenances.iter().any(|run| run.spec.node_name == *name && run.phase().is_in_flight());
     let failures = with_input(input, Failures::of);
     let shown = failures.iter().filter(|failure| !matches!(&failure.object, Object::Node(name) if !has_run(name)));
-    shown.map(problem).collect()
+    let called = called_by_runs(input);
+    shown.map(|failure| problem(failure, called.contains(&failure.object))).collect()
 }
 
-fn problem(failure: &Failure) -> Problem {
+fn problem(failure: &Failure, is_called: bool) -> Problem {
+    let of_machine = if is_called { Level::Attention } else { Level::Warning };
     let (kind, level) = match (&failure.object, &failure.record) {
-        (Object::Node(_), _) => (ProblemKind::NodeUnavailable, Level::Warning),
-        (Object::Volume(_), _) => (ProblemKind::VolumeFaulted, Level::Warning),
+        (Object::Node(_), _) => (ProblemKind::NodeUnavailable, of_machine),
+        (Object::Volume(_), _) => (ProblemKind::VolumeFaulted, of_machine),
         (_, Some(Record::PostCheck)) => (ProblemKind::CheckFailed, Level::Broken),
         (_, Some(Record::Shutdown)) => (ProblemKind::ShutDown, Level::Warning),
         (_, Some(Record::Run { kind, .. })) if fails_status(failure, *kind) => {

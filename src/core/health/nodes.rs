@@ -8,6 +8,7 @@ use crate::command;
 use crate::command::Command;
 use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::facts::Node;
+use crate::failures::Object;
 use crate::kured::lock::Entry;
 use crate::kured::{NodeLock, NodeLocks};
 use crate::stop::Stop;
@@ -31,8 +32,11 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             groups.entry(state).or_default().push((&node.metadata.name, next));
         }
     }
+    let called = super::failures::called_by_runs(input);
     let problem = |(state, nodes): (State, Vec<(&str, NextStep)>)| {
         let (level, label, what) = state.text();
+        let is_called = nodes.iter().any(|(name, _)| called.contains(&Object::Node((*name).to_owned())));
+        let level = if is_called && state == State::NotReady { Level::Attention } else { level };
         let summary =
             format!("{label} {}: {what}other nodes wait", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
         let problem = Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);

@@ -14,7 +14,6 @@ use super::{DAY, HealthInput, Level, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, Regression};
 use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
-use crate::notification::started_at;
 use crate::post_check::{PostCheckInput, evaluate_at_settle};
 
 /// A regression that no later run has shown to be over.
@@ -39,7 +38,7 @@ fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
     all.sort_by_key(|entry| std::cmp::Reverse(entry.ended));
     let mut seen = BTreeSet::new();
     all.retain(|&Open { regression, ended, .. }| {
-        // Earlier releases stored this. A later run cannot tell that the data is on another node than the pod.
+        // A later run cannot tell that the data is on another node than the pod.
         if regression.reason == Reason::HostPathDataLeftBehind.as_str() {
             return true;
         }
@@ -49,7 +48,7 @@ fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
             finding.gate == regression.gate && (names_it || finding.evidence_left_out.is_some())
         };
         seen.insert((&regression.gate, &regression.object))
-            && statuses().all(|(_, later)| started_at(later) <= ended || later.baseline.iter().any(has_it))
+            && statuses().all(|(_, later)| later.started_at() <= ended || later.baseline.iter().any(has_it))
     });
     all
 }

@@ -4,7 +4,7 @@ use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, Verdict, names};
 use crate::command::Command;
-use crate::facts::{FailureKind, Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
+use crate::facts::{Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::{count, quoted};
 use crate::working::{Fault, Patience};
 use crate::{code, command};
@@ -32,12 +32,6 @@ pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<Probl
     }
     problems.extend(no_leader(input).or_else(|| untouched_request(input)));
     problems.extend(input.facts.own_pods.valid().filter_map(|pod| unhealthy_replica(input, pod)));
-    if let Observation::Failed { kind: FailureKind::Forbidden, .. } = input.facts.own_pods {
-        let command = command!("kubectl -n {} auth can-i list pods", quoted(&input.settings.namespace));
-        let next = NextStep::optional("Role maint-viewer grants it. To check", command);
-        let summary = "NOT CHECKED: you may not list maint's pods";
-        problems.push(Problem::new(ProblemKind::ReplicaUnhealthy, Level::Warning, summary, next));
-    }
     problems
 }
 

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::facts::FailureKind;
 use crate::facts::Source as _;
 use crate::gates::testing::{ago, known, kured_daemon_set, node, now};
 use crate::testing::failed;
@@ -543,11 +544,7 @@ fn what_cannot_be_read_is_never_healthy() {
         ("the halt", |c| c.halt("yes"), UNKNOWN),
         ("a node", |c| c.nodes[0]["status"] = json!(7), UNKNOWN),
         ("replicas", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Server), UNKNOWN),
-        (
-            "replicas, with an older role",
-            |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden),
-            "warning replica-unhealthy: kubectl -n maint auth can-i list pods",
-        ),
+        ("forbidden replicas", |c| c.edit = |facts| facts.own_pods = failed(FailureKind::Forbidden), UNKNOWN),
         (
             "worse comes first",
             |c| {

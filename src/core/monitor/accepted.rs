@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::boots::Boots;
 use super::{Input, reports};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, MaintenanceReport};
-use crate::api::{Reason, ReportKind, Status, Time, after};
+use crate::api::{Reason, ReportKind, Status, Time};
 use crate::facts::accepted::Accepted;
 use crate::facts::{Node, Pod};
 use crate::gates::accepted::{MAX_NAMED, named};
@@ -13,7 +13,7 @@ use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Workload};
 use crate::post_check::{PostCheck, with_bare_pods};
 use crate::run::is_verified;
-use crate::working::{STABLE_SECONDS, is_known_to_work, readiness_changed};
+use crate::working::is_proven;
 
 /// The most acceptances in the record. The oldest ones end first.
 const MAX_ACCEPTANCES: usize = 20;
@@ -100,16 +100,10 @@ fn read_workloads<'a>(input: &Input<'a>) -> Option<BTreeMap<String, Workload<'a>
     Some(with_bare_pods(recovery::all(input.facts)?, input.facts).collect())
 }
 
-/// After a boot, a pod that keeps crashing is Ready once without a crash in its status.
-fn works(pod: &Pod, input: &Input<'_>) -> bool {
-    let is_new = |since| (since..after(since, STABLE_SECONDS)).contains(&input.now);
-    is_known_to_work(pod, input.now) && !readiness_changed(pod).is_some_and(is_new)
-}
-
 /// Counts the pods that a workload has got back, and returns whether it still lacks some.
 fn follow(fault: &mut AcceptedFault, workloads: &BTreeMap<String, Workload<'_>>, input: &Input<'_>) -> bool {
     let Some(workload) = workloads.get(&fault.object) else { return false };
-    let ready = workload.count(|pod| works(pod, input));
+    let ready = workload.count(|pod| is_proven(pod, input.now));
     fault.ready = fault.ready.max(ready);
 
     ready < workload.desired.unwrap_or_else(|| workload.count(Pod::is_live))
@@ -121,5 +115,7 @@ fn has_daemon_set_recovered(fault: &AcceptedFault, input: &Input<'_>) -> bool {
 
     // Its status counts neither a node that is down nor one with a taint, although their pods remain.
     let has_pods = facts.workload_pods.is_complete() || !is_small_cluster(facts, input.settings);
-    has_pods && !set.lacks_pods() && set.pods_by_node(facts.workload_pods.valid()).values().all(|pod| works(pod, input))
+    has_pods
+        && !set.lacks_pods()
+        && set.pods_by_node(facts.workload_pods.valid()).values().all(|pod| is_proven(pod, input.now))
 }

@@ -9,13 +9,14 @@ use jiff::Timestamp;
 
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::v1alpha1::MaintenanceReport;
-use crate::api::{MessageKind, Phase, Reason, ReportKind, SourceId, Verdict, after};
+use crate::api::v1alpha1::{MaintenanceReport, OpenCalls};
+use crate::api::{MessageKind, Phase, Reason, ReportKind, SourceId, Verdict, WorkloadName, after};
 use crate::config::Severity;
 use crate::facts::{HarmKind, Observation};
 use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 use crate::gates::other_pods::is_small_cluster;
-use crate::notification::{Notification, OpenCalls, ProblemKey};
+use crate::notification::{Notification, ProblemKey};
+use crate::working::is_stable;
 
 /// How long a node must be down. A reboot takes less, and Kubernetes waits as long before it moves the pods.
 const NODE_SECONDS: i64 = 300;
@@ -63,10 +64,10 @@ impl Incidents {
             return None;
         }
 
-        let of_runs = facts.maintenances.valid().filter_map(|run| Some((run, run.harm.as_deref()?)));
+        let of_runs = facts.maintenances.valid().filter_map(|run| Some((run, run.record.as_deref()?)));
         let of_runs = of_runs.filter(|(run, _)| run.in_flight() || !run.unrecovered.is_empty());
         let calls: Vec<OpenCalls> =
-            of_runs.map(|(_, harm)| harm.calls.clone()).chain(calls_of(input.reports)).collect();
+            of_runs.map(|(_, record)| record.calls.clone()).chain(calls_of(input.reports)).collect();
         self.is_watching = calls.iter().any(|calls| calls.is_open);
         self.reads_workloads = is_small_cluster(facts, settings);
 
@@ -183,6 +184,12 @@ fn alert(first: &Failure) -> Notification {
         .next_step(first.next.clone())
 }
 
+fn works(workload: &WorkloadName, input: &Input<'_>) -> bool {
+    let all = input.facts.workload_pods.valid();
+    let mut pods = all.filter(|pod| pod.is_live() && pod.belongs_to(workload)).peekable();
+    pods.peek().is_some() && pods.all(|pod| is_stable(pod, input.now))
+}
+
 fn closed(mut update: Update, told: &[String], input: &Input<'_>) -> Update {
     let describe = |object: Object| match object {
         Object::Node(name) if input.facts.nodes.named(&name).is_some_and(crate::facts::Node::is_ready) => {
@@ -190,6 +197,7 @@ fn closed(mut update: Update, told: &[String], input: &Input<'_>) -> Update {
         }
         Object::Node(name) => format!("maint no longer waits for {name}"),
         Object::Volume(name) => format!("volume {name} is no longer faulted"),
+        Object::Workload(workload) if works(&workload, input) => format!("{} works again", workload.name),
         Object::Workload(workload) => format!("maint no longer waits for {}", workload.full_name()),
     };
     let ends: BTreeSet<String> = told.iter().filter_map(|key| Object::of_key(key)).map(describe).collect();

@@ -4,7 +4,7 @@
 
 use super::Input;
 use super::reports::{self, Update};
-use crate::api::v1alpha1::{ShortForm, SkippedNode};
+use crate::api::v1alpha1::{ShortForm, SkippedNode, open_entries};
 use crate::api::{MessageKind, NextStep, Outcome, Phase, Reason, ReportKind, Verdict, accept_command, after};
 use crate::command;
 use crate::command::Command;
@@ -71,7 +71,7 @@ fn is_between_requests(input: &Input<'_>, node: &str) -> bool {
 /// Reminders are daily, or weekly if a user has decided that all these nodes wait. Each follows a window, because until
 /// then nothing shows whether the user has removed the cause.
 fn is_reminder_due(update: &Update, input: &Input<'_>, late: &[Overdue<'_>]) -> bool {
-    notification::open(&update.status.outbox).next_back().is_none_or(|last| {
+    open_entries(&update.status.outbox).next_back().is_none_or(|last| {
         let mut seconds = notification::first_reminder_seconds(last, input.settings);
         if seconds > 0 && late.iter().all(|one| one.is_intended) {
             seconds = seconds.max(WEEK_SECONDS);

@@ -9,7 +9,7 @@ use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_failed};
 use super::{Input, accepted, reboots, sweep};
-use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus, ShortForm};
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus, ShortForm, open_entries};
 use crate::api::{
     Attention, CheckStatus, FindingPart, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving,
     Status, Time, Verdict, after,
@@ -20,7 +20,7 @@ use crate::failures::{Failure, Record};
 use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{self, Calls, Notification, OtherProblem, ProblemKey};
+use crate::notification::{Calls, Notification, OtherProblem, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, not_checked,
     pods_away_from_data,
@@ -64,11 +64,11 @@ pub(super) fn step(
 
 /// Resolves the failure of a post-check that a user has accepted.
 fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
-    let needs_action = |entry: &OutboxEntry| entry.content.as_ref().is_none_or(|content| content.needs_action);
+    let needs_action = |entry: &OutboxEntry| entry.content.as_ref().is_some_and(|content| content.needs_action);
     // A new round is not covered, although the report as read still has the accepted one.
     let round = update.status.check.as_ref().map(|check| check.round);
     if let Some(accepted) = acceptance(&update.report).filter(|accepted| Some(accepted.round) == round)
-        && notification::open(&update.status.outbox).any(needs_action)
+        && open_entries(&update.status.outbox).any(needs_action)
     {
         let accepted = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check was accepted")
             .line(format!("accepted by {}: {}", accepted.author(), accepted.reason))

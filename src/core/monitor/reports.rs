@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::Input;
 use crate::api::v1alpha1::{
     FindingStatus, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
+    open_entries,
 };
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::command;
@@ -142,7 +143,7 @@ pub(super) fn queue_about(
 
     let Update { report, status } = update;
     let owner = report.metadata.uid.as_deref().or(report.metadata.name.as_deref()).unwrap_or_default();
-    new.resolves(notification::open(&status.outbox)).queue(&mut status.outbox, owner, input.now);
+    new.resolves(open_entries(&status.outbox)).queue(&mut status.outbox, owner, input.now);
 }
 
 /// Adds the most severe failures and the command for the details.
@@ -189,7 +190,7 @@ pub(super) fn notify_about(
         return queue_about(update, failure, is_subject, input);
     }
     let created = update.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
-    let is_due = notification::open(outbox).next_back().is_some_and(|last| {
+    let is_due = open_entries(outbox).next_back().is_some_and(|last| {
         let first = notification::first_reminder_seconds(last, input.settings);
         notification::is_reminder_due(last, created, first, input.now)
     });

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use crate::api::ReportKind;
 use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{Phase, after};
 use crate::config::Settings;
@@ -42,13 +43,17 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
     expired.filter(|run| run.metadata.deletion_timestamp.is_none()).take(MAX_PER_POLL).collect()
 }
 
-/// The window reports to delete.
+/// The reports of windows and nights to delete.
 pub fn expired_reports<'a>(
     reports: &'a [MaintenanceReport],
     settings: &Settings,
     now: Timestamp,
 ) -> Vec<&'a MaintenanceReport> {
-    let ended = |report: &MaintenanceReport| report.spec.window.as_ref()?.ends_at.instant();
+    let ended = |report: &MaintenanceReport| match &report.spec.window {
+        Some(window) => window.ends_at.instant(),
+        None if report.spec.kind == ReportKind::Night.as_str() => Some(report.metadata.creation_timestamp.as_ref()?.0),
+        None => None,
+    };
     reports.iter().filter(|report| is_expired(ended(report), settings, now)).take(MAX_PER_POLL).collect()
 }
 

@@ -1,4 +1,4 @@
-//! Tests of the monitor on sequences of cluster observations. `maint-sim` simulates full power cycles.
+//! Tests of the monitor on sequences of cluster observations. `maint-nights` simulates full power cycles.
 
 mod accepted;
 mod breaker;
@@ -15,6 +15,7 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::api::v1alpha1::open_entries;
 use crate::api::{Acceptance, Moment, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::spec_of;
@@ -108,10 +109,7 @@ impl Leader {
     /// The severities of the notifications that are not resolved.
     fn open(&self) -> Vec<&str> {
         let statuses = self.reports.iter().flat_map(|report| &report.status);
-        statuses
-            .flat_map(|status| crate::notification::open(&status.outbox))
-            .map(|entry| entry.severity.as_str())
-            .collect()
+        statuses.flat_map(|status| open_entries(&status.outbox)).map(|entry| entry.severity.as_str()).collect()
     }
 
     fn set_control(&mut self, data: &Value) {

@@ -56,9 +56,7 @@ impl Samples {
 
         let after_shutdown = facts.shutdown(settings).document().map(|shutdown| shutdown.since);
         let (boots, workloads, containers) = self.wanted.clone()?;
-        // For release 0.4.0, the record replaces that of a shutdown by being later.
-        let at = after_shutdown.map_or(now, |since| now.max(after(since, 1)));
-        let record = WorkingRecord { at, boots, workloads, containers, after_shutdown };
-        stored.is_none_or(|stored| WorkingRecord { at, ..stored } != record).then_some(record)
+        let record = WorkingRecord { at: now, boots, workloads, containers, after_shutdown };
+        stored.is_none_or(|stored| WorkingRecord { at: now, ..stored } != record).then_some(record)
     }
 }

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::{Notification, open};
-use crate::api::v1alpha1::{Content, MaintenanceReport, OutboxEntry};
+use super::Notification;
+use crate::api::v1alpha1::{MaintenanceReport, OutboxEntry, open_entries};
 use crate::api::{FindingPart, MessageKind, Status, after};
 use crate::config::Severity;
 
@@ -42,7 +42,7 @@ impl ProblemKey {
 
     /// Whatever the latest open call of an outbox is about.
     pub(crate) fn of_outbox(outbox: &[OutboxEntry]) -> Option<Self> {
-        open(outbox).rfind(|entry| call(entry).is_some()).map(|entry| Self(entry.id.clone()))
+        open_entries(outbox).rfind(|entry| entry.call().is_some()).map(|entry| Self(entry.id.clone()))
     }
 
     /// One for each problem that blocks, from the parts of each blocking finding. Empty unless all name their object.
@@ -56,29 +56,14 @@ impl ProblemKey {
     }
 }
 
-/// What the open alerts of one outbox have told the user.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct OpenCalls {
-    /// Whether any needs the user.
-    pub is_open: bool,
-    /// The keys of the failures that they name.
-    pub failures: Vec<String>,
-}
-
-impl OpenCalls {
-    pub(crate) fn of(outbox: &[OutboxEntry]) -> Self {
-        let calls = || open(outbox).filter_map(call);
-        let failures = calls().flat_map(|content| &content.short).flat_map(|short| &short.failures);
-        Self { is_open: calls().next().is_some(), failures: failures.cloned().collect() }
-    }
-}
-
 /// The earlier notifications whose problems may still last.
 #[derive(Debug, Default)]
 pub(crate) struct Calls<'a> {
     open: Vec<&'a OutboxEntry>,
     /// Those of window reports, newest first. Nothing resolves them: a problem has ended when a report lacks it.
     windows: Vec<&'a OutboxEntry>,
+    /// Those that report the end of a problem. If it returns, that is news, although an earlier call may still be open.
+    ends: Vec<&'a OutboxEntry>,
 }
 
 impl<'a> Calls<'a> {
@@ -89,7 +74,7 @@ impl<'a> Calls<'a> {
             if report.spec.window.is_some() {
                 calls.windows.extend(&status.outbox);
             } else {
-                calls.open.extend(open(&status.outbox));
+                calls.open.extend(open_entries(&status.outbox));
             }
         }
 
@@ -98,14 +83,15 @@ impl<'a> Calls<'a> {
     }
 
     pub(crate) fn and(mut self, outbox: &'a [OutboxEntry]) -> Self {
-        self.open.extend(open(outbox));
+        self.open.extend(open_entries(outbox));
+        self.ends.extend(outbox.iter().filter(|entry| entry.severity == Severity::Info.as_str()));
         self
     }
 
     /// The delivered calls for a problem that had at least this severity.
     fn about(&self, problem: &String, severity: Severity) -> Vec<&'a OutboxEntry> {
         let is_about = |entry: &&OutboxEntry| {
-            call(entry).is_some_and(|content| {
+            entry.call().is_some_and(|content| {
                 let names_it = content.short.as_ref().is_some_and(|short| short.failures.contains(problem));
                 entry.id == *problem || content.problems.contains(problem) || names_it
             })
@@ -113,12 +99,13 @@ impl<'a> Calls<'a> {
         let is_as_severe = |entry: &&OutboxEntry| severity != Severity::Critical || entry.severity == severity.as_str();
 
         let all = self.open.iter().copied().filter(is_about).chain(self.windows.iter().copied().take_while(is_about));
-        all.filter(is_as_severe).filter(|entry| !entry.delivered_to.is_empty()).collect()
+        let ends =
+            self.ends.iter().filter(|end| end.content.as_ref().is_some_and(|end| end.problems.contains(problem)));
+        let ended = ends.filter_map(|end| end.created_at.instant()).max();
+        all.filter(is_as_severe)
+            .filter(|entry| !entry.delivered_to.is_empty() && entry.created_at.instant() > ended)
+            .collect()
     }
-}
-
-fn call(entry: &OutboxEntry) -> Option<&Content> {
-    entry.content.as_ref().filter(|content| content.needs_action)
 }
 
 /// A window report that only repeated a call does not count, or nightly reports would put off the reminder for ever.

@@ -1,6 +1,8 @@
 //! Tests of rendering, the bounds of an outbox, and the schedule of reminders.
 
 use super::*;
+use crate::api::migration::tests::decoded;
+use crate::api::v1alpha1::open_entries;
 
 fn at(hours: i64) -> Timestamp {
     after(Timestamp::UNIX_EPOCH, hours * 3_600)
@@ -40,7 +42,7 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     for hour in 0..=365 * 24 {
         let last = outbox.last().expect("an entry").clone();
         if is_reminder_due(&last, at(0), first_reminder_seconds(&last, &Settings::default()), at(hour)) {
-            let again = Notification::of(&last, "").expect("known").reminder(at(0), at(hour)).resolves([&last]);
+            let again = Notification::of(&last).expect("known").reminder(at(0), at(hour)).resolves([&last]);
             again.queue(&mut outbox, "u", at(hour));
             hours.push(hour);
         }
@@ -49,7 +51,7 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     assert_eq!((outbox.len(), outbox[0].id.as_str()), (MAX_OUTBOX, "u/0/started"));
     let explained = outbox.iter().filter_map(|entry| entry.content.as_ref()?.explanation.as_ref());
     assert_eq!(explained.count(), 1, "only the latest reminder stores the fields");
-    let open: Vec<&OutboxEntry> = open(&outbox).collect();
+    let open: Vec<&OutboxEntry> = open_entries(&outbox).collect();
     let last = format!("u/{}/held", hours.len() + 2);
     assert_eq!(open.iter().map(|entry| &entry.id).collect::<Vec<_>>(), ["u/1/incident", &last]);
     let expected = "n1 is held (reminder)\nAction needed\n- unresolved after 364d8h\n- no path; all others work\n";
@@ -67,18 +69,19 @@ fn a_warning_is_repeated_daily_and_zero_disables_reminders() {
 
 #[test]
 fn a_released_entry_is_restored_from_its_text() {
-    let text = "n1 is HELD (NodeNotBack): gone; go on: maint resume n1-a".to_owned();
-    let entry = OutboxEntry { text, content: None, ..held().into_entry(String::new(), at(0)) };
-    let content = Notification::of(&entry, "n1 is held").expect("known").content;
-    assert_eq!((content.headline.as_str(), content.lines.len(), content.needs_action), ("n1 is held", 1, true));
+    let text = "GO: act on n1 now, then: maint done n1-a".to_owned();
+    let go = Notification::new(MessageKind::Go, Severity::Info, "").into_entry(String::new(), at(0));
+    let entry = OutboxEntry { text: text.clone(), content: None, ..go };
+    let content = Notification::of(&decoded(&[entry])[0]).expect("known").content;
+    assert_eq!((content.headline, content.needs_action), (text, true));
 }
 
 #[test]
 fn a_reminder_is_restored_with_or_without_its_field() {
     let mut entry = held().reminder(at(0), at(4)).into_entry(String::new(), at(4));
-    assert_eq!(Notification::of(&entry, ""), Some(held()));
+    assert_eq!(Notification::of(&entry), Some(held()));
     entry.content.as_mut().expect("content").reminder = false;
-    assert_eq!(Notification::of(&entry, ""), Some(held()));
+    assert_eq!(Notification::of(&decoded(&[entry])[0]), Some(held()));
     let long = Notification::new(MessageKind::Held, Severity::Critical, "x ".repeat(MAX_LINE_CHARS));
     assert!(is_reminder(&long.reminder(at(0), at(4)).into_entry(String::new(), at(4))), "its headline is cut");
 }

@@ -292,9 +292,15 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     let unknown = candidates.unknown.clone().or_else(|| unreadable_nodes(input.facts));
     // The queue skips a request while it is blocked.
     outlooks.sort_by_key(|outlook| outlook.is_skipped_at(at));
+    let queue = input.queue();
     let play = |outlooks: &[Outlook], is_allowed: bool| {
-        let entries: Vec<Entry> =
+        let mut entries: Vec<Entry> =
             outlooks.iter().map(|outlook| outlook.entry(is_allowed, unknown.as_deref())).collect();
+        // Only the gates have shown which worker can start.
+        queue.let_worker_go_first(&mut entries, |entry| {
+            let can_start = entry.block.is_none();
+            (can_start && !entry.manual).then_some(entry.node.as_str())
+        });
         night(input, &entries)
     };
     let is_conditional = !candidates.requested || outlooks.iter().any(Outlook::needs_permission);

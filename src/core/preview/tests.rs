@@ -536,21 +536,23 @@ fn all_nodes_get_the_previews_that_they_would_get_alone() {
 }
 
 #[test]
-fn with_pools_a_worker_precedes_the_older_request_of_a_server() {
+fn one_worker_precedes_the_older_request_of_a_server_and_with_pools_all_do() {
     let case = world(|world| {
-        let mut worker = crate::gates::testing::node("w1");
-        worker["metadata"]["labels"] = json!({});
-        worker["status"]["conditions"].as_array_mut().expect("a list").pop();
-        world.of(SourceId::Nodes).push(worker);
-        let requests = [("worker1", "00:10:00"), ("w1", "00:20:00")];
+        for name in ["w1", "w2"] {
+            let mut worker = crate::gates::testing::node(name);
+            crate::testing::make_worker(&mut worker);
+            world.of(SourceId::Nodes).push(worker);
+        }
+        let requests = [("worker1", "00:10:00"), ("w1", "00:20:00"), ("w2", "00:30:00")];
         world
             .of(SourceId::Maintenances)
             .extend(requests.map(|(node, at)| maintenance(node, "unattended", "Pending", at)));
     })
     .case();
-    for (pools, first) in [("", "worker1"), ("pools = [{ name = 'all' }]", "w1")] {
+    for (pools, order) in [("", ["w1", "worker1", "w2"]), ("pools = [{ name = 'all' }]", ["w1", "w2", "worker1"])] {
         let settings = settings(&format!("{NIGHT}{pools}"));
-        assert_eq!(candidates(&input(&case, &settings), &[]).nodes[0].node, first, "{pools}");
+        let nodes = candidates(&input(&case, &settings), &[]).nodes;
+        assert_eq!(nodes.iter().map(|candidate| candidate.node.as_str()).collect::<Vec<_>>(), order, "{pools}");
     }
 }
 

@@ -22,7 +22,7 @@ use crate::api::{Attention, MessageKind, Reason, Time};
 use crate::config::Severity;
 use crate::notification::ACTION_NEEDED;
 
-pub use crate::notification::is_resolved;
+pub use crate::api::v1alpha1::is_resolved;
 pub use alerts::{AlertState, alerts, repeat_until};
 pub use layout::{Escape, Layout, Origin, fit, inert, layout, verbatim};
 pub use title::{TITLE_CHARACTERS, attention};
@@ -39,7 +39,8 @@ const ERROR_CHARACTERS: usize = 200;
 pub enum Subscription {
     /// Those of at least this severity, and those that resolve one of them.
     Messages(Severity),
-    /// The same for a receiver that people read. It is called once for a problem, and gets one quiet report a week.
+    /// The same for a receiver that people read. It is called once for a problem, and gets one message for a good night
+    /// and one quiet report a week.
     Chat(Severity),
     /// Those of at least this severity, and all that follow one, since each may end an alert.
     Alerts(Severity),
@@ -59,7 +60,8 @@ impl Subscription {
     fn includes(self, receiver: &str, entry: &OutboxEntry, earlier: &[OutboxEntry]) -> bool {
         let mut omitted_for = entry.content.iter().flat_map(|content| &content.omitted_for);
         match self {
-            Self::Chat(_) if omitted_for.any(|name| name == receiver) => false,
+            Self::Chat(_) if entry.is_routine() || omitted_for.any(|name| name == receiver) => false,
+            Self::Messages(_) if entry.kind == MessageKind::Night.as_str() => false,
             Self::Messages(min) | Self::Chat(min) => {
                 urgency(entry) >= min || earlier.iter().any(|other| urgency(other) >= min && resolves(entry, other))
             }
@@ -188,7 +190,7 @@ pub fn as_sent(entry: &OutboxEntry, receiver: &str, subscription: Subscription) 
     let mut sent = entry.clone();
     let Some(content) = &mut sent.content else { return sent };
     content.known_to.retain(|name| name == receiver);
-    content.quiet &= !content.needs_action || entry.is_known_to(receiver);
+    content.quiet &= !entry.is_routine() && (!content.needs_action || entry.is_known_to(receiver));
 
     if matches!(subscription, Subscription::Chat(_)) && entry.is_known_to(receiver) {
         (content.needs_action, content.attention) = (false, Attention::Never.into());
@@ -223,7 +225,7 @@ pub fn is_delivered(entry: &OutboxEntry, receiver: &str) -> bool {
 }
 
 fn needs_action(entry: &OutboxEntry) -> bool {
-    entry.content.as_ref().map_or(entry.kind == MessageKind::Go.as_str(), |content| content.needs_action)
+    entry.content.as_ref().is_some_and(|content| content.needs_action)
 }
 
 fn resolves(entry: &OutboxEntry, problem: &OutboxEntry) -> bool {
@@ -235,13 +237,9 @@ fn repeats(entry: &OutboxEntry, problem: &OutboxEntry) -> bool {
     resolves(entry, problem) && entry.kind == problem.kind && urgency(entry) >= urgency(problem)
 }
 
-/// Whether the entry is an instruction that must no longer be followed. Release 0.1.0 stored no validity, so any later
-/// entry voids its instructions.
+/// Whether the entry is an instruction that must no longer be followed.
 fn is_void_instruction(entry: &OutboxEntry, later: &[OutboxEntry], now: Timestamp) -> bool {
-    if entry.kind != MessageKind::Go.as_str() {
-        return false;
-    }
-    let Some(content) = &entry.content else { return !later.is_empty() };
+    let Some(content) = entry.content.as_ref().filter(|_| entry.kind == MessageKind::Go.as_str()) else { return false };
     let expired = !content.expires_at.is_empty() && content.expires_at.instant().is_none_or(|at| at <= now);
     let ends_run =
         |other: &OutboxEntry| matches!(other.kind.parse(), Ok(MessageKind::Finished | MessageKind::BackedOut));

@@ -67,13 +67,14 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::migration::tests::with_pods;
     use crate::api::v1alpha1::DrainStatus;
     use crate::report::testing::maintenance;
 
     fn progress(planned: i64, left: i64, waiting: &[&str]) -> Progress {
         let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
         let run = maintenance("Draining", |s| {
-            s.drain = Some(DrainStatus { planned, left, waiting, ..DrainStatus::default() });
+            s.drain = Some(with_pods(DrainStatus { planned, left, waiting, ..DrainStatus::default() }));
         });
         Progress::of(&run).expect("it drains")
     }

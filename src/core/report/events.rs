@@ -215,6 +215,7 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
     let (reason, warning) = match (report.spec.kind.parse().ok()?, verdict) {
         (
             ReportKind::Window
+            | ReportKind::Night
             | ReportKind::Halt
             | ReportKind::Dns
             | ReportKind::Breaker

@@ -187,6 +187,7 @@ pub fn waits_for_done(maintenance: &Maintenance) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::migration::tests::with_pods;
     use crate::api::v1alpha1::FindingStatus;
     use crate::command::plain;
     use crate::report::testing::{at, maintenance};
@@ -255,7 +256,12 @@ mod tests {
         let mut new_lines = |left: i64, waiting: &[&str], time: &str| {
             let waiting = waiting.iter().map(|line| (*line).to_owned()).collect();
             let run = maintenance("Draining", |s| {
-                s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 8, left, waiting, ..Default::default() });
+                s.drain = Some(with_pods(crate::api::v1alpha1::DrainStatus {
+                    planned: 8,
+                    left,
+                    waiting,
+                    ..Default::default()
+                }));
             });
             follow.new_lines(&run, at(time))
         };
@@ -271,7 +277,12 @@ mod tests {
         let run = maintenance("Draining", |s| {
             s.deadline = Some("2026-11-30T01:30:00Z".into());
             let waiting = vec![blocked.into()];
-            s.drain = Some(crate::api::v1alpha1::DrainStatus { planned: 12, left: 3, waiting, ..Default::default() });
+            s.drain = Some(with_pods(crate::api::v1alpha1::DrainStatus {
+                planned: 12,
+                left: 3,
+                waiting,
+                ..Default::default()
+            }));
         });
         let expected = format!("+1m Draining, 9 of 12 pods evicted, 29m left: {blocked}");
         assert_eq!(follow.live(&run, at("01:01:00")), expected);

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::delivery::Origin;
-use crate::api::v1alpha1::Maintenance;
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Phase, Time, after};
 use crate::config::Settings;
 
@@ -80,7 +80,7 @@ impl Target {
 
 /// Whether the run's node is silenced. A held run needs the user, who must see its alerts.
 pub fn is_wanted(maintenance: &Maintenance, now: Timestamp) -> bool {
-    let started = maintenance.status.as_ref().and_then(crate::notification::started_at);
+    let started = maintenance.status.as_ref().and_then(MaintenanceStatus::started_at);
     maintenance.phase().is_in_flight()
         && maintenance.phase() != Phase::Held
         && started.is_some_and(|at| now < after(at, MAX_SECONDS))

@@ -120,6 +120,7 @@ impl PrintedWaits {
 mod tests {
     use super::*;
     use crate::api::after;
+    use crate::api::migration::tests::with_pods;
     use crate::api::v1alpha1::DrainStatus;
     use crate::config::Settings;
     use crate::report::Follow;
@@ -199,7 +200,7 @@ mod tests {
         let mut run = blocked("Draining", &[(REBUILDING, "at 5%")]);
         let waiting = vec!["longhorn-system/im is blocked by budget im, since 2026-11-30T01:00:00Z".to_owned()];
         run.status.as_mut().expect("a status").drain =
-            Some(DrainStatus { planned: 4, left: 1, waiting, ..DrainStatus::default() });
+            Some(with_pods(DrainStatus { planned: 4, left: 1, waiting, ..DrainStatus::default() }));
         let rebuild = format!("waiting for g ({REBUILDING}): at 5%");
         assert_eq!(
             lines(2, |_| run.clone()),

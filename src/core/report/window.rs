@@ -6,6 +6,7 @@
 
 mod databases;
 mod news;
+pub mod night;
 pub mod schedule;
 mod skipped;
 mod state;
@@ -21,11 +22,12 @@ use crate::api::v1alpha1::{
 use crate::api::{Outcome, Phase, SourceId, Time, Trigger};
 use crate::config::{Mode, Settings};
 use crate::facts::Facts;
-use crate::failures::{self, RunRecord, WORKLOAD_SOURCES};
+use crate::facts::RunRecord;
+use crate::failures::{self, Failures, WORKLOAD_SOURCES};
 use crate::gates::host::unread_hosts;
 use crate::gates::other_pods::is_small_cluster;
 use crate::mutant;
-use crate::notification::started_at;
+use crate::windows::Occurrence;
 
 pub use databases::{WINDOW_READS, shared_nodes};
 use skipped::Skipped;
@@ -64,6 +66,18 @@ pub struct WindowInput<'a> {
     pub term: i64,
     /// The current time.
     pub now: Timestamp,
+}
+
+impl WindowInput<'_> {
+    fn next_window(&self) -> Option<Occurrence> {
+        self.settings.schedule().next(self.now, 1).pop()
+    }
+
+    /// What is wrong now. `earlier` has the stored reports of all kinds.
+    fn failures(&self, earlier: &[MaintenanceReport], facts: &Facts) -> Failures {
+        let (runs, Self { settings, now, .. }) = (RunRecord::all(facts), *self);
+        Failures::of(&failures::Input { facts, settings, runs: &runs, reports: earlier, now })
+    }
 }
 
 /// What a window did to a node, worst first.
@@ -116,6 +130,38 @@ struct Results<'a> {
 }
 
 impl<'a> Results<'a> {
+    fn of(input: &WindowInput<'_>, runs: Vec<WindowRun<'a>>, facts: &Facts) -> Self {
+        let unread = unread_hosts(facts, input.settings).into_iter();
+        Self {
+            notes: if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() },
+            runs,
+            skipped: skipped::find(input, facts),
+            is_shut_down: facts.are_applications_stopped(input.settings),
+            is_starting: facts.is_starting(input.settings),
+            unread: unread.map(|(node, why)| (node.to_owned(), why)).collect(),
+        }
+    }
+
+    /// The status of their report, without a notification.
+    fn status(&self, input: &WindowInput<'_>) -> MaintenanceReportStatus {
+        let verdict = self.verdict(input.settings.mode);
+        MaintenanceReportStatus {
+            verdict: verdict.as_str().to_owned(),
+            message: summary::verdict_line(input, self, verdict),
+            term: input.term,
+            made_at: Time::from(input.now),
+            mode: input.settings.mode.as_str().to_owned(),
+            backlog: i64::try_from(self.skipped.len()).unwrap_or(i64::MAX),
+            next_window_at: input.next_window().map(|next| Time::from(next.starts_at)).unwrap_or_default(),
+            downtime: self.downtime(),
+            runs: self.runs.iter().take(MAX_LISTED).map(|run| run.reported.clone()).collect(),
+            skipped: self.skipped.iter().take(MAX_LISTED).map(|skipped| skipped.reported.clone()).collect(),
+            notes: self.notes.clone(),
+            check: None,
+            outbox: Vec::new(),
+        }
+    }
+
     /// The last run of each node, in start order.
     fn last_runs(&self) -> Vec<&WindowRun<'a>> {
         let mut seen = BTreeSet::new();
@@ -192,45 +238,39 @@ pub fn window_report(
     earlier: &[MaintenanceReport],
     facts: &Facts,
 ) -> MaintenanceReportStatus {
-    let runs = runs(input);
-    let notes = if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() };
-    let (is_shut_down, is_starting) =
-        (facts.are_applications_stopped(input.settings), facts.is_starting(input.settings));
-    let unread = unread_hosts(facts, input.settings).into_iter().map(|(node, why)| (node.to_owned(), why)).collect();
-    let results = Results { runs, skipped: skipped::find(input, facts), notes, is_shut_down, is_starting, unread };
-    let verdict = results.verdict(input.settings.mode);
-    let next = input.settings.schedule().next(input.now, 1).pop();
-    let mut outbox = Vec::new();
-    let uid = report.metadata.uid.as_deref().unwrap_or_default();
-
-    let (records, WindowInput { settings, now, .. }) = (RunRecord::all(facts), *input);
-    let failures = failures::Failures::of(&failures::Input { facts, settings, runs: &records, reports: earlier, now });
-    let notification = summary::notification(input, &results, verdict, next.as_ref());
+    let (results, failures) = (Results::of(input, runs(input), facts), input.failures(earlier, facts));
+    let notification = summary::notification(input, &results, &window_report_name(input.span));
     let notification = state::add(notification, input, &results, &failures, facts);
-    news::mark(notification, input, &results, earlier, &failures).queue(&mut outbox, uid, input.now);
 
-    MaintenanceReportStatus {
-        verdict: verdict.as_str().to_owned(),
-        message: summary::verdict_line(input, &results, verdict),
-        term: input.term,
-        made_at: Time::from(input.now),
-        mode: input.settings.mode.as_str().to_owned(),
-        backlog: i64::try_from(results.skipped.len()).unwrap_or(i64::MAX),
-        next_window_at: next.map(|next| Time::from(next.starts_at)).unwrap_or_default(),
-        downtime: results.downtime(),
-        runs: results.runs.into_iter().take(MAX_LISTED).map(|run| run.reported).collect(),
-        skipped: results.skipped.into_iter().take(MAX_LISTED).map(|skipped| skipped.reported).collect(),
-        notes: results.notes,
-        check: None,
-        outbox,
+    let (mut status, uid) = (results.status(input), report.metadata.uid.as_deref().unwrap_or_default());
+    news::mark(notification, input, &results, earlier, &failures).queue(&mut status.outbox, uid, input.now);
+    status
+}
+
+/// The report that the open window would get now. `None` if no window is open, or it has no run or request.
+pub fn report_so_far(
+    settings: &Settings,
+    maintenances: &[Maintenance],
+    facts: &Facts,
+    now: Timestamp,
+) -> Option<MaintenanceReport> {
+    let span = schedule::open_span(settings, now)?;
+    let input = WindowInput { span: &span, settings, maintenances, term: 0, now };
+    let results = Results::of(&input, runs(&input), facts);
+    if results.runs.is_empty() && results.skipped.is_empty() {
+        return None;
     }
+
+    let mut status = results.status(&input);
+    status.message.push_str("; the window is still open");
+    Some(MaintenanceReport { status: Some(status), ..schedule::new_report(&span) })
 }
 
 /// When the run started, or when an unattended request failed before it could.
 fn attempted_at(maintenance: &Maintenance) -> Option<Timestamp> {
     let status = maintenance.status.as_ref()?;
     let has_failed = maintenance.phase() == Phase::Failed && maintenance.spec.trigger == Trigger::Unattended;
-    started_at(status).or_else(|| status.step_started_at.as_ref().filter(|_| has_failed)?.instant())
+    status.started_at().or_else(|| status.step_started_at.as_ref().filter(|_| has_failed)?.instant())
 }
 
 fn belongs_to(span: &WindowSpan, maintenance: &Maintenance) -> bool {
@@ -259,7 +299,7 @@ fn run(input: &WindowInput<'_>, maintenance: &Maintenance) -> ReportedRun {
         request: maintenance.spec.own_request(),
         phase: phase.into(),
         seconds: maintenance.run_seconds(input.now).unwrap_or(0),
-        was_held: phase != Phase::Held && crate::notification::earlier_hold(&status).is_some(),
+        was_held: phase != Phase::Held && status.earlier_hold().is_some(),
         outcome: status.outcome.to_string(),
         message: status.message,
         dns: status.dns,

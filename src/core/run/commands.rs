@@ -15,11 +15,12 @@ impl Run<'_> {
         if let Some(command) = self.new_resume()
             && !matches!(phase, Phase::Held | Phase::Verifying)
             && !(command.accept && self.input.maintenance.has_left_hold())
-            // What a finished run does not wait for is accepted by the command itself, for as long as that is unanswered.
-            && !(command.accept && phase.is_terminal() && self.status.unrecovered.is_empty())
         {
             if command.accept {
                 acceptance::of_last_daemon_pods(self, &command.author());
+            }
+            if command.accept && phase.is_terminal() && self.status.unrecovered.is_empty() {
+                self.status.result_accepted_by = Some(command.author().to_string());
             }
             self.acknowledge_resume();
             if phase.is_in_flight() {

@@ -3,17 +3,19 @@
 use jiff::Timestamp;
 
 use super::actions::kured::closing::SLOW_CLOSING;
+use super::record::api_outage::expects_outage;
+use super::state::placement::LeaderPosition;
 use super::state::{Run, Target};
 use super::steps::workloads::MAX_IN_HEADLINE;
-use super::steps::{addresses, hooks, host, host_data, other_workloads, workloads};
-use crate::api::v1alpha1::{Content, FindingStatus, SkippedCheck};
+use super::steps::{addresses, failing, hooks, host, host_data, other_workloads, workloads};
+use crate::api::v1alpha1::{Content, FindingStatus, SkippedCheck, open_entries};
 use crate::api::{
     Attention, Author, Circumstances, Explanation, MessageKind, Moment, NextStep, Outcome, POWER_OFF_SCOPE, Phase,
     Reason, Strategy, Time, Trigger, accept_command, explain_run, next_steps,
 };
 use crate::command;
 use crate::command::Command;
-use crate::config::{Severity, WhenHealed};
+use crate::config::{Mode, Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::failures::{Object, blockers};
@@ -54,12 +56,26 @@ impl Run<'_> {
             Strategy::CordonOnly => "maint cordons the node and evicts no pods",
         };
         let headline = format!("{node} is being maintained ({})", spec.scope);
-        let started = Notification::new(MessageKind::Started, Severity::Info, headline)
+        let warnings = host_data::expected(self);
+        // While maint is down, it cannot report that the node has not returned.
+        let takes_maint_down = expects_outage(&self.status) || self.leader_position() != LeaderPosition::Elsewhere;
+        let is_routine = self.is_routine() && warnings.is_empty() && !takes_maint_down;
+
+        let mut started = Notification::new(MessageKind::Started, Severity::Info, headline)
             .line(spec.requested())
             .line(first)
-            .lines(host_data::expected(self))
+            .lines(warnings)
             .command(self.show_command());
+        started.content.quiet = is_routine;
         self.notify(started);
+    }
+
+    /// Whether the run began by itself, and has had nothing to say but that.
+    fn is_routine(&self) -> bool {
+        self.trigger() == Trigger::Unattended
+            && self.input.settings.mode == Mode::Auto
+            && self.status.warnings.is_empty()
+            && self.status.outbox.iter().all(|entry| entry.kind == MessageKind::Started.as_str())
     }
 
     /// Reports, once per request, that the earlier runs of its node were in vain.
@@ -242,7 +258,7 @@ impl Run<'_> {
             (Phase::Succeeded, ..) => self.succeeded(),
             (.., Some(explanation)) => self
                 .explained(MessageKind::BackedOut, Severity::Warning, explanation)
-                .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+                .lines(self.status.earlier_hold().map(|held| format!("no longer {held}")))
                 .lines(self.other_requests()),
             _ => self.not_maintained(why),
         };
@@ -271,7 +287,7 @@ impl Run<'_> {
         ended = self.with_failures(ended, is_explained);
         let calls = Calls::default().and(&self.status.outbox);
         let ended = ended.about(self.problems_left(phase)).following(&calls, self.input.now);
-        let ended = ended.resolves(notification::open(&self.status.outbox).filter(|entry| !alerts.contains(entry)));
+        let ended = ended.resolves(open_entries(&self.status.outbox).filter(|entry| !alerts.contains(entry)));
         self.notify(ended);
     }
 
@@ -281,6 +297,7 @@ impl Run<'_> {
         if !ended.content.needs_action {
             let is_clean = ended.kind == MessageKind::Finished && ended.severity == Severity::Info;
             let is_fine = is_clean && failures.allow_no_action(input.facts, input.settings, input.now);
+            ended.content.quiet = is_fine && self.is_routine() && self.status.skipped_checks.is_empty();
             return if is_fine { ended.attention(Attention::Never) } else { ended };
         }
 
@@ -337,17 +354,17 @@ impl Run<'_> {
             names => format!(" (not checked: {names})"),
         };
         let end_of_hold = if is_accepted { "no longer" } else { "resolved: the run was" };
-        let seconds = notification::started_at(status).map(|at| self.input.now.duration_since(at).as_secs());
+        let seconds = status.started_at().map(|at| self.input.now.duration_since(at).as_secs());
         let evicted = status.drain.as_ref().map(|drain| format!(", {} evicted", count(drain.evicted, "pod")));
         let matrix = status.matrix.as_ref().filter(|matrix| !matrix.after.is_empty());
         // This comes first, because a chat cuts a long headline.
         let down = super::steps::acceptance::headline(self).map(|down| format!("{down}; ")).unwrap_or_default();
         let headline = format!("{down}{node} {verdict}{warnings}{unchecked}{}", self.unrecovered());
         Notification::new(MessageKind::Finished, severity, headline)
-            .lines(notification::earlier_hold(status).map(|held| format!("{end_of_hold} {held}")))
+            .lines(status.earlier_hold().map(|held| format!("{end_of_hold} {held}")))
             .lines(seconds.map(|seconds| format!("took {}{}", duration(seconds), evicted.unwrap_or_default())))
-            .lines(notification::kernel_change(status))
-            .lines(notification::kubelet_change(status))
+            .lines(status.kernel_change())
+            .lines(status.kubelet_change())
             .lines(matrix.map(|matrix| format!("{WORKING_PATHS}: {} before, {} after", matrix.before, matrix.after)))
             .lines(status.dns.as_ref().map(ToString::to_string))
             .line(host::summary(status))
@@ -365,7 +382,7 @@ impl Run<'_> {
         let is_schedulable = matches!(self.target(), Target::Found(node) if !node.unschedulable);
         Notification::new(MessageKind::BackedOut, severity, headline)
             .line(why)
-            .lines(notification::earlier_hold(&self.status).map(|held| format!("no longer {held}")))
+            .lines(self.status.earlier_hold().map(|held| format!("no longer {held}")))
             .lines(self.dns_outage())
             .downtime(self.status.downtime.as_ref())
             .lines((is_schedulable && self.status.node.is_some()).then(|| format!("{node} is schedulable")))
@@ -383,20 +400,25 @@ impl Run<'_> {
             }
         }
         let is_untouched = || matches!(self.target(), Target::Found(node) if node.is_ready());
+        let is_down = self.status.left_down().iter().any(|workload| !workload.unknown);
+        let waits_for_workloads = is_down && phase.is_terminal() && !self.has_finalizer();
         let last = match phase {
             Phase::Held => self.open_notifications(MessageKind::Held).last().cloned(),
             Phase::Returning if self.awaits_action() && is_untouched() && self.halt().is_free() => {
-                // Release 0.1.0 stored no expiry.
-                self.open_notifications(MessageKind::Go).filter(|go| go.content.is_some()).last().cloned()
+                self.open_notifications(MessageKind::Go).last().cloned()
             }
             Phase::BackingOut if self.closing().is_some() => self.open_for(MessageKind::Held, SLOW_CLOSING).pop(),
             _ if phase.is_terminal() && self.has_finalizer() => {
                 self.open_for(MessageKind::BackedOut, SLOW_CLOSING).pop()
             }
+            _ if waits_for_workloads => open_entries(&self.status.outbox).next_back().cloned(),
             _ => None,
         };
         let Some(last) = last else { return };
+        let down_since =
+            self.status.workloads.iter().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
         let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
+        let since = down_since.filter(|_| waits_for_workloads).map_or(since, |down| down.max(since));
         let first = notification::first_reminder_seconds(&last, self.input.settings);
         let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
         if !notification::is_reminder_due(&last, since, first, now) {
@@ -404,9 +426,11 @@ impl Run<'_> {
         }
 
         // An instruction stays as it was given, but a hold is described as it is now.
+        let severity = last.severity.parse().unwrap_or(Severity::Critical);
         let again = match phase {
-            Phase::Held => Some(self.held(last.severity.parse().unwrap_or(Severity::Critical))),
-            _ => Notification::of(&last, &format!("{} is held", self.node_name())).map(|again| again.resolves([&last])),
+            Phase::Held => Some(self.held(severity)),
+            _ if waits_for_workloads => Some(failing::alerts::reminder(self, severity)),
+            _ => Notification::of(&last).map(|again| again.resolves([&last])),
         };
         if let Some(again) = again {
             self.notify(self.with_way_out(again).reminder(since, now));

@@ -44,5 +44,6 @@ mod stops;
 mod storage;
 mod surge;
 mod table;
+mod watch;
 mod windows;
 mod world;

@@ -6,6 +6,9 @@
 //! turn follow it, and those with the primary of a database, until as many runs have passed them as there are
 //! nodes.
 //!
+//! A kernel that does not boot would take the API and maint with a server. The servers therefore let one worker go first, if
+//! its request can start. They do so once: until the requests that it has passed are served, no other worker does.
+//!
 //! A blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. A request
 //! that a run blocked keeps its position until it has been evaluated after that run. The gates enforce the limits; the
 //! queue only decides who starts. If runs may overlap, `parallel` adds its rules.
@@ -130,6 +133,8 @@ pub struct Queue<'a> {
     turns: Turns<'a>,
     /// When each run that had started ended, in order. `None` without steering.
     ends: Option<Vec<Timestamp>>,
+    /// Whether a worker has had a run since a waiting server asked for its own.
+    has_worker_gone_first: bool,
     now: Timestamp,
 }
 
@@ -144,7 +149,8 @@ impl<'a> Queue<'a> {
             ends
         });
         let (repeats, turns) = (Repeats::of(facts, now), Turns::of(facts));
-        Self { fleet, concurrency, facts, settings, leader, repeats, turns, ends, now }
+        let has_worker_gone_first = has_worker_gone_first(&fleet, facts, settings);
+        Self { fleet, concurrency, facts, settings, leader, repeats, turns, ends, has_worker_gone_first, now }
     }
 
     /// Puts requests in the order in which they start. Manual ones are first.
@@ -162,7 +168,26 @@ impl<'a> Queue<'a> {
                 self.key(*request),
             )
         });
+        self.let_worker_go_first(&mut requests, |(request, _)| (!request.is_manual).then_some(request.node));
         requests.into_iter().map(|(_, item)| item).collect()
+    }
+
+    /// Moves the first worker in front of the servers, and keeps the rest of the order. `node` is `None` for a request that
+    /// is manual or cannot start.
+    pub fn let_worker_go_first<T>(&self, ordered: &mut [T], node: impl Fn(&T) -> Option<&str>) {
+        if let Some(worker) = ordered.iter().position(|item| node(item).is_some_and(|node| self.may_go_first(node))) {
+            ordered[..=worker].sort_by_key(|item| node(item).is_some_and(|node| self.yields(node)));
+        }
+    }
+
+    /// Whether the node is a worker whose runs are not known to be in vain.
+    fn may_go_first(&self, node: &str) -> bool {
+        !self.fleet.topology(node).is_server && self.repeats.rank(node) == Rank::default()
+    }
+
+    /// Whether the node is a server that lets a worker go first.
+    fn yields(&self, node: &str) -> bool {
+        !self.has_worker_gone_first && self.fleet.topology(node).is_server && self.repeats.rank(node) == Rank::default()
     }
 
     /// The order within a stage: nodes that repeat last, before them those with primaries, and otherwise by turn,
@@ -230,17 +255,20 @@ impl<'a> Queue<'a> {
     /// hand-over would put another node last, an early switchover would need a second one, and an early second turn
     /// could fill the window.
     fn unevaluated_before_last(&self, own: &MaintenanceSummary) -> Option<&'a MaintenanceSummary> {
-        if self.turn(own.into()) == Turn::First && own.primaries == 0 {
+        let is_last = self.turn(own.into()) != Turn::First || own.primaries > 0;
+        if !is_last && !self.yields(&own.node_name) {
             return None;
         }
         let WindowState::Open(open) = self.settings.schedule_of(None).state(self.now) else { return None };
         let just_opened = self.now < after(open.occurrence.starts_at, STALE_BLOCK_SECONDS);
-        self.unattended().find(|other| just_opened && parallel::waits_in_queue(other) && self.is_ahead(other, own))
+        let mut others = self.unattended().filter(|other| is_last || self.may_go_first(&other.node_name));
+        others.find(|other| just_opened && parallel::waits_in_queue(other) && self.is_ahead(other, own))
     }
 
     /// Whether a request is ahead of another of the same stage.
     fn is_ahead(&self, request: &MaintenanceSummary, other: &MaintenanceSummary) -> bool {
-        self.key(request.into()) < self.key(other.into())
+        let place = |one: &MaintenanceSummary| (self.repeats.rank(&one.node_name), self.yields(&one.node_name));
+        (place(request), self.key(request.into())) < (place(other), self.key(other.into()))
     }
 
     /// How many requests like that of this node can start.
@@ -260,6 +288,15 @@ impl<'a> Queue<'a> {
         ];
         limits.into_iter().flatten().fold(usage.left_of_limit, usize::min)
     }
+}
+
+fn has_worker_gone_first(fleet: &Fleet<'_>, facts: &Facts, settings: &Settings) -> bool {
+    let is_server = |run: &MaintenanceSummary| fleet.topology(&run.node_name).is_server;
+    let waiting = facts.maintenances.valid().filter(|run| run.phase == Phase::Pending && is_server(run));
+    let oldest = waiting.filter_map(|request| request.created).min().unwrap_or(Timestamp::MAX);
+
+    let mut of_workers = facts.runs_with_deleted(settings).filter(|run| run.started && !is_server(run));
+    of_workers.any(|run| run.ended().is_none_or(|ended| ended > oldest))
 }
 
 fn waited_for_run(request: &MaintenanceSummary) -> bool {

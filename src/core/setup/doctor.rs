@@ -84,8 +84,8 @@ pub struct Live {
     pub health: Health,
     /// The API server's version.
     pub kubernetes: Observation<String>,
-    /// The installed definitions of maint's resources.
-    pub crds: Observation<Vec<serde_json::Value>>,
+    /// The fields that the installed CRDs lack.
+    pub missing_fields: Observation<Vec<String>>,
     /// The version that the leader published.
     pub leader_version: Option<String>,
     /// What RBAC denies of [`service_access`], or before the installation of [`install_access`].

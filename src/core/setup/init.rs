@@ -14,6 +14,7 @@ mod values;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 
 use jiff::Timestamp;
 
@@ -134,6 +135,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     if let Some(server) = servers.first() {
         add_control_plane(&mut file, input, server, &servers);
     }
+    add_microk8s_servers(&mut file, &servers);
     add_components(&mut file, input.facts, nodes.len());
     if nodes.iter().any(|node| node.os_image.starts_with("Alpine")) {
         let comment = "Alpine has no systemctl. This command also reboots a node with systemd.";
@@ -233,6 +235,7 @@ fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
         Some(node) if is_rke2(node) => "RKE2",
+        Some(node) if node.is_microk8s_server() => "MicroK8s",
         Some(node) if node.has_voter_condition() => "k3s or RKE2",
         _ if servers.is_empty() => "a managed cluster",
         _ if facts.control_plane_pods.valid().any(|pod| pod.0.is_some()) => "kubeadm",
@@ -278,6 +281,19 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
             "maint found no etcd member, so it cannot check quorum. Set one of these keys.",
             &format!("[control_plane]\n# etcd_members = [{}]\n# external_datastore = true", members.join(", ")),
         );
+    }
+}
+
+/// Lists the API servers of `MicroK8s`, which maint cannot find by the role label.
+fn add_microk8s_servers(file: &mut Proposal, servers: &[&Node]) {
+    let mut keys = String::new();
+    for node in servers.iter().filter(|node| node.is_microk8s_server()) {
+        if let Some(ip) = node.internal_ips.first().and_then(|ip| ip.parse().ok()) {
+            let _ = writeln!(keys, "{} = \"{}\"", quoted(&node.metadata.name), SocketAddr::new(ip, 16_443));
+        }
+    }
+    if !keys.is_empty() {
+        file.add("The API servers of MicroK8s.", &format!("[control_plane.api_servers]\n{keys}"));
     }
 }
 

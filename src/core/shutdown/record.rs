@@ -94,9 +94,8 @@ pub(super) fn host_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
 }
 
 /// A plain power cycle leaves pods on a node despite its cordon and these taints. The kubelet would refuse a pod because of
-/// the others, which follow the node's conditions. Only a service of release 0.5.0 needs the entry for the cordon.
+/// the others, which follow the node's conditions.
 fn lasting_taints(node: &Node) -> BTreeSet<String> {
     let taints = node.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
-    let lasting = taints.filter(|taint| Taints::Lasting.includes(taint)).map(|taint| taint.key.as_str());
-    lasting.chain(node.is_cordoned().then_some(Node::UNSCHEDULABLE_TAINT)).map(str::to_owned).collect()
+    taints.filter(|taint| Taints::Lasting.includes(taint)).map(|taint| taint.key.clone()).collect()
 }

@@ -138,7 +138,7 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i
     warnings
 }
 
-/// The pending pods of an active shutdown that replace no recorded pod, as after a command of release 0.4.0.
+/// The pending pods of an active shutdown that replace no recorded pod.
 fn of_unrecorded_pods(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Option<Warning> {
     let record = facts.stopped_pods(settings).map(|record| record.pods).unwrap_or_default();
     let is_unrecorded = |pod: &&Pod| {

@@ -29,10 +29,10 @@ pub(super) struct Stored {
     /// The term of the leader that wrote it. Release 0.1.0 advances the term and leaves this document behind.
     term: i64,
     pub(super) settings: Value,
-    /// The leader follows `spec.roll`. An earlier one of the same version omits this.
+    /// The leader follows `spec.roll`. The command line of every release looks for this and the next flag.
     #[serde(default)]
     rolls: bool,
-    /// The leader uncordons a skipped node. An earlier one of the same version omits this.
+    /// The leader uncordons a skipped node.
     #[serde(default)]
     skips: bool,
 }
@@ -76,10 +76,8 @@ pub struct Published {
     pub settings: Settings,
     /// The entries that this version does not understand, such as `run.new_key`.
     pub ignored: Vec<String>,
-    /// Whether it starts the requests of a rolling reboot in their order.
-    pub supports_rolls: bool,
-    /// Whether it tells a skip from another hold.
-    pub supports_skips: bool,
+    /// Whether it lacks a feature that the command line relies on for a new run.
+    pub is_outdated: bool,
 }
 
 impl Published {
@@ -100,7 +98,7 @@ impl Published {
         while ignored.len() <= MAX_IGNORED {
             let error = match serde_path_to_error::deserialize(&settings) {
                 Ok(settings) => {
-                    return Ok(Some(Self { version, settings, ignored, supports_rolls: rolls, supports_skips: skips }));
+                    return Ok(Some(Self { version, settings, ignored, is_outdated: !(rolls && skips) }));
                 }
                 Err(error) => error,
             };
@@ -187,17 +185,23 @@ mod tests {
                 version: VERSION.to_owned(),
                 settings: settings.clone(),
                 ignored: Vec::new(),
-                supports_rolls: true,
-                supports_skips: true,
+                is_outdated: false,
             };
             assert_eq!(Published::read(&data(&Stored::new(&settings, 3), 3)), Ok(Some(expected)));
         }
     }
 
     #[test]
-    fn an_earlier_leader_supports_no_rolls() {
-        let stored = Stored::parse(r#"{"version": "0.2.0", "term": 3, "settings": {}}"#).expect("a document");
-        assert!(!Published::read(&data(&stored, 3)).expect("valid").expect("current").supports_rolls);
+    fn a_leader_is_outdated_by_its_features_and_not_by_its_version() {
+        let rows = [
+            (json!({"version": VERSION, "term": 3, "settings": {}}), true),
+            (json!({"version": VERSION, "term": 3, "settings": {}, "rolls": true}), true),
+            (json!({"version": "0.0.1", "term": 3, "settings": {}, "rolls": true, "skips": true}), false),
+        ];
+        for (document, is_outdated) in rows {
+            let stored = Stored::parse(&document.to_string()).expect("a document");
+            assert_eq!(Published::read(&data(&stored, 3)).expect("valid").expect("current").is_outdated, is_outdated);
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::facts::Observation;
 use serde::Deserialize as _;
 
 use crate::client::api;
@@ -65,6 +66,9 @@ pub trait MaintenanceStore: Send + Sync {
     /// Creates a pending Maintenance. Returns `false` if one with that name exists. This needs no Lease, because the name
     /// prevents duplicates and creating a request starts nothing.
     async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError>;
+
+    /// The fields of this version that the installed CRDs lack.
+    async fn missing_fields(&self) -> Observation<Vec<String>>;
 }
 
 /// The result of [`MaintenanceStore::current`].
@@ -116,6 +120,10 @@ impl MaintenanceStore for KubeMaintenances {
 
     async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
         self.requests().create_pending(maintenance).await
+    }
+
+    async fn missing_fields(&self) -> Observation<Vec<String>> {
+        self.requests().missing_fields().await
     }
 }
 

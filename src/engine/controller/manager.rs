@@ -19,7 +19,7 @@ use super::maintenances::CurrentRuns;
 use super::outbox::{Dispatcher, Outbox};
 use super::pods::PodWatch;
 use super::recorder::{Recorder, Sinks};
-use super::review::{Leftovers, Review, Uncounted};
+use super::review::{Review, Uncounted};
 use super::run_reads::RunReads;
 use super::run_state::SharedRunState;
 use super::watch::{WatchEvent, WatchTarget, Watches, watch};
@@ -86,7 +86,7 @@ impl Controller {
         let (changed, mut changes) = mpsc::channel::<String>(256);
         let watching = [self.watch_maintenances(changed), self.watch_locks(Arc::clone(&run_state))];
         let (mut include_finished, mut is_first) = (true, true);
-        let (leftovers, mut review) = (Arc::new(Leftovers::default()), None::<JoinHandle<Option<()>>>);
+        let mut review = None::<JoinHandle<Option<()>>>;
         let mut next_list = self.env.clock.instant();
         let ended = loop {
             if running.len() > 1 && self.env.clock.instant() < next_list {
@@ -106,13 +106,14 @@ impl Controller {
                     let uncounted = std::mem::take(&mut is_first).then(|| self.restore_metrics(&runs, is_complete));
                     include_finished &= !wants_all;
                     if wants_all && !is_complete {
-                        review = Some(self.start_review(&leftovers, &finished_signal, uncounted));
+                        review = Some(self.start_review(&finished_signal, uncounted));
                     }
                     // After the Lease and maint's state were deleted, a finished run can have a higher term. The
                     // election has not seen it, so it would end every leader until their terms reach it.
                     let term = self.guard.term().0;
                     let is_ours = |run: &Maintenance| run.status.as_ref().is_none_or(|status| status.term <= term);
-                    runs.extend(leftovers.take().into_iter().filter(is_ours));
+                    runs.retain(|run| running.contains_key(run.name()) || !self.dispatcher.adopt_if_complete(run));
+                    runs.extend(self.sinks.leftovers.take().into_iter().filter(is_ours));
                     self.dispatcher.runs.keep_unfinished(&runs);
                     self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
@@ -167,18 +168,13 @@ impl Controller {
         Uncounted { before: self.env.clock.now(), except, after: String::new() }
     }
 
-    fn start_review(
-        &self,
-        leftovers: &Arc<Leftovers>,
-        found: &Arc<Notify>,
-        uncounted: Option<Uncounted>,
-    ) -> JoinHandle<Option<()>> {
+    fn start_review(&self, found: &Arc<Notify>, uncounted: Option<Uncounted>) -> JoinHandle<Option<()>> {
         let review = Review {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),
             dispatcher: Arc::clone(&self.dispatcher),
             metrics: Arc::clone(&self.sinks.metrics),
-            leftovers: Arc::clone(leftovers),
+            leftovers: Arc::clone(&self.sinks.leftovers),
             found: Arc::clone(found),
         };
         self.env.tasks.spawn(review.run(uncounted))
@@ -193,7 +189,7 @@ impl Controller {
     ) {
         for maintenance in maintenances {
             let Some(name) = maintenance.metadata.name.clone() else { continue };
-            if running.contains_key(&name) || self.dispatcher.adopt_if_complete(maintenance) {
+            if running.contains_key(&name) {
                 continue;
             }
             self.ports.observe.track_run(&name);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
-use maint_core::api::{CRD_REMEDY, Moment, names};
+use maint_core::api::{Moment, names};
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::monitor::retention;
@@ -186,6 +186,12 @@ impl Monitor {
         Box::pin(housekeeping.examine_hosts(&self.context, &step, settings)).await;
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions, &patches).await;
         housekeeping.requests.update(&*self.ports.maintenances, &self.context, &patches, settings).await;
+        for name in &step.reopened {
+            // The next poll names it again if this read fails.
+            if let Ok(Some(run)) = self.ports.maintenances.get(name).await {
+                self.sinks.leftovers.push(run);
+            }
+        }
         let mut expired = retention::expired_reports(&reports, settings, now);
         expired.extend(&step.expired);
         // A run that the breaker has not stored must stay.
@@ -259,10 +265,6 @@ impl Monitor {
             None => reports.create(guard, report).await?,
         };
         let written = reports.write_status(guard, &stored, status).await?;
-        if written.status.as_ref().is_none_or(|status| status.check.is_none()) {
-            let why = format!("the API server dropped status.check because the CRD is outdated; {CRD_REMEDY}");
-            return Err(WriteError::Invalid(why));
-        }
         tracing::info!(
             report = written.metadata.name,
             verdict = status.verdict,

@@ -479,6 +479,9 @@ impl Reconciler {
             return step;
         }
         let (run_state, clock, term) = (Arc::clone(&self.run_state), self.clock.clone(), self.guard.term().0);
+        // This is first, so that a slow response does not make the other facts stale.
+        let missing_fields =
+            run_state.crds.missing_fields(maintenance.phase(), &*self.ports.maintenances, &clock).await;
         let policy = ReadPolicy::of(maintenance, &self.settings, clock.now());
         let sharing = self.reads.start(&run_state, &clock, maintenance, policy, &self.settings.run).await;
         if let Some(required) = run::commit_facts(maintenance, &self.settings) {
@@ -495,7 +498,8 @@ impl Reconciler {
             // Only a leader on the target looks for another replica.
             required.sources.remove(&SourceId::OwnPods);
         }
-        let facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
+        let mut facts = self.ports.observe.observe_shared(&wanted(required), &sharing).await;
+        facts.missing_fields = missing_fields;
         self.reads.on_facts(&facts, &self.name);
         self.dns.tally().on_refresh(maintenance, term, &facts, &self.settings, clock.now());
         let now = clock.now();
@@ -604,6 +608,10 @@ impl Reconciler {
         match result {
             Ok(written) => {
                 pace.record(self.clock.instant());
+                if maintenance.phase().is_terminal() {
+                    // Of a long history, only the tracked runs are read again.
+                    self.ports.observe.track_run(&self.name);
+                }
                 self.outbox.track(Some(&written), self.clock.now());
                 Ok(written)
             }

@@ -15,6 +15,7 @@ use maint_core::state::ObservedState;
 use maint_core::state::receivers::ReceiverKeys;
 use tokio::sync::{Notify, mpsc};
 
+use super::review::Leftovers;
 use super::state_writer::PendingState;
 use super::steering::Steering;
 use crate::metrics::{Metrics, ReconcileResult};
@@ -35,6 +36,8 @@ pub struct Sinks {
     pub run_changed: Arc<Notify>,
     /// Wakes the [`TaintWriter`](super::TaintWriter).
     pub steering: Arc<Steering>,
+    /// Passes finished runs to the [`Controller`](super::Controller).
+    pub leftovers: Arc<Leftovers>,
 }
 
 /// Records the Events and observations of one reconciler.

@@ -17,11 +17,15 @@ use crate::runtime::Clock;
 /// Delay after a failed list.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// The finished runs that are not cleaned up and have no reconciler yet.
-#[derive(Default)]
-pub(super) struct Leftovers(Mutex<Vec<Maintenance>>);
+/// The finished runs that need a reconciler: they are not cleaned up, or a workload that they watch has begun to fail.
+#[derive(Debug, Default)]
+pub struct Leftovers(Mutex<Vec<Maintenance>>);
 
 impl Leftovers {
+    pub(super) fn push(&self, run: Maintenance) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(run);
+    }
+
     pub(super) fn take(&self) -> Vec<Maintenance> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -72,7 +76,7 @@ impl Review {
         page.retain(|run| run.phase().is_terminal());
         for run in &page {
             if !self.dispatcher.adopt_if_complete(run) {
-                self.leftovers.0.lock().unwrap_or_else(PoisonError::into_inner).push(run.clone());
+                self.leftovers.push(run.clone());
                 self.found.notify_one();
             }
         }

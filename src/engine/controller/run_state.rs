@@ -11,6 +11,7 @@ use maint_core::facts::Facts;
 use maint_core::run;
 use tokio::sync::{Mutex, Notify};
 
+use super::crd_check::CrdCheck;
 use super::forecasts::SharedForecast;
 use crate::observe::{Mark, SharedReads};
 use crate::runtime::Instant;
@@ -46,6 +47,7 @@ pub(super) struct SharedRunState {
     /// Held while a request that cannot start updates its status, so that many of them do not delay a start.
     pub(super) background: Arc<Mutex<()>>,
     pub(super) forecast: SharedForecast,
+    pub(super) crds: CrdCheck,
     changes: std::sync::Mutex<Changes>,
     /// Wakes in a fixed order. A watch channel wakes in a random one, so a simulation could not be repeated.
     changed: Notify,

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use k8s_openapi::api::authorization::v1::{SelfSubjectAccessReview, SubjectAccessReview};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{GetParams, PostParams};
+use kube::api::PostParams;
 use kube::core::Request;
-use maint_core::api::{Denial, crds, names};
+use maint_core::api::{Denial, OPEN_API_PATH, missing_fields, names};
 use maint_core::facts::{FailureKind, Observation};
 use maint_core::setup::doctor::Access;
 use maint_core::setup::rbac::Account;
@@ -29,18 +28,10 @@ impl Requests {
         self.observation(version.map(|version| version["gitVersion"].as_str().unwrap_or_default().to_owned()))
     }
 
-    /// The installed definitions of maint's resources.
-    pub async fn installed_crds(&self) -> Observation<Vec<Value>> {
-        let (definitions, mut installed) = (api::all::<CustomResourceDefinition>(), Vec::new());
-        for crd in crds().unwrap_or_default() {
-            let name = crd["metadata"]["name"].as_str().unwrap_or_default();
-            let read = async { self.calls.read(definitions.get(name, &GetParams::default())?).await };
-            match read.await {
-                Ok(found) => installed.push(Value::clone(&found)),
-                Err(error) => return self.observation(Err(error)),
-            }
-        }
-        self.observation(Ok(installed))
+    /// The fields of this version that the installed CRDs lack.
+    pub async fn missing_fields(&self) -> Observation<Vec<String>> {
+        let document = async { self.calls.read(api::get(OPEN_API_PATH)?).await }.await;
+        self.observation(document.map(|document| missing_fields(&document)))
     }
 
     /// The requests that the user may not make.

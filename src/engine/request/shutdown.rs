@@ -24,7 +24,6 @@ use crate::client::api::{self, ApiRequest, post_as};
 use crate::execute::{WriteError, shutdown_policy};
 use crate::ports::{Observe, Wanted};
 
-pub use policy::ServiceStart;
 pub use start::{StartError, Started};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

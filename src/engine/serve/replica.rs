@@ -195,7 +195,8 @@ impl LeaderContext {
         let (receiver_keys, polled_keys) = mpsc::channel(1);
         let (metrics, run_changed) = (Arc::clone(&self.metrics), Arc::default());
         let (pending_state, steering) = (Arc::default(), Arc::default());
-        let aside = Sinks { events, pending_state, receiver_keys, metrics, run_changed, steering };
+        let aside =
+            Sinks { events, pending_state, receiver_keys, metrics, run_changed, steering, leftovers: Arc::default() };
         let taint_writer = TaintWriter {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),

@@ -1,10 +1,22 @@
 //! API discovery: the server version, API groups and their resources.
 
+use std::sync::{Arc, LazyLock};
+
 use serde_json::{Value, json};
 
 use super::error::StatusError;
 use super::kinds::{Kind, Kinds};
 use super::request::ServerResponse;
+
+/// The schemas in the OpenAPI document of maint's kinds. Their names start with the reversed group.
+pub(super) static OPEN_API: LazyLock<Arc<Value>> = LazyLock::new(|| {
+    let mut schemas = json!({});
+    for crd in maint_core::api::crds().unwrap_or_default() {
+        let name = format!("dev.maint.v1alpha1.{}", crd["spec"]["names"]["kind"].as_str().unwrap_or_default());
+        schemas[name] = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
+    }
+    Arc::new(json!({"openapi": "3.0.0", "components": {"schemas": schemas}}))
+});
 
 /// Responds to a request for a non-resource path.
 pub(super) fn respond(kinds: &Kinds, path: &str) -> ServerResponse {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_core::api::OPEN_API_PATH;
 use serde_json::{Value, json};
 
 use super::delete::{DeleteOptions, Deleted};
@@ -45,7 +46,7 @@ pub enum Dispatched {
 
 /// Executes a request and serializes the response.
 pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> ServerResponse {
-    if request.target == Target::Path {
+    if request.target == Target::Path && request.path != OPEN_API_PATH {
         return discovery::respond(store.kinds(), &request.path);
     }
     match perform(store, request, view) {
@@ -66,6 +67,9 @@ pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> Serve
 /// # Errors
 /// The API server's error, and the delay before it responds.
 pub fn perform(store: &mut Store, request: &Request, view: &ServerView) -> Result<Dispatched, EvictionRefused> {
+    if request.path == OPEN_API_PATH && store.kinds().find("maint.dev", "v1alpha1", "maintenances").is_some() {
+        return Ok(Dispatched::Object(200, Arc::clone(&store.open_api)));
+    }
     let Target::Resource { group, version, resource, namespace, name, subresource, .. } = &request.target else {
         return Err(StatusError::UnknownPath.into());
     };

@@ -97,7 +97,7 @@ pub struct Inner {
 
 impl Inner {
     /// Counts a fault in the cluster, by a user or in maint's processes, if any Maintenance is unfinished.
-    pub(crate) fn count_fault(&mut self, kind: FaultKind) {
+    pub fn count_fault(&mut self, kind: FaultKind) {
         let over = |maintenance: &serde_json::Value| {
             matches!(object::text(maintenance, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
         };
@@ -107,7 +107,7 @@ impl Inner {
     }
 
     /// Records the state of the API servers and paths for the invariants. It must follow every change of them.
-    pub(crate) fn record_network(&mut self, now: Timestamp) {
+    pub fn record_network(&mut self, now: Timestamp) {
         let servers = self.servers.iter().filter_map(|server| server.failure().zip(server.node.clone()));
         let paths = self.paths.iter().filter_map(|((server, node), path)| {
             Some(((self.servers.get(*server)?.node.clone()?, node.clone()), *path))
@@ -239,7 +239,7 @@ impl Inner {
         }
         match &request.target {
             Target::Resource { namespace, name, subresource, .. }
-                if subresource == "binding" && crate::scenarios::REPLICAS.contains(&user) =>
+                if subresource == "binding" && crate::installation::REPLICAS.contains(&user) =>
             {
                 super::binding::refusal_of_service(&self.store, namespace, name, &request.json()?).map_or(Ok(()), Err)
             }

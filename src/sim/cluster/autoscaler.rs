@@ -10,7 +10,7 @@ use super::fixture::METRICS_SERVER;
 use super::{ClusterEvent, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
-use crate::invariants::views::label;
+use crate::views::label;
 
 /// `--horizontal-pod-autoscaler-sync-period`
 const PERIOD: Duration = Duration::from_secs(15);

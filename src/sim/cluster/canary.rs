@@ -9,9 +9,10 @@ use crate::apiserver::{ObjectKey, Store, object};
 /// The queries over each protocol.
 const QUERIES: i64 = 200;
 /// The ConfigMap that stands for a network policy which denies DNS to the canary's namespace.
-pub(crate) const DNS_DENIAL: &str = "deny-dns";
+pub const DNS_DENIAL: &str = "deny-dns";
 
-pub(crate) fn denial_key() -> ObjectKey {
+/// The key of that ConfigMap.
+pub fn denial_key() -> ObjectKey {
     ObjectKey::new("", "configmaps", maint_core::api::names::CANARY, DNS_DENIAL)
 }
 

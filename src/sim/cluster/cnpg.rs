@@ -12,7 +12,7 @@ use super::fixture::{self, DATABASE_OPERATOR};
 use super::{ClusterEvent, START_ANNOTATION, State, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
-use crate::invariants::views::{is_cordoned, label};
+use crate::views::{is_cordoned, label};
 
 const ROLE: &str = "cnpg.io/instanceRole";
 /// The target of a failover until the old primary has stopped.

@@ -14,7 +14,7 @@ use super::{ClusterEvent, State, Write, observe};
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
 use crate::apiserver::{ObjectKey, Store, object};
-use crate::invariants::views::{label, node_of};
+use crate::views::{label, node_of};
 
 /// The label by which the ReplicaSets of a Deployment tell their pods apart.
 pub const HASH_LABEL: &str = "pod-template-hash";

@@ -14,7 +14,8 @@ pub const LARGE_IMAGE: &str = "registry.example/large:1";
 /// The pause before the kubelet repeats a failed pull.
 const BACK_OFF: Duration = Duration::from_secs(10);
 
-pub(crate) fn has_large_image(node: &Value) -> bool {
+/// Whether the node lists [`LARGE_IMAGE`].
+pub fn has_large_image(node: &Value) -> bool {
     lists(node, LARGE_IMAGE)
 }
 
@@ -30,7 +31,7 @@ pub(super) fn add(node: &mut Value, image: &str, bytes: u64) {
 }
 
 /// Whether the pod may not pull its image, and the node lists only others.
-pub(crate) fn lacks_image(node: &Value, pod: &Value) -> bool {
+pub fn lacks_image(node: &Value, pod: &Value) -> bool {
     let container = &pod["spec"]["containers"][0];
     container["imagePullPolicy"] == "Never"
         && node.at("/status/images").is_some()

@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use super::{ClusterEvent, Write};
 use crate::apiserver::{ObjectKey, Store, object};
 
+/// The name and the label `app` of a backup. Its Job is young, and does not fail.
+pub const BACKUP: &str = "backup";
 /// How often an unfinished Job is reconciled.
 const PERIOD: Duration = Duration::from_secs(1);
 

@@ -6,10 +6,10 @@ use maint_core::api::names::HOOKS;
 use serde_json::Value;
 
 use super::fixture::METRICS_SERVER;
+use super::jobs::BACKUP;
 use super::{ClusterEvent, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATION, SWITCHOVER_ANNOTATION, Settings};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
-use crate::invariants::jobs::BACKUP;
 
 /// The events that a change triggers, with their delays. `after` is `None` for a deletion.
 pub fn triggered_events(

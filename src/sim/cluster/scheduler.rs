@@ -47,7 +47,7 @@ fn selects(pod: &Value, node: &Value) -> bool {
 }
 
 /// Checks required anti-affinity by hostname: no pod in the same namespace that matches a term is on the node.
-pub(crate) fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+pub fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
     let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
     let terms = terms.and_then(Value::as_array).into_iter().flatten();
     terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
@@ -75,7 +75,7 @@ fn has_free_port(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
 }
 
 /// Whether the node has the memory that the pod requests. Only the first container's request in `Gi` is modeled.
-pub(crate) fn has_room<'a>(pod: &Value, node: &Value, pods: impl Iterator<Item = &'a Value>) -> bool {
+pub fn has_room<'a>(pod: &Value, node: &Value, pods: impl Iterator<Item = &'a Value>) -> bool {
     let gibibytes = |object: &Value, pointer| object::text(object, pointer).strip_suffix("Gi")?.parse::<u64>().ok();
     let request = |pod: &Value| gibibytes(pod, "/spec/containers/0/resources/requests/memory");
 

@@ -18,9 +18,10 @@ use crate::apiserver::proxy::KubeletPath;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::fixture;
-use crate::scenarios::inject::workloads::WorkloadFault;
-use crate::scenarios::kured::KuredSimulation;
-use crate::scenarios::kured::scenario::{ALL_BLOCKED, GHOST, SUCCESS, Scenario, longhorn, rebuilding, seed};
+use crate::installation::defaults::add_stuck_pod;
+use crate::installation::kured::KuredInstallation;
+use crate::installation::kured::defaults::hold_lock;
+use crate::installation::kured::scenario::{GHOST, Scenario, longhorn, rebuilding, seed};
 
 /// A scenario of `maint demo`.
 pub struct DemoScenario {
@@ -33,7 +34,7 @@ pub struct DemoScenario {
     /// Length of the window, in minutes.
     minutes: i64,
     /// The simulation and its expected result.
-    pub(super) simulation: Scenario,
+    pub(super) simulation: Scenario<KuredInstallation>,
     /// Text that the output must contain, in this order.
     expected_output: &'static [&'static str],
 }
@@ -75,12 +76,12 @@ const BASE: DemoScenario = DemoScenario {
     summary: "",
     introduction: INTRODUCTION,
     minutes: 20,
-    simulation: Scenario { replica_nodes: Some(["n2", "n3"]), ..SUCCESS },
+    simulation: Scenario { replica_nodes: Some(["n2", "n3"]), ..Scenario::SUCCESS },
     expected_output: &[],
 };
 
 /// The base for scenarios in which no run starts.
-const IDLE: Scenario = Scenario { replica_nodes: Some(["n2", "n3"]), ..ALL_BLOCKED };
+const IDLE: Scenario<KuredInstallation> = Scenario { replica_nodes: Some(["n2", "n3"]), ..Scenario::ALL_BLOCKED };
 
 /// All demo scenarios. The first is the default.
 pub const DEMO_SCENARIOS: &[DemoScenario] = &[
@@ -161,7 +162,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         summary: "a pod on n1 does not terminate: the drain times out, maint rolls back, no other run starts",
         minutes: 14,
         simulation: Scenario {
-            prepare: |inner, now| WorkloadFault::Stuck.prepare(inner, now),
+            prepare: add_stuck_pod,
             ends: &[
                 ("n1", "Failed", "DrainDeadline"),
                 ("n1", "Pending", ""),
@@ -210,7 +211,7 @@ pub const DEMO_SCENARIOS: &[DemoScenario] = &[
         summary: "a deleted node still holds kured's lock: no run starts, and the report names the node",
         minutes: 10,
         simulation: Scenario {
-            prepare: |inner, _| crate::scenarios::kured::hold_lock(inner, GHOST),
+            prepare: |inner, _| hold_lock(inner, GHOST),
             report_contains: &["3 nodes waiting", "KuredLockHeld", "n9"],
             lock: "n9",
             ..IDLE
@@ -252,29 +253,29 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const OPERATOR_DELAY: Duration = Duration::from_secs(150);
 
 /// The phase of a node's run, or an empty string if it has none.
-fn phase(sim: &KuredSimulation, node: &str) -> String {
+fn phase(sim: &KuredInstallation, node: &str) -> String {
     let inner = sim.base.cluster.lock();
     let mut maintenances = inner.store.all("maint.dev", "maintenances");
     let found = maintenances.find(|maintenance| object::text(maintenance, "/spec/nodeName") == node);
     found.map_or_else(String::new, |maintenance| object::text(maintenance, "/status/phase").to_owned())
 }
 
-async fn until(sim: &KuredSimulation, condition: impl Fn(&KuredSimulation) -> bool) {
+async fn until(sim: &KuredInstallation, condition: impl Fn(&KuredInstallation) -> bool) {
     while !condition(sim) {
         sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn until_phase(sim: &KuredSimulation, node: &str, expected: &str) {
+async fn until_phase(sim: &KuredInstallation, node: &str, expected: &str) {
     until(sim, |sim| phase(sim, node) == expected).await;
 }
 
-fn is_down(sim: &KuredSimulation, node: &str) -> bool {
+fn is_down(sim: &KuredInstallation, node: &str) -> bool {
     sim.base.with(|world, _, _| world.is_down(node))
 }
 
 /// Sets the rebuild progress of the replica on n2.
-fn set_rebuild_progress(sim: &KuredSimulation, percent: i64) {
+fn set_rebuild_progress(sim: &KuredInstallation, percent: i64) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
             engine["status"]["rebuildStatus"]["data-r-n2"]["progress"] = json!(percent);
@@ -283,7 +284,7 @@ fn set_rebuild_progress(sim: &KuredSimulation, percent: i64) {
 }
 
 /// Marks the replica on n2 as healthy.
-fn finish_rebuild(sim: &KuredSimulation) {
+fn finish_rebuild(sim: &KuredInstallation) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
             engine["status"]["replicaModeMap"]["data-r-n2"] = json!("RW");
@@ -293,7 +294,7 @@ fn finish_rebuild(sim: &KuredSimulation) {
     });
 }
 
-async fn night(sim: &KuredSimulation) {
+async fn night(sim: &KuredInstallation) {
     sim.narrate(
         "Longhorn is rebuilding the replica of volume data on n2. Until it finishes, the volume has only one \
          healthy replica.",
@@ -333,13 +334,13 @@ async fn night(sim: &KuredSimulation) {
 }
 
 /// A client with the operator's permissions.
-fn operator_client(sim: &KuredSimulation) -> Requests {
+fn operator_client(sim: &KuredInstallation) -> Requests {
     let clock = Clock::simulated(sim.base.cluster.clock().now());
     Requests::new(sim.base.cluster.client(1, "person"), clock, sim.base.settings.namespace.clone())
 }
 
 /// Requests a reboot as `maint reboot` does. The new Maintenance supersedes the node's pending reboot request.
-async fn reboot(sim: &KuredSimulation, node: &str) {
+async fn reboot(sim: &KuredInstallation, node: &str) {
     let pending = sim.maintenance(node).and_then(|maintenance| maintenance.metadata.name);
     let spec = MaintenanceSpec {
         node_name: node.to_owned(),
@@ -366,7 +367,7 @@ async fn reboot(sim: &KuredSimulation, node: &str) {
     }
 }
 
-async fn no_return(sim: &KuredSimulation) {
+async fn no_return(sim: &KuredInstallation) {
     until(sim, |sim| sim.lock_names("n1")).await;
     let usual = sim.base.with(|world, _, _| {
         let reboot = world.settings().reboot;
@@ -384,12 +385,12 @@ async fn no_return(sim: &KuredSimulation) {
     sim.tell(OPERATOR, "power-cycle n1. maint continues by itself.");
 }
 
-async fn leader_dies(sim: &KuredSimulation) {
+async fn leader_dies(sim: &KuredInstallation) {
     until_phase(sim, "n1", "Returning").await;
     let key = ObjectKey::new("coordination.k8s.io", "leases", "maint", "maint");
     let holder = sim.base.object(&key);
     let holder = holder.map(|lease| object::text(&lease, "/spec/holderIdentity").to_owned()).unwrap_or_default();
-    let Some(leader) = crate::scenarios::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
+    let Some(leader) = crate::installation::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
     sim.narrate(&format!(
         "The leader, {leader}, is killed. All of its state is stored in the cluster, so the other replica \
          continues the run after the Lease expires."
@@ -398,7 +399,7 @@ async fn leader_dies(sim: &KuredSimulation) {
     sim.base.cluster.lock().faults.stop(leader);
 }
 
-async fn halt(sim: &KuredSimulation) {
+async fn halt(sim: &KuredInstallation) {
     until_phase(sim, "n1", "Acting").await;
     let requests = operator_client(sim);
     let since = Time::from(sim.base.cluster.clock().now());

@@ -10,15 +10,15 @@ use serde_json::{Value, json};
 use super::POLL_INTERVAL;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::invariants::views::node_of;
-use crate::scenarios::Simulation;
-use crate::scenarios::kured::scenario::longhorn;
+use crate::installation::Installation;
+use crate::installation::kured::scenario::longhorn;
+use crate::views::node_of;
 
 /// The namespace of the applications and their claims.
 const NAMESPACE: &str = "default";
 
 /// Detaches all volumes while no application is on a node, and then puts them back as the scenario left them.
-pub(super) async fn follow_applications(sim: &Simulation) -> Infallible {
+pub(super) async fn follow_applications(sim: &Installation) -> Infallible {
     let mut attached = Vec::new();
     loop {
         if has_application(sim) {
@@ -30,12 +30,12 @@ pub(super) async fn follow_applications(sim: &Simulation) -> Infallible {
     }
 }
 
-fn has_application(sim: &Simulation) -> bool {
+fn has_application(sim: &Installation) -> bool {
     sim.cluster.lock().store.all("", "pods").any(|pod| object::namespace(pod) == NAMESPACE && !node_of(pod).is_empty())
 }
 
 /// Returns the objects as they were.
-fn detach(sim: &Simulation) -> Vec<(ObjectKey, Arc<Value>)> {
+fn detach(sim: &Installation) -> Vec<(ObjectKey, Arc<Value>)> {
     let detached = json!({"state": "detached", "robustness": "unknown", "currentNodeID": ""});
     let patches = [
         ("volumes", json!({"spec": {"nodeID": ""}, "status": detached})),
@@ -57,7 +57,7 @@ fn detach(sim: &Simulation) -> Vec<(ObjectKey, Arc<Value>)> {
     before
 }
 
-fn restore(sim: &Simulation, objects: Vec<(ObjectKey, Arc<Value>)>) {
+fn restore(sim: &Installation, objects: Vec<(ObjectKey, Arc<Value>)>) {
     for (key, before) in objects {
         let change = |stored: &mut Value| {
             (stored["spec"], stored["status"]) = (before["spec"].clone(), before["status"].clone());

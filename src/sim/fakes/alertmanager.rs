@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::apiserver::http::Cluster;
 use crate::apiserver::object;
-use crate::invariants::views::is_cordoned;
+use crate::views::is_cordoned;
 
 /// Responds to every URL with the alerts that are firing in the cluster. Alerts fire immediately, without a `for`
 /// delay.

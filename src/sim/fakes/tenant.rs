@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::kured::objects::{self, Form};
 use crate::apiserver::object;
-use crate::invariants::views::KURED_LOCK;
+use crate::views::KURED_LOCK;
 
 /// The tenant's namespace. Lists have it before `kube-system`.
 pub const NAMESPACE: &str = "example-tenant";

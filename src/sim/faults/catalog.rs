@@ -52,11 +52,11 @@ use Family::{Drains, Kured, OneServer, Plain, PowerCycles, Rounds, Year};
 pub enum Class {
     /// Applied to random API requests. The effects are listed in [`super`].
     Request,
-    /// Present from the start. See [`crate::scenarios::inject::workloads`].
+    /// Present from the start. See `maint_nights::scenarios::inject::workloads`.
     Initial,
-    /// Injected at a random time. See [`crate::scenarios::inject`].
+    /// Injected at a random time. See `maint_nights::scenarios::inject`.
     Event,
-    /// Lasts for minutes, concurrently with the events. See [`crate::scenarios::inject::conditions`].
+    /// Lasts for minutes, concurrently with the events. See `maint_nights::scenarios::inject::conditions`.
     Condition,
 }
 

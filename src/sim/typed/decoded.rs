@@ -74,7 +74,7 @@ impl Decoded {
     }
 
     /// Decodes a Maintenance.
-    pub(crate) fn maintenance(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
+    pub fn maintenance(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
         let name = crate::apiserver::object::name(object);
         self.with(|inner| {
             if let Some((old, maintenance)) = inner.maintenances.get(name)

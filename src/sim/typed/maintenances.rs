@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::facts::{self, Source as _};
+use maint_core::facts::{self, Observation, Source as _};
 use maint_engine::client::api;
 use maint_engine::controller::MaintenanceStore;
 use maint_engine::execute::{Calls as _, ObjectPage, WRITE_LIMIT, WriteError};
@@ -27,6 +27,10 @@ impl TypedMaintenances {
     /// Creates a reader with these endpoints and this decode cache.
     pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
         Self { endpoints, decoded }
+    }
+
+    fn requests(&self) -> Requests {
+        Requests::with_calls(TypedCalls::new(self.endpoints.clone()), self.endpoints.clock.clone(), String::new())
     }
 }
 
@@ -68,7 +72,10 @@ impl MaintenanceStore for TypedMaintenances {
     }
 
     async fn create_request(&self, maintenance: &Maintenance) -> Result<bool, WriteError> {
-        let calls = TypedCalls::new(self.endpoints.clone());
-        Requests::with_calls(calls, self.endpoints.clock.clone(), String::new()).create_pending(maintenance).await
+        self.requests().create_pending(maintenance).await
+    }
+
+    async fn missing_fields(&self) -> Observation<Vec<String>> {
+        self.requests().missing_fields().await
     }
 }

@@ -30,6 +30,7 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::run_leaders::cases());
     all.extend(super::run_commands::cases());
     all.extend(super::run_stops::cases());
+    all.extend(super::run_outdated::cases());
     all.extend(super::run_parallel::cases());
     all.extend(super::run_roll::cases());
     all.extend(super::run_steering::cases());

@@ -61,7 +61,8 @@ fn provide(programs: &[&str]) -> Result<PathBuf> {
 fn build_workspace() -> Result<PathBuf> {
     let folder = profile_folder()?;
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(ROOT).args(["build", "--workspace"]).args(folder.ends_with("release").then_some("--release"));
+    cargo.current_dir(ROOT).args(["build", "--workspace", "--exclude", "maint-nights"]);
+    cargo.args(folder.ends_with("release").then_some("--release"));
     // Some build scripts watch the variables that Cargo set for this process, and would run again.
     for (name, _) in std::env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {

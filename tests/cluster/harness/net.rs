@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::future::Future;
 use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::mpsc;
 use std::thread;
@@ -17,6 +18,17 @@ use tokio::sync::oneshot;
 pub const NODES: usize = 3;
 /// The hub's address, where etcd listens and test traffic originates.
 pub const HUB: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
+
+/// An unused link in each namespace of a run. See [`only_inside`].
+const MARKER: &str = "test-cluster";
+
+/// A path of `file` that exists only inside a run's namespaces, because `/proc/sys/net` shows the links of the caller's.
+///
+/// Elsewhere, the cluster's addresses belong to other machines. A kubeconfig that names its CA by this path fails there before
+/// the client connects.
+pub fn only_inside(file: &Path) -> PathBuf {
+    PathBuf::from(format!("/proc/sys/net/ipv4/conf/{MARKER}/../../../../../..{}", file.display()))
+}
 
 /// The address of node and API server `i`, counted from 1.
 pub fn address(i: usize) -> Ipv4Addr {
@@ -68,6 +80,7 @@ impl Network {
     fn namespace(&self, short: &str) -> Result<()> {
         let name = self.name(short);
         ip(&["netns", "add", &name])?;
+        ip(&["-n", &name, "link", "add", MARKER, "type", "bridge"])?;
         ip(&["-n", &name, "link", "set", "lo", "up"])
     }
 

@@ -10,7 +10,7 @@ use rcgen::{
 };
 use serde_json::json;
 
-use super::net::{NODES, address};
+use super::net::{NODES, address, only_inside};
 use super::{kwok, node_name};
 
 /// The directories of the certificates and kubeconfigs.
@@ -151,7 +151,8 @@ impl Pki {
     }
 
     fn cluster_entry(&self, server: usize) -> serde_json::Value {
-        json!({ "server": format!("https://{}:6443", address(server)), "certificate-authority": self.file("ca.crt") })
+        let authority = only_inside(&self.file("ca.crt"));
+        json!({ "server": format!("https://{}:6443", address(server)), "certificate-authority": authority })
     }
 
     fn write_single(&self, name: &str, server: usize, user: &str) -> Result<()> {

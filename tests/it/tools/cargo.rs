@@ -21,8 +21,11 @@ fn members_share_one_build() {
     let built = packages(&[]);
     let is_built = |package: &&String| built.iter().any(|other| other.split('|').next() == package.split('|').next());
 
-    let members = ["maint", "maint-core", "maint-engine", "maint-sim", "maint-cluster"].map(|member| ["-p", member]);
-    for selection in members.into_iter().chain([["--edges", "no-dev"]]) {
+    let members = ["maint", "maint-core", "maint-engine", "maint-sim", "maint-nights", "maint-cluster"];
+    let tests = members.map(|member| vec!["-p", member]);
+    let programs = [vec![], vec!["-p", "maint"], vec!["-p", "maint-nights"]];
+    let programs = programs.map(|members| [members, vec!["--edges", "no-dev"]].concat());
+    for selection in tests.into_iter().chain(programs) {
         let selected = packages(&selection);
         let again: Vec<&String> = selected.difference(&built).filter(is_built).collect();
         assert!(again.is_empty(), "{selection:?} compiles these again; see tests/features: {again:#?}");

@@ -16,6 +16,11 @@ wait_until 400 notified "crashing (has crashed|is down)"
 limited_figure applications.told_seconds $((EPOCHSECONDS - crashed)) s 180
 wait_until 120 event_has "night/configured: .*restore the Secret, ConfigMap or setting"
 wait_until 120 event_has "night/private: .*pin the workload to worker1"
+# Slack names each of them, and has the cause of the one that leads an alert.
+wait_until 120 notified "configured (cannot start|is down)"
+wait_until 120 notified "private (lacks its image|is down)"
+notified "night/(crashing (exits with|keeps crashing)|configured lacks a Secret|private cannot get its image)"
+expect 1 "" notified "last seen failing"
 expect 5 "DOWN: crashing" maint status
 
 kubectl -n night create configmap settings
@@ -26,7 +31,9 @@ for name in crashing private; do
 done
 wait_for_phase worker1 Succeeded
 are_available crashing configured private
-wait_until 60 notified "back or no longer required"
+for name in crashing configured private; do
+  wait_until 60 notified "$name works again"
+done
 
 kubectl delete namespace night
 check_limits

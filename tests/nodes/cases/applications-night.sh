@@ -23,18 +23,19 @@ wait_until 400 run_has worker2 '.phase == "Pending" and any(.findings[]?; .reaso
 expect 0 "$REGISTRY/withdrawn:1" maint show "$(run_name worker2)"
 
 on worker3 touch /var/run/reboot-required
-wait_until 300 notified "worker3 is being maintained"
+wait_until 300 event_has "worker3 is being maintained"
 wait_for_phase worker3 Settling
 assert_equal "$(boot_id worker2)" "$before"
 limited_figure applications.withdrawn.down_seconds "$(down_seconds withdrawn "$started" $((EPOCHSECONDS - 2)))" s 0
 push_image withdrawn
 kubectl -n night rollout restart deployment/rolling
 
-wait_until 900 notified "worker2 is being maintained"
+wait_until 900 event_has "worker2 is being maintained"
 wait_for_phase worker2 Settling
 kubectl -n night rollout restart deployment/rolling
 wait_for_phase worker2 Succeeded
-wait_until 60 notified "worker2 is rebooted and verified"
+night_has worker3
+night_has worker2
 has_rebooted worker2 "$before"
 cold_ratio applications warm cold "$started" 1.5
 alarms

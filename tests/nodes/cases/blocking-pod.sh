@@ -15,7 +15,7 @@ requested_at=$(date -u +%FT%T)
 on worker2 touch /var/run/reboot-required
 wait_until 180 run_has worker2 '.phase == "Pending" and any(.findings[]?; .reason == "KuredBlockingPod")'
 on worker3 touch /var/run/reboot-required
-wait_until 300 notified "worker3 is being maintained"
+wait_until 300 event_has "worker3 is being maintained"
 wait_for_phase worker3 Succeeded
 run_has worker2 '.phase == "Pending"'
 
@@ -23,6 +23,8 @@ kubectl -n shop exec job/backup -- touch /done
 kubectl -n shop wait --for=condition=Complete job/backup --timeout=60s
 wait_for_phase worker2 Succeeded
 has_rebooted worker2 "$before"
+night_has worker3
+night_has worker2
 assert_equal "$(evictions_since "$requested_at" | grep -c ^backup- || true)" 0
 
 kubectl delete -f "$HERE/manifests/backup.yaml"

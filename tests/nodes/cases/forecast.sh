@@ -29,7 +29,7 @@ forecast_has "(.nodes[0].startsAt | fromdate) == $opens"
 expected=$(forecast | jq -r '[.nodes[] | select(.expected == "starts").node] | join(" ")')
 (($(date +%s) < opens)) || fail "the window opened before the forecast was read"
 
-wait_until $((ROLLOUT_AND_COMMANDS + 120)) notified "worker3 is being maintained"
+wait_until $((ROLLOUT_AND_COMMANDS + 120)) event_has "worker3 is being maintained"
 wait_for_phase worker3 Succeeded
 wait_until 120 nothing_is_left
 sleep "$SEVERAL_POLLS_OF_A_REQUEST"
@@ -41,6 +41,7 @@ run_has worker3 "first(.timeline[] | select(.phase == \"Cordoning\").at | fromda
 run_has worker1 '.phase == "Pending"'
 assert_equal "$(run_name worker2)" "$cancelled"
 run_has worker2 '.phase == "Cancelled"'
+night_has worker3
 expect 1 "" notified "cannot reboot in the next window"
 
 expect 0 "[Cc]ancelled" maint cancel worker1

@@ -50,10 +50,12 @@ wait_until 180 run_has "$standby" 'any(.timeline[].message; test("needs another 
 end_drain "$standby"
 
 for node in "$standby" "$leader"; do
-  wait_until 900 notified "$node is rebooted and verified"
+  wait_until 900 event_has "$node is rebooted and verified"
   has_rebooted "$node" "${before[$node]}"
   assert_equal "$(latest_run "$node" | jq -r '"\(.spec.trigger) \(.spec.action) \(.status.outcome)"')" "unattended kured Proven"
 done
+# A result with a warning comes at once, and any other with the night.
+for node in "$standby" "$leader"; do wait_until 180 notified "$node (is rebooted and verified|verified in)"; done
 wait_until 120 nothing_is_left
 assert_equal "$(boot_id "$skipped_node")" "${before[$skipped_node]}"
 

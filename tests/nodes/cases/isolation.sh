@@ -11,3 +11,9 @@ for node in "${NODES[@]}"; do
   on "$node" mountpoint -q /proc/sys/kernel/panic
   assert_equal "$(on "$node" stat -c %i /sys/fs/cgroup/memory)" "$(stat -c %i "$(grep /memory/ "$STATE/cgroups")-$node")"
 done
+
+# Elsewhere, a kubeconfig fails before its client connects. The namespace is empty, so a broken guard sends nothing either.
+for file in "$STATE/admin.conf" "$STATE"/worker?/etc/kubernetes/{admin,super-admin,kubelet,proxy}.conf; do
+  expect 1 "unable to read certificate-authority .*$MARKER" unshare --net "$STATE/bin/kubectl" --kubeconfig "$file" get nodes
+done
+expect 1 "$MARKER.*ca.crt" unshare --net "$STATE/bin/maint" --kubeconfig "$STATE/admin.conf" check worker2

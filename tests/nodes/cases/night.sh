@@ -7,9 +7,9 @@ for node in "${NODES[@]}"; do
 done
 
 for node in "${NODES[@]}"; do
-  wait_until 900 notified "$node is being maintained"
+  wait_until 900 event_has "$node is being maintained"
   wait_for_phase "$node" Succeeded
-  wait_until 60 notified "$node is rebooted and verified"
+  wait_until 60 event_has "$node is rebooted and verified"
 done
 
 for node in "${NODES[@]}"; do
@@ -31,3 +31,8 @@ echo "figure night.requests.not_found $(jq 'map(select(.verb == "list" and .code
 
 wait_until 120 nothing_is_left
 for node in "${NODES[@]}"; do wait_until 90 has_conditions "$node" ""; done
+
+# Slack gets one message for all of them. The exit code of `maint report` is also about health.
+for node in "${NODES[@]}"; do night_has "$node"; done
+assert_equal "$(notified "is being maintained|rebooted and verified" | wc -l)" 1
+{ maint report -o json || true; } | jq -e '.status.message | test("maintained and verified.*the window is still open")'

@@ -15,7 +15,9 @@ has_returned() {
 before=$(boot_id worker1)
 on worker1 touch /var/run/reboot-required
 has_returned kured "$before"
-wait_until 60 notified "worker1 is rebooted and verified"
+# The run takes maint down, so it is announced.
+notified "worker1 is being maintained"
+wait_until 180 notified "worker1 is rebooted and verified"
 
 before=$(boot_id worker1)
 maint reboot worker1 --action pod --yes

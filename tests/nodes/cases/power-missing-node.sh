@@ -5,7 +5,7 @@ shut_down
 cut_power 5
 restore_power
 
-wait_until 1000 event_has "applications start, but the cluster is incomplete"
+wait_until 1000 notified "applications start, but the cluster is incomplete"
 wait_until 30 event_has "a new boot of $LAST.*a database cannot start.*data/pinned"
 expect 1 "" notified "no action needed: applications start"
 released=$(released_at)

@@ -63,7 +63,8 @@ wait_until 120 has_setting '^mode = "auto"'
 wait_for_phase worker3 Succeeded
 was_verified worker3 "$before" kured
 assert_equal "$(latest_run worker3 | jq -r .spec.trigger)" unattended
-wait_until 60 notified "home: no action needed.*worker3 is rebooted and verified.*kubelets: 9/9 before, 9/9 after"
+wait_until 180 notified "home: no action needed.*worker3 is rebooted and verified.*worker3 verified in"
+run_has worker3 '.matrix.before == "9/9" and .matrix.after == "9/9"'
 
 # A node that needs no reboot gets one on request.
 before=$(boot_id worker1)

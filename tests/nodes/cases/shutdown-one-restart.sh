@@ -21,7 +21,7 @@ while ((SECONDS < watch_until)); do
   sleep 10
 done
 is_in_force
-event_has "the cluster is still shut down.* and worker1, worker3 never went off"
+notified "the cluster is still shut down.* and worker1, worker3 never went off"
 expect 3 "waiting for a new boot of worker1, worker3" maint status
 expect 1 "" notified "post-check passed|applications are starting"
 

@@ -4,8 +4,9 @@ expect 0 "CLEAR: 3 nodes would be rebooted" maint reboot --all --dry-run
 # maint creates kured's sentinel for an unattended request.
 before=$(boot_id worker2)
 expect 0 "QUEUED 1 node" maint reboot worker2 --tonight --yes --as anna --reason "new disk"
-wait_until 300 notified "worker2 is being maintained.*requested by .*as anna.: new disk"
+wait_until 300 event_has "worker2 is being maintained.*requested by .*as anna.: new disk"
 wait_for_phase worker2 Succeeded
+night_has worker2 ".*requested by .*anna"
 has_rebooted worker2 "$before"
 assert_equal "$(latest_run worker2 | jq -r '"\(.spec.trigger) \(.spec.cause) \(.spec.action)"')" "unattended user kured"
 run_has worker2 '.outcome == "Proven" and .kured.sentinel.path == "/var/run/reboot-required"'
@@ -14,8 +15,9 @@ wait_until 120 nothing_is_left
 # A label that stays on the node reboots it once.
 before=$(boot_id worker3)
 kubectl label node worker3 example.com/reboot=true
-wait_until 300 notified "worker3 is being maintained.*requested by label example.com/reboot=true"
+wait_until 300 event_has "worker3 is being maintained.*requested by label example.com/reboot=true"
 wait_for_phase worker3 Succeeded
+night_has worker3 ".*requested by label example.com/reboot=true"
 has_rebooted worker3 "$before"
 run=$(run_name worker3)
 wait_until 120 nothing_is_left

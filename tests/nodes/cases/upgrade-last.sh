@@ -1,5 +1,5 @@
-# Release 0.6.0, with the values that its `maint init` wrote, is upgraded with a run in flight.
-install_release 5da8b331 0.6.0 "${MAINT_TEST_LAST_BINARY:-}"
+# The last release, with the values that its `maint init` wrote, is upgraded with a run in flight.
+install_last_release
 before=$(boot_id worker2)
 start_slow_run kured previous_maint
 records=$(record_ids)

@@ -5,6 +5,7 @@ broken_night maint
 # By default, a verification times out after 15 minutes.
 wait_until 900 run_has "$(<"$STATE/broken")" '.phase == "Held"'
 wait_until 60 event_has StaticPodNotReady
+wait_until 60 notified "etcd-$(<"$STATE/broken")"
 assert_equal "$(reboots_since_start)" 1
 end_broken_night maint
 print_figures

@@ -10,6 +10,7 @@ on_vm date --set "@$(date +%s)"
 wait_for_phase "$VM" Held
 run_has "$VM" '.outcome == "HostMountMissing" and .host.after.failed == ["iscsid.service", "extra.service"]'
 wait_until 60 event_has "$VM rebooted, but a file system is no longer mounted.*/var/lib/longhorn"
+wait_until 60 notified "/var/lib/longhorn.*(not|no longer) mounted|(not|no longer) mounted.*/var/lib/longhorn"
 save_report missing-mount after
 
 # Each repair shows the next fault. The node stays cordoned, and the run continues by itself after the last one.

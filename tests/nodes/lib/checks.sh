@@ -55,6 +55,9 @@ notifications() { tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications
 # notified PATTERN: Slack has received such a message during this case. Its lines are joined.
 notified() { notifications | jq -r 'select(.path == "/slack").body.text | gsub("\n"; " ")' | grep -E "$1"; }
 
+# night_has NODE [PATTERN]: Slack has received the node's result in the message of a night, which takes up to two minutes.
+night_has() { wait_until 180 notified "rebooted and verified.*$1 verified in ${2:-}"; }
+
 # event_has PATTERN: the same for the webhook, whose text has the evidence that an alert in the chat leaves out.
 event_has() { notifications | jq -r 'select(.path == "/webhook").body.data.text | gsub("\n"; " ")' | grep -E "$1"; }
 

@@ -15,6 +15,10 @@ NAMESPACE=ops
 KURED_NAMESPACE=kube-system
 # Nothing of the caller's environment, such as a proxy or a kubeconfig, reaches the cluster.
 readonly CLEAN_ENV=(env -i "PATH=$STATE/bin:/usr/sbin:/usr/bin" "HOME=$STATE/home" USER=tester LANG=C.UTF-8 "KUBECONFIG=$STATE/admin.conf")
+# An unused link in the hub and on each node. A path that begins with ONLY_INSIDE exists only there, because /proc/sys/net
+# shows the links of the caller's namespace.
+readonly MARKER=test-cluster
+readonly ONLY_INSIDE=/proc/sys/net/ipv4/conf/$MARKER/../../../../../..
 readonly DROP_CAPABILITIES=(setpriv --bounding-set "-sys_boot,-sys_module,-sys_time")
 
 log() { echo "$(date +%T) $*" >&2; }

@@ -257,6 +257,7 @@ cycle_with_rollout() {
   cycle_home_power
 
   wait_until 400 event_has "the service cannot return applications.*waiting: home/notes, home/wiki.*maint start"
+  wait_until 30 notified "notes.*wiki are still stopped.*maint start"
   wait_until 120 only_notes_is_down
   expect 3 "wait for their nodes" maint status
 

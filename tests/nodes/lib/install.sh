@@ -36,8 +36,8 @@ reconfigure() {
   local command
   write_config "${1:-}"
   command=$(documented README.md "helm upgrade --install" | sed "s/-n maint /-n $NAMESPACE /")
-  # A case that pulls turns that on. The first chart does not know the value, so it cannot be in the file.
-  ! grep -q '^prePull:' "$STATE/user/maint/deploy/chart/values.yaml" || command+=" --set prePull.enabled=false"
+  # A case that pulls turns that on.
+  command+=" --set prePull.enabled=false"
   (cd "$STATE/user/overlay" && in_hub timeout 600 bash -exc "$command --set-file configToml=maint.toml ${*:2}" >/dev/null) || return
   kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s
 }

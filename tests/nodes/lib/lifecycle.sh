@@ -45,7 +45,7 @@ cluster_up() {
   load_system_images
   for node in "${SERVERS[@]}"; do configure_control_plane "$node" >>"$STATE/kubeadm.log"; done
   for node in "${NODES[@]:${#SERVERS[@]}}"; do configure_worker "$node"; done
-  cp "$STATE/worker1/etc/kubernetes/super-admin.conf" "$STATE/admin.conf"
+  confine_kubeconfigs
   touch "$STATE/configured"
   wait_until 300 kubectl wait --for=condition=Ready "${NODES[@]/#/node/}" --timeout=5s
   kubectl create clusterrolebinding kubeadm:cluster-admins --clusterrole cluster-admin --group kubeadm:cluster-admins
@@ -54,6 +54,20 @@ cluster_up() {
   ! has_longhorn || install_longhorn
   ! has_cnpg || install_cnpg
   echo "figure nodes.start $((SECONDS - started)) s"
+}
+
+# confine CA KUBECONFIG...: outside the cluster's namespaces, where its addresses belong to other machines, a client then fails
+# before it connects.
+confine() { sed -E -i "s|certificate-authority(-data)?: .*|certificate-authority: $ONLY_INSIDE$1|" "${@:2}"; }
+
+# The pods of the scheduler and the controller manager see only their own files, which stay as kubeadm wrote them.
+confine_kubeconfigs() {
+  local file
+  for file in "$STATE"/worker?/etc/kubernetes/{admin,super-admin,kubelet,proxy}.conf; do
+    confine /etc/kubernetes/pki/ca.crt "$file"
+  done
+  cp "$STATE/worker1/etc/kubernetes/super-admin.conf" "$STATE/admin.conf"
+  confine "$STATE/worker1/etc/kubernetes/pki/ca.crt" "$STATE/admin.conf"
 }
 
 # set_down_seconds SECONDS: how long a rebooting node is off. Each case starts with the default.
@@ -66,7 +80,7 @@ copy_programs() {
   mkdir "$STATE/bin"
   cp -L "${PROGRAMS[@]/#/$programs/}" "$HERE/node/systemctl" "$STATE/bin"
   cp -r "$HERE/lib" "$HERE/node" "$STATE"
-  [[ -n ${MAINT_TEST_BINARY:-} && -n ${MAINT_TEST_KURED:-} ]] || cargo build --manifest-path "$ROOT/Cargo.toml" --workspace
+  [[ -n ${MAINT_TEST_BINARY:-} && -n ${MAINT_TEST_KURED:-} ]] || cargo build --manifest-path "$ROOT/Cargo.toml" --workspace --exclude maint-nights
   strip -o "$STATE/bin/maint" "${MAINT_TEST_BINARY:-$built/maint}"
   if [[ -n ${MAINT_TEST_KURED:-} ]]; then
     cp "$MAINT_TEST_KURED" "$STATE/bin/kured"

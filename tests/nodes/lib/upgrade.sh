@@ -7,11 +7,15 @@ install_with_values() {
 }
 
 previous_maint() { in_hub timeout 900 maint-previous "$@"; }
+# The current command line, with the settings of the upgraded installation.
+upgraded_maint() { in_hub timeout 900 maint "$@"; }
 
-# install_release COMMIT VERSION BINARY: replaces the installation. Its image has the tag x, and the current one the tag y.
+# install_release COMMIT VERSION BINARY [TOML]: replaces the installation. Its image has the tag x, and the current one the tag y.
 install_release() {
   local chart=$STATE/user/release-$2
-  VALUES=$ROOT/tests/fixtures/released/$2/values.yaml
+  VALUES=$STATE/user/values-$2.yaml
+  # The configuration is the last value of the file.
+  printf '%s\n' "${4:-}" | sed 's/^/  /' | cat "$ROOT/tests/fixtures/released/$2/values.yaml" - >"$VALUES"
   [[ -x $3 ]] || fail "this case needs a build of $1, which its stage in .ci/run makes: see tests/nodes/README.md"
   strip -o "$STATE/bin/maint-previous" "$3"
   load_image maint.invalid/maint:x "$(<"$ROOT/deploy/image/config.json")" "maint=$STATE/bin/maint-previous" \
@@ -26,10 +30,17 @@ install_release() {
   wait_until 300 previous_maint check --manual
 }
 
-# The run on worker2 is still draining afterward.
-upgrade_during_run() {
+# install_last_release [TOML]
+install_last_release() { install_release c326c2e2 0.7.0 "${MAINT_TEST_LAST_BINARY:-}" "${1:-}"; }
+
+upgrade_release() {
   install_with_values "$ROOT/deploy/chart" --set image.tag=y
   kubectl -n "$NAMESPACE" rollout status deployment/maint --timeout=120s
+}
+
+# The run on worker2 is still draining afterward.
+upgrade_during_run() {
+  upgrade_release
   run_has worker2 '.phase == "Draining"'
 }
 

@@ -135,7 +135,7 @@ configure_nut() {
 
 # The guide's commands install the script, the kubeconfig and maint. Then maint gets a wrapper that logs its results.
 install_nut_script() {
-  cp "$STATE/admin.conf" "$UPS/kubeconfig"
+  cp "$STATE/worker1/etc/kubernetes/super-admin.conf" "$UPS/kubeconfig"
   cp "$STATE/bin/maint" "$UPS/maint"
   stand_in "$UPS_NODE" sudo <<'END'
 #!/bin/sh

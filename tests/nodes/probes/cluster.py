@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 def connect(kubeconfig: str) -> tuple[str, int, ssl.SSLContext]:
     """The API server's host and port, and a TLS context with the administrator's certificate."""
     fields = dict(re.findall(r"([\w-]+): (\S+)", Path(kubeconfig).read_text()))
-    tls = ssl.create_default_context(cadata=base64.b64decode(fields["certificate-authority-data"]).decode())
+    tls = ssl.create_default_context(cafile=fields["certificate-authority"])
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(base64.b64decode(fields["client-certificate-data"]) + base64.b64decode(fields["client-key-data"]))
         pair.flush()

@@ -72,17 +72,6 @@ impl Cancel {
         }
     }
 
-    /// The effect of the cancel with this cluster's leader, or why it is rejected.
-    fn effect(&self, session: &Session, run: &Maintenance) -> Result<&'static str, String> {
-        // The release that stores rolls is also the first to abort an external action that has not failed.
-        let is_earlier = session.installation.published.as_ref().is_some_and(|leader| !leader.supports_rolls);
-        if self.accept && is_earlier && awaits_external(run) {
-            let hint = abort_hint(run);
-            return Err(format!("the leader is of an earlier release, which ignores --accept here\n  hint: {hint}"));
-        }
-        cancel_effect(run, self.accept)
-    }
-
     /// Cancels what can be cancelled, and waits for the results.
     async fn cancel(&self, session: &Session, mut planned: Vec<Planned>) -> anyhow::Result<Vec<Row>> {
         // The last to start goes first, so that no request gets its turn meanwhile.
@@ -188,7 +177,7 @@ impl Cancel {
         let plan = |run: Maintenance| {
             let returns =
                 run.phase().is_terminal() && returning_request(&facts, &run.spec.node_name) == Some(run.name());
-            let effect = if returns { Ok(DOES_NOT_RETURN) } else { self.effect(session, &run) };
+            let effect = if returns { Ok(DOES_NOT_RETURN) } else { cancel_effect(&run, self.accept) };
             (run, effect)
         };
         Ok((runs.into_iter().map(plan).collect(), idle))
@@ -271,23 +260,6 @@ fn is_accept(run: &Maintenance) -> bool {
     run.spec.cancel.as_ref().is_some_and(|command| command.accept)
 }
 
-/// Whether the run waits for an external action that has not reported a failure.
-fn awaits_external(run: &Maintenance) -> bool {
-    let has_failed = run.status.as_ref().is_some_and(|status| status.action_failure.is_some());
-    run.phase() == Phase::Returning && run.spec.action == Action::External && !has_failed
-}
-
-/// How to end such a run with a leader of an earlier release. `maint done` works only once.
-fn abort_hint(run: &Maintenance) -> String {
-    let name = run.name();
-    let first = if run.spec.action_done.is_some() {
-        "wait until the run is Held".to_owned()
-    } else {
-        format!("run {}", code!("maint done {name} --failed"))
-    };
-    format!("if the action will not happen, {first}, and then run {}", code!("maint cancel {name} --accept"))
-}
-
 /// What the leader did with a cancel, or else the `expected` effect.
 pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>, expected: &str) -> String {
     let (run, exit) = (&stopped.run, exit_code(stopped, expected));
@@ -311,9 +283,6 @@ pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>
     if (can_abort(run) || run.phase() == Phase::Held) && !is_accept(run) {
         let accept = command!("maint cancel {} --accept", run.name());
         text = format!("{text}\n  to uncordon the node and end the run: {accept}");
-    }
-    if is_accept(run) && exit != Exit::Success && awaits_external(run) {
-        text.extend(["\n  hint: ", abort_hint(run).as_str()]);
     }
     text
 }
@@ -385,7 +354,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_accept_that_is_acknowledged_without_effect_fails_and_names_the_next_step() {
+    fn an_accept_that_is_acknowledged_without_effect_fails() {
         let accept = OperatorCommand {
             by: "anna".into(),
             at: "2026-11-30T01:00:00Z".into(),
@@ -399,12 +368,7 @@ mod tests {
             let heard_cancel = is_heard.then(|| accept.clone());
             run.status = Some(MaintenanceStatus { phase: phase.into(), heard_cancel, ..MaintenanceStatus::default() });
             let run = Stopped::new(maint_core::stop::Stop::Cancel, run);
-            let has_hint = describe_cancel(&run, &Ok(()), "").contains("maint done r --failed");
-            assert_eq!(
-                (exit_code(&run, "") == Exit::Conflict, has_hint),
-                (is_ignored, is_ignored),
-                "{phase} {is_heard}"
-            );
+            assert_eq!(exit_code(&run, "") == Exit::Conflict, is_ignored, "{phase} {is_heard}");
         }
     }
 }

@@ -69,10 +69,6 @@ pub(super) async fn run(
         let _ = terminal::stderr(&warnings);
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
-    let mode = match targets.first().filter(|_| !args.tonight) {
-        Some(first) => Some(Box::pin(roll::Mode::choose(session, &first.spec, args.detach)).await?),
-        None => None,
-    };
     let mut warnings = Box::pin(warnings(session, common, scope, &targets)).await;
     if let Some(first) = targets.first_mut().filter(|_| !args.tonight && !args.detach) {
         // Only the first node's state is known now. The others can change until their turn.
@@ -94,9 +90,11 @@ pub(super) async fn run(
             "the answer does not match; no run was requested",
         )?;
     }
-    let Some(mode) = mode else { return Box::pin(tonight::queue(session, common, &targets)).await };
+    if args.tonight {
+        return Box::pin(tonight::queue(session, common, &targets)).await;
+    }
     // Install the handlers only now, so that Ctrl-C at the prompt exits.
-    Box::pin(roll::run(session, common, &targets, mode, interrupts()?)).await
+    Box::pin(roll::run(session, common, &targets, args.detach, interrupts()?)).await
 }
 
 /// Evaluates each node on its own. With `--tonight`, windows, halts and holds are evaluated at its start time.

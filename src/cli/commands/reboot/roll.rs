@@ -1,80 +1,39 @@
 //! A rolling reboot now: one manual run after another.
 //!
-//! All requests are stored at once, and the leader starts them in order. If it or its CRD is too old for that, this
-//! process requests each run after the previous one has succeeded.
+//! All requests are stored at once, and the leader starts them in order.
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
-use maint_core::api::{CRD_REMEDY, Outcome, Phase, reboot_command};
+use maint_core::api::{Outcome, Phase, reboot_command};
 use maint_core::scheduling::roll::is_left_out;
 use maint_core::text::{count, quoted, sanitize};
 use maint_core::{code, command};
 
 use super::target::Target;
-use crate::cli::cluster::{Permission, Session, explain};
+use crate::cli::cluster::Session;
 use crate::cli::commands::operator::{after_end, explain_command};
 use crate::cli::confirmation::await_leader;
 use crate::cli::follow::{WatchEnd, Watcher, conclude, exit_of};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
-use crate::cli::request::{create, in_progress, load_target};
-use crate::cli::{Common, Exit, Failure, Output, terminal};
+use crate::cli::request::{create, in_progress};
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// The number of random characters in the ID of a roll.
 const ID_LENGTH: usize = 10;
-/// How many of a node's newest Maintenances are searched for a cancel.
-const MAX_SEARCHED: usize = 50;
 
-/// Who starts the runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
-    /// The leader, while this process watches.
-    Watched,
-    /// The leader alone.
-    Detached,
-    /// This process.
-    Local,
-}
-
-impl Mode {
-    /// Finds out whether the cluster can store a roll of requests like `spec`.
-    /// Fails if it cannot and the user wants to `detach`, or if the user may not create requests.
-    pub(super) async fn choose(session: &Session, spec: &MaintenanceSpec, detach: bool) -> anyhow::Result<Self> {
-        let why = if session.installation.published.as_ref().is_some_and(|leader| leader.supports_rolls) {
-            let id = session.rng.suffix(ID_LENGTH);
-            let name = format!("roll-{id}");
-            let spec = MaintenanceSpec { roll: Some(Roll { id, position: 1, size: 1 }), ..spec.clone() };
-            let stored = session.requests.create_as_dry_run(&Maintenance::new(&name, spec)).await;
-            if stored.map_err(|error| explain(error, Permission::CREATE))?.spec.roll.is_some() {
-                return Ok(if detach { Self::Detached } else { Self::Watched });
-            }
-            format!("the CRD is outdated ({CRD_REMEDY})")
-        } else {
-            "the leader is of an earlier release, or its version is unknown".to_owned()
-        };
-        let why = format!("the rolling reboot cannot be stored in the cluster, because {why}");
-        if detach {
-            return Err(Failure::usage(format!("{why}\n  hint: omit --detach, or use --tonight")).into());
-        }
-        terminal::stderr(&format!(
-            "warning: {why}; this command requests each run and must keep running, and only Ctrl-C stops it\n"
-        ))?;
-        Ok(Self::Local)
-    }
-}
-
-/// Reboots the nodes in order. The exit code is 0 only if each of them has rebooted.
+/// Reboots the nodes in order. The exit code is 0 only if each of them has rebooted, or once all are stored if it
+/// `detaches`.
 pub(super) async fn run(
     session: &Session,
     common: &Common,
     targets: &[Target],
-    mode: Mode,
+    detaches: bool,
     interrupts: Interrupts,
 ) -> anyhow::Result<Exit> {
     let rows = targets.iter().map(|target| target.row(RebootResult::NotRequested, None, "")).collect();
-    let mut progress = Progress { session, common, targets, rows, stored: Vec::new(), cancelled: Vec::new() };
+    let mut progress = Progress { session, common, targets, rows, stored: Vec::new() };
     let result =
-        Box::pin(progress.run(mode, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
-            Ok(error) if mode == Mode::Local => anyhow::anyhow!("the rolling reboot stopped: {error}"),
+        Box::pin(progress.run(detaches, interrupts)).await.map_err(|error| match error.downcast::<std::io::Error>() {
             Ok(error) => {
                 anyhow::anyhow!("stopped watching the rolling reboot: {error}\n  hint: {}", command!("maint status"))
             }
@@ -102,52 +61,28 @@ struct Progress<'a> {
     targets: &'a [Target],
     /// What is known of each target.
     rows: Vec<RebootRow>,
-    /// The request of each target, if the roll is stored.
+    /// The request of each target.
     stored: Vec<Maintenance>,
-    /// If it is not: the Maintenances of the targets that were cancelled before this command began.
-    cancelled: Vec<String>,
 }
 
 impl Progress<'_> {
-    async fn run(&mut self, mode: Mode, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
+    async fn run(&mut self, detaches: bool, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let (session, targets) = (self.session, self.targets);
-        if mode == Mode::Local {
-            for target in targets {
-                // The prompt may have been open for long.
-                let was_open =
-                    |name: &str| target.pending.iter().any(|run| run.name() == name && run.spec.cancel.is_none());
-                let names = cancelled_runs(session, target).await?;
-                self.cancelled.extend(names.into_iter().filter(|name| !was_open(name)));
-            }
-        } else {
-            if !self.store(&mut interrupts).await? {
-                return Ok(Exit::Interrupted);
-            }
-            let stored = format!("stored a rolling reboot of {} in {}", count(targets.len(), "node"), session.source());
-            terminal::stderr(&format!("{stored}; it continues if this terminal closes\n"))?;
-            terminal::stderr(&format!(
-                "  see: {}\n  to leave nodes out: {}\n",
-                command!("maint status"),
-                command!("maint cancel NODE...")
-            ))?;
+        if !self.store(&mut interrupts).await? {
+            return Ok(Exit::Interrupted);
         }
-        if mode == Mode::Detached {
+        let stored = format!("stored a rolling reboot of {} in {}", count(targets.len(), "node"), session.source());
+        terminal::stderr(&format!("{stored}; it continues if this terminal closes\n"))?;
+        terminal::stderr(&format!(
+            "  see: {}\n  to leave nodes out: {}\n",
+            command!("maint status"),
+            command!("maint cancel NODE...")
+        ))?;
+        if detaches {
             return Ok(Exit::Success);
         }
         let mut exit = Exit::Success;
-        for (index, target) in targets.iter().enumerate() {
-            let maintenance = match self.stored.get(index).cloned() {
-                Some(maintenance) => maintenance,
-                None if interrupts.is_pending().await => return Ok(Exit::Interrupted),
-                None => match self.request(index).await? {
-                    Some(maintenance) => maintenance,
-                    None if self.rows[index].result == RebootResult::Skipped => continue,
-                    None => {
-                        exit = Exit::NeedsAttention;
-                        continue;
-                    }
-                },
-            };
+        for (index, (target, maintenance)) in targets.iter().zip(self.stored.clone()).enumerate() {
             let name = maintenance.name();
             self.rows[index] = unfinished(target, name);
             terminal::stderr(&format!(
@@ -243,24 +178,6 @@ impl Progress<'_> {
         self.session.unfinished().await.ok()?.into_iter().find(|run| run.spec.roll == spec.roll)
     }
 
-    /// Requests a run of a roll that is not stored. Returns `None` if the node has rebooted or was cancelled meanwhile.
-    async fn request(&mut self, index: usize) -> anyhow::Result<Option<Maintenance>> {
-        let (session, target, row) = (self.session, &self.targets[index], &mut self.rows[index]);
-        let (node, pending) = load_target(session, &target.spec.node_name).await?;
-        if !node.boot_id.is_empty() && node.boot_id != target.node.boot_id {
-            *row = target.row(RebootResult::Skipped, None, "it has rebooted since this command started");
-            return Ok(None);
-        }
-        let names = cancelled_runs(session, target).await?;
-        if let Some(name) = names.iter().find(|name| !self.cancelled.contains(name)) {
-            let why = "its request was cancelled since this command started";
-            *row = RebootRow { cancelled: true, ..target.row(RebootResult::Stopped, Some(name.as_str()), why) };
-            return Ok(None);
-        }
-        *row = target.row(RebootResult::Stopped, None, "the request failed");
-        create(session, &target.spec, &node, &pending).await.map(Some)
-    }
-
     /// Records how watching a run ended. Returns whether the roll continues.
     fn record(&mut self, index: usize, name: &str, ended: &WatchEnd) -> bool {
         let (target, row) = (&self.targets[index], &mut self.rows[index]);
@@ -268,7 +185,7 @@ impl Progress<'_> {
             WatchEnd::Finished(run) => {
                 *row = finished(target, run);
                 let has_left = run.phase() == Phase::Cancelled && is_left_out(&outcome(run).into());
-                return run.phase() == Phase::Succeeded || (has_left && !self.stored.is_empty());
+                return run.phase() == Phase::Succeeded || has_left;
             }
             WatchEnd::Deleted => *row = target.row(RebootResult::Stopped, Some(name), "the Maintenance was deleted"),
             WatchEnd::NoLeader => *row = target.row(RebootResult::Stopped, Some(name), "no leader picked up the run"),
@@ -321,12 +238,6 @@ impl Progress<'_> {
             }
         }
     }
-}
-
-/// The names of the node's newest Maintenances that a user has cancelled.
-async fn cancelled_runs(session: &Session, target: &Target) -> anyhow::Result<Vec<String>> {
-    let runs = session.newest(Some(target.spec.node_name.as_str()), MAX_SEARCHED).await?.runs;
-    Ok(runs.iter().filter(|run| run.spec.cancel.is_some()).map(|run| run.name().to_owned()).collect())
 }
 
 /// The row of a run whose end was not observed.

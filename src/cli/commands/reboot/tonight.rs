@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
-use maint_core::api::{CRD_REMEDY, RequestCause, SourceId, Trigger};
+use maint_core::api::{RequestCause, SourceId, Trigger};
 use maint_core::config::{Mode, Scope};
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::preview::{self, NodeForecast};
-use maint_core::text::sanitize;
 use maint_core::{command, const_code};
 
 use super::target::Target;
@@ -79,7 +78,7 @@ pub(super) async fn forecast(session: &Session, leader: Option<&str>, targets: &
 fn same_request(target: &Target) -> Option<&Maintenance> {
     target.pending.iter().find(|pending| {
         let mut spec = MaintenanceSpec { approved: None, ..pending.spec.clone() };
-        // An earlier CRD drops the username, and the service repeats a request without it.
+        // The service repeats a request without the username.
         if spec.requested_by_username.is_none() {
             spec.requested_by_username.clone_from(&target.spec.requested_by_username);
         }
@@ -109,12 +108,6 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
                 break;
             }
         };
-        if maintenance.spec.cause.is_none() {
-            terminal::stderr(&format!(
-                "warning: the CRD is outdated and dropped spec.cause, so {} may never start\n  hint: {CRD_REMEDY}\n",
-                sanitize(maintenance.name())
-            ))?;
-        }
         let starts = target.begins.as_ref().map(|begins| format!("starts {}", begins.message)).unwrap_or_default();
         *row = target.row(RebootResult::Queued, Some(maintenance.name()), starts);
     }

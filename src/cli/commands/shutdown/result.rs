@@ -3,22 +3,18 @@
 use maint_core::code;
 use maint_core::shutdown::{Ending, Procedure};
 use maint_core::text::list;
-use maint_engine::request::{Outcome, ServiceStart};
+use maint_engine::request::Outcome;
 
 use crate::cli::Exit;
 
 /// The most objects that the text of a result names.
 const MAX_NAMES: usize = 20;
 
-/// The warning about a service that does not know the record of the pods.
-pub(super) const OLD_SERVICE: &str = "the service is of an earlier release, and lets pods start on any node, also away \
-                                      from their host paths; upgrade it before the power-off";
-
 /// The exit code, the result for JSON and the lines of text. There is no outcome after an interruption.
 pub(super) fn describe(
     outcome: Option<&Outcome>,
     procedure: &Procedure,
-    service: ServiceStart,
+    has_service: bool,
     is_withdrawn: bool,
 ) -> (Exit, &'static str, Vec<String>) {
     let start = code!("maint start");
@@ -42,7 +38,7 @@ pub(super) fn describe(
             let switch_off =
                 "maint switches nothing off: shut each operating system down now, so that it flushes its disks"
                     .to_owned();
-            (Exit::Success, "stopped", vec![stopped, switch_off, after_power_on(service, procedure)])
+            (Exit::Success, "stopped", vec![stopped, switch_off, after_power_on(has_service, procedure)])
         }
         Some(Outcome::Ended(Ending::Incomplete(remaining))) => {
             let details = remaining.iter().take(MAX_NAMES).map(ToString::to_string).collect();
@@ -79,19 +75,16 @@ pub(super) fn describe(
 }
 
 /// Who starts the applications, and where.
-fn after_power_on(service: ServiceStart, procedure: &Procedure) -> String {
+fn after_power_on(has_service: bool, procedure: &Procedure) -> String {
     let start = code!("maint start");
-    match service {
-        ServiceStart::None => {
-            format!("no service was found that can start the applications; after the power-on, run {start}")
-        }
-        ServiceStart::Lifts => format!("warning: {OLD_SERVICE}"),
-        ServiceStart::ReturnsPods if procedure.lacks_grant => missing_right(),
-        ServiceStart::ReturnsPods => {
-            format!(
-                "after the power-on, the service lets the applications start on their recorded nodes; {start} does that at once"
-            )
-        }
+    if !has_service {
+        format!("no service was found that can start the applications; after the power-on, run {start}")
+    } else if procedure.lacks_grant {
+        missing_right()
+    } else {
+        format!(
+            "after the power-on, the service lets the applications start on their recorded nodes; {start} does that at once"
+        )
     }
 }
 

@@ -124,8 +124,8 @@ fn headline_and_verdict() {
     let world = World::healthy;
     let with = |maintenances: Vec<Maintenance>| World { runs: known(maintenances), ..world() };
     let over = r#"{"by":"a","reason":"r","since":"2026-11-30T01:00:00Z","until":"2026-11-30T01:30:00Z"}"#;
-    let fine = StatusVerdict::Fine;
-    let unknown = StatusVerdict::Unknown;
+    let fine = Level::Ok;
+    let unknown = Level::Unknown;
     let rows = [
         ("idle", world(), fine, "√ No window: no node needs a reboot."),
         (
@@ -140,20 +140,20 @@ fn headline_and_verdict() {
             fine,
             "√ No window: worker2 is being maintained.",
         ),
-        ("held", with(vec![maintenance("Held", |_| {})]), StatusVerdict::Held, "× HELD worker2: it is held"),
+        ("held", with(vec![maintenance("Held", |_| {})]), Level::Attention, "× HELD worker2: it is held"),
         (
             "held takes precedence over unreadable",
             World { nodes: failed("no"), ..with(vec![maintenance("Held", |_| {})]) },
-            StatusVerdict::Held,
+            Level::Attention,
             "× HELD worker2: it is held",
         ),
         (
             "failed",
             with(vec![maintenance("Failed", |_| {})]),
-            StatusVerdict::Failed,
+            Level::Attention,
             "× FAILED worker2: it was not maintained: the run failed",
         ),
-        ("halted", World { config_maps: control(HALT), ..world() }, fine, "‼ HALTED by anna: disk"),
+        ("halted", World { config_maps: control(HALT), ..world() }, Level::Warning, "‼ HALTED by anna: disk"),
         (
             "an expired halt",
             World { config_maps: control(over), ..world() },
@@ -189,13 +189,13 @@ fn headline_and_verdict() {
         (
             "no lease",
             World { lease: Observation::Absent { at: at("01:30:00") }, ..world() },
-            StatusVerdict::Broken,
+            Level::Broken,
             "× NO LEADER: no run starts or continues",
         ),
         (
             "released",
             World { lease: lease("", "01:29:50"), ..world() },
-            fine,
+            Level::Warning,
             "‼ NO LEADER: no run starts or continues",
         ),
         (
@@ -207,13 +207,13 @@ fn headline_and_verdict() {
         (
             "just dead",
             World { lease: lease("m", "01:29:29"), ..world() },
-            StatusVerdict::Broken,
+            Level::Broken,
             "× NO LEADER: no run starts or continues",
         ),
     ];
-    for (row, world, verdict, line) in rows {
+    for (row, world, level, line) in rows {
         let report = world.report();
-        assert_eq!(report.verdict, verdict, "{row}");
+        assert_eq!(report.health.level, level, "{row}");
         let shown = status(&report, Style::PLAIN);
         // A warning follows the forecast.
         let is_shown = if line.starts_with('‼') {
@@ -368,8 +368,8 @@ fn shows_the_holder_of_the_kured_lock() {
         assert!(shown.contains(expected.unwrap_or_default()), "{row}: {shown}");
     }
     let unread = World { daemon_sets: failed("no"), ..World::healthy() }.report();
-    assert_eq!(unread.verdict, StatusVerdict::Unknown);
-    assert_eq!(unread.unread, ["kured's lock: cannot read DaemonSets: no"]);
+    assert_eq!(unread.health.level, Level::Unknown);
+    assert_eq!(unread.health.problems[0].details, ["kured's lock: cannot read DaemonSets: no"]);
 }
 
 #[test]

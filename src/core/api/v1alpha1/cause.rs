@@ -21,16 +21,6 @@ crate::api::names! {
     }
 }
 
-impl RequestCause {
-    /// Reads `spec.cause`. Release 0.1.0 named the annotation only in `spec.requestedBy`.
-    pub(crate) fn of(cause: Option<&str>, requested_by: &str) -> Option<Self> {
-        match cause {
-            Some(cause) => cause.parse().ok(),
-            None => (requested_by == Self::Annotation.as_str()).then_some(Self::Annotation),
-        }
-    }
-}
-
 /// Names the requester. The service's own requests name kured or a trigger, which is no user and needs no verification.
 pub(crate) fn describe_requester(author: &Author, cause: Option<RequestCause>) -> String {
     let name = author.by.as_str();
@@ -51,8 +41,7 @@ pub(crate) fn describe_request(requested_by: &str, reason: &str) -> String {
 impl MaintenanceSpec {
     /// The cause of an unattended request. `None` for a manual run and for kured's request.
     pub fn own_cause(&self) -> Option<RequestCause> {
-        let cause = self.cause.as_ref().map(Lenient::as_str);
-        RequestCause::of(cause, &self.requested_by).filter(|_| self.trigger != Trigger::Manual)
+        self.cause.as_ref().and_then(Lenient::known).filter(|_| self.trigger != Trigger::Manual)
     }
 
     /// The author of the request and of its overrides.
@@ -109,7 +98,7 @@ mod tests {
     fn only_the_names_of_the_service_need_no_verification() {
         let rows = [
             ("unattended", None, "kured", None, Some("kured")),
-            ("unattended", None, "annotation", None, Some("annotation")),
+            ("unattended", Some("annotation"), "annotation", None, Some("annotation")),
             ("unattended", Some("label"), "label a=b", None, Some("label a=b")),
             ("unattended", Some("uptime"), "max_uptime", None, Some("max_uptime")),
             ("unattended", None, "anna", None, Some("anna (self-reported name)")),

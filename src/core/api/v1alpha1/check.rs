@@ -11,6 +11,8 @@ names! {
     ReportKind, "kind of report", {
         /// One occurrence of a window.
         Window = "window",
+        /// The routine runs of a night, as the chats were told of them.
+        Night = "night",
         /// A health check of the cluster after a node or API server restarted outside a run.
         PostCheck = "post-check",
         /// Paths that broke outside a run, tracked until they recover.

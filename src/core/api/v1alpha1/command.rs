@@ -50,7 +50,7 @@ impl OperatorCommand {
         Author::of_command(&self.by, &self.at, self.verified.as_ref())
     }
 
-    /// Whether the status has `handled` this command. An earlier leader or CRD drops `verified` from its copy.
+    /// Whether the status has `handled` this command. Its author and time identify it, with or without `verified`.
     pub fn is_handled(&self, handled: Option<&Self>) -> bool {
         handled.is_some_and(|handled| *self == Self { verified: self.verified.clone(), ..handled.clone() })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::api::{Lenient, Time, stored_text};
+use crate::api::{Lenient, Time};
 use crate::text::{list, plural};
 
 /// Maximum number of interrupted Jobs that a message names.
@@ -33,7 +33,7 @@ pub struct DrainStatus {
     /// Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impossible_since: Option<Time>,
-    /// Set if the drain has waited for replacements that run on another kernel.
+    /// Set if the drain has waited for replacements that run on other software.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kernel_wait: Option<KernelWait>,
     /// Set once the pods that can run only on this node are next.
@@ -65,7 +65,7 @@ pub struct EvictedJobPod {
     pub uid: String,
 }
 
-/// The time that a drain has spent on replacements that run on another kernel, until they were stable.
+/// The time that a drain has spent on replacements that run on other software, until they were stable.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KernelWait {
@@ -136,7 +136,6 @@ impl DrainStatus {
 
     /// Each listed pod, with its line of `waiting`.
     pub fn remaining(&self) -> impl Iterator<Item = (RemainingPod, &str)> {
-        let pod = |index, line| self.pods.get(index).cloned().unwrap_or_else(|| stored_text::remaining_pod(line));
-        self.waiting.iter().map(String::as_str).enumerate().map(move |(index, line)| (pod(index, line), line))
+        self.pods.iter().cloned().zip(self.waiting.iter().map(String::as_str))
     }
 }

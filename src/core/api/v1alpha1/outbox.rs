@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{DowntimeStatus, Explanation, ShortForm};
-use crate::api::{Lenient, Time, names};
+use crate::api::{Lenient, MessageKind, Time, names};
 
 names! {
     /// How soon a notification needs the user.
@@ -19,6 +19,18 @@ names! {
         BeforeWindow = "before-window",
         /// The cluster is impaired, or a run waits for the user.
         Now = "now",
+    }
+}
+
+names! {
+    /// The severity of a notification, in ascending order.
+    Severity, "severity", {
+        /// Nothing is wrong.
+        Info = "info",
+        /// Something is wrong, and it can wait.
+        Warning = "warning",
+        /// Something is wrong, and it cannot wait.
+        Critical = "critical",
     }
 }
 
@@ -56,10 +68,49 @@ pub struct OutboxEntry {
     pub pending: Vec<PendingDelivery>,
 }
 
+/// Whether an entry of the outbox replaces this one or reports the end of its problem.
+pub fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
+    outbox.iter().filter_map(|later| later.content.as_ref()).any(|content| content.resolves.contains(&entry.id))
+}
+
+/// The problems and instructions that no later notification resolves, oldest first.
+pub(crate) fn open_entries(outbox: &[OutboxEntry]) -> impl DoubleEndedIterator<Item = &OutboxEntry> {
+    let can_end =
+        |entry: &&OutboxEntry| entry.severity != Severity::Info.as_str() || entry.kind == MessageKind::Go.as_str();
+    outbox.iter().filter(can_end).filter(move |entry| !is_resolved(outbox, entry))
+}
+
+/// What the open alerts of one outbox have told the user.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct OpenCalls {
+    /// Whether any needs the user.
+    pub is_open: bool,
+    /// The keys of the failures that they name.
+    pub failures: Vec<String>,
+}
+
+impl OpenCalls {
+    pub(crate) fn of(outbox: &[OutboxEntry]) -> Self {
+        let calls = || open_entries(outbox).filter_map(OutboxEntry::call);
+        let failures = calls().flat_map(|content| &content.short).flat_map(|short| &short.failures);
+        Self { is_open: calls().next().is_some(), failures: failures.cloned().collect() }
+    }
+}
+
 impl OutboxEntry {
+    /// Its content, if it needs the user.
+    pub(crate) fn call(&self) -> Option<&Content> {
+        self.content.as_ref().filter(|content| content.needs_action)
+    }
+
     /// Whether an earlier notification has called the receiver for all the problems of this one.
     pub fn is_known_to(&self, receiver: &str) -> bool {
         self.content.as_ref().is_some_and(|content| content.known_to.iter().any(|name| name == receiver))
+    }
+
+    /// Whether it is the routine start or result of a run. A chat gets one message for the night instead.
+    pub fn is_routine(&self) -> bool {
+        self.kind != MessageKind::Report.as_str() && self.content.as_ref().is_some_and(|content| content.quiet)
     }
 
     /// Whether a receiver accepted the notification, or maint skipped it because it no longer applied.
@@ -102,10 +153,10 @@ pub struct Content {
     /// The receivers that an earlier notification has recently called for all these problems.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub known_to: Vec<String>,
-    /// Whether it is a window report with nothing new to say.
+    /// Whether it is a window report with nothing new to say, or the routine start or result of a run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub quiet: bool,
-    /// The receivers that have had a quiet report this week. Those that are chats do not get this one.
+    /// The receivers that have had a quiet report this week, or all its results. Those that are chats do not get this one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omitted_for: Vec<String>,
     /// The cause or the details, one statement per line.

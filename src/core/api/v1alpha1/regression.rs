@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::MaintenanceStatus;
-use crate::api::{Reason, stored_text};
+use super::{MaintenanceStatus, Software};
+use crate::api::Reason;
 
 /// A problem at the end of a run that did not exist at its start, or has become worse.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -26,6 +26,9 @@ pub struct Regression {
     /// For a workload that is down, a digest of its counts and of what stops its pod. `message` is renewed with it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub state: String,
+    /// For a workload that has failed after the run, the software of its node. Only the nodes that lack it wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub software: Option<Software>,
     /// The command that resolves it, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Remedy>,
@@ -47,6 +50,11 @@ impl MaintenanceStatus {
         self.unrecovered.iter().filter(|entry| entry.is_away_from_data())
     }
 
+    /// Whether a workload keeps other runs waiting, or has been seen failing and may soon do so.
+    pub fn has_failing_workloads(&self) -> bool {
+        !self.unrecovered.is_empty() || self.workloads.iter().any(|workload| workload.down_since.is_some())
+    }
+
     /// The other entries of `unrecovered`.
     pub fn left_down(&self) -> Vec<Regression> {
         self.unrecovered.iter().filter(|entry| !entry.is_away_from_data()).cloned().collect()
@@ -61,7 +69,7 @@ impl Regression {
 
     /// Whether none of these workloads was seen to be down.
     pub(crate) fn are_unread(workloads: &[Self]) -> bool {
-        workloads.iter().all(|workload| workload.unknown || stored_text::is_unread(&workload.message))
+        workloads.iter().all(|workload| workload.unknown)
     }
 }
 

@@ -55,7 +55,8 @@ pub struct WindowSpan {
 
 /// The content of a report. Only the leader writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(remote = "Self", rename_all = "camelCase", default)]
+#[schemars(!remote)]
 pub struct MaintenanceReportStatus {
     /// For kind `window`, the result of the window. For other kinds, `blocked` or `unknown` until it becomes `clear`.
     /// Empty while the report is being created.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::is_zero;
+use crate::api::Time;
 
 /// A controller and its Ready pods before the drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -37,6 +38,15 @@ pub struct WorkloadStatus {
     /// Whether a replacement crashed before the commit, and no pod has worked since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub crashed_before_commit: bool,
+    /// A digest of its images at the cordon. Set if it is watched after the run, for as long as it has these images.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub images: String,
+    /// When it last crashed, if that was in the day before the cordon, RFC 3339 UTC. It is then not watched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crashed_at: Option<Time>,
+    /// Since when its pods have been seen failing, RFC 3339 UTC. Absent while it works.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub down_since: Option<Time>,
 }
 
 impl WorkloadStatus {

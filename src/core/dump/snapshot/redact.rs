@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::api::{names, stored_text};
+use crate::api::{migration, names};
+use crate::facts::components::IGNORE_EXCLUSION;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
     CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceSummary, Manager,
@@ -66,7 +67,7 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
             remove(Some(condition), "message");
         }
     }
-    quoted_logs(&mut saved);
+    migration::remove_logs(&mut saved);
     // The other subjects of a binding are the names of users.
     if let Some(subjects) = saved.get_mut("subjects").and_then(Value::as_array_mut) {
         subjects.retain(|subject| {
@@ -107,21 +108,22 @@ pub(super) fn daemon_sets(all: &mut [Value], volumes: &[Value]) {
         containers(set.pointer_mut("/spec/template/spec"), |container| {
             let values = container.env.iter().filter_map(|(_, value)| value.as_ref());
             let texts: Vec<&String> = container.args.iter().chain(values).collect();
-            let marks = CSI_MARKS.into_iter().filter(|mark| texts.iter().any(|text| text.contains(mark)));
+            let marks = CSI_MARKS.iter().copied().filter(|mark| texts.iter().any(|text| text.contains(mark)));
             let named = texts.iter().flat_map(|text| text.split(['/', '='])).filter(|part| drivers.contains(part));
-            let args = named.map(str::to_owned).chain(marks.map(str::to_owned)).collect();
+            let flags = container.args.iter().filter(|arg| arg.starts_with(IGNORE_EXCLUSION)).map(String::as_str);
+            let args = named.chain(marks).chain(flags).map(str::to_owned).collect();
             let env = container.env.iter().filter(|(name, _)| name == API_HOST).cloned().collect();
             Container { args, env, ..Container::default() }
         });
     }
 }
 
-/// Returns maint's own ConfigMaps, and Cilium's with only its IPAM mode.
+/// Returns maint's own ConfigMaps, and Cilium's with only the keys that a gate reads.
 pub(super) fn config_map(mut map: Value, namespace: &str) -> Option<Value> {
     let name = map.pointer("/metadata/name")?.as_str()?;
     if name == CiliumConfig::NAME {
         if let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) {
-            data.retain(|key, _| key == "ipam");
+            data.retain(|key, _| key == "ipam" || key == CiliumConfig::L2_ANNOUNCEMENTS);
         }
         return Some(map);
     }
@@ -134,24 +136,6 @@ pub(super) fn urls(value: &mut Value) {
         Value::String(text) if text.contains("://") => *text = redact_urls(text),
         Value::Array(list) => list.iter_mut().for_each(urls),
         Value::Object(map) => map.values_mut().for_each(urls),
-        _ => {}
-    }
-}
-
-/// Removes the logs that an earlier release has quoted in its records, also in the documents that a ConfigMap holds.
-fn quoted_logs(value: &mut Value) {
-    match value {
-        Value::String(text) if stored_text::without_logs(text) != *text => {
-            *text = match serde_json::from_str::<Value>(text) {
-                Ok(mut document) => {
-                    quoted_logs(&mut document);
-                    document.to_string()
-                }
-                Err(_) => stored_text::without_logs(text),
-            };
-        }
-        Value::Array(list) => list.iter_mut().for_each(quoted_logs),
-        Value::Object(map) => map.values_mut().for_each(quoted_logs),
         _ => {}
     }
 }

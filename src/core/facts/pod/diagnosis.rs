@@ -198,18 +198,28 @@ mod tests {
     }
 
     #[test]
-    fn the_last_exit_is_not_the_cause_for_a_container_that_runs_again() {
+    fn an_exit_that_only_records_a_power_cut_is_no_cause() {
+        const NOT_STARTED: &str = "its containers have not started; see `kubectl -n home describe pod vault-0`";
+        const UNREADY: &str = "Running, but its readiness checks do not pass";
+        let cut = json!({"terminated": {"exitCode": 255, "reason": "Unknown"}});
+        let crash = json!({"terminated": {"exitCode": 255, "reason": "Error"}});
+        let waiting = |reason: &str| json!({"waiting": {"reason": reason}});
         let rows = [
-            (json!({"running": {}}), "Running, but its readiness checks do not pass; last exit code 255: Unknown"),
-            (json!({"waiting": {"reason": "ContainerCreating"}}), "last exit code 255: Unknown"),
+            ("Running", json!({"running": {}}), cut.clone(), UNREADY.to_owned()),
+            ("Running", json!({"running": {}}), crash.clone(), format!("{UNREADY}; last exit code 255: Error")),
+            ("Running", cut.clone(), json!({}), NOT_STARTED.to_owned()),
+            ("Running", waiting("ContainerCreating"), cut.clone(), NOT_STARTED.to_owned()),
+            ("Running", waiting("ContainerCreating"), crash, "last exit code 255: Error".to_owned()),
+            ("Running", waiting("CrashLoopBackOff"), cut, "CrashLoopBackOff".to_owned()),
+            ("Pending", waiting("ContainerCreating"), json!({}), NOT_STARTED.to_owned()),
         ];
-        for (state, expected) in rows {
-            let last = json!({"terminated": {"exitCode": 255, "reason": "Unknown"}});
+        for (phase, state, last, expected) in rows {
             let containers = json!([{"restartCount": 1, "state": state, "lastState": last}]);
-            let status = json!({"phase": "Running", "containerStatuses": containers});
-            let document = json!({"metadata": {"name": "vault-0"}, "spec": {}, "status": status});
+            let status = json!({"phase": phase, "containerStatuses": containers});
+            let metadata = json!({"name": "vault-0", "namespace": "home"});
+            let document = json!({"metadata": metadata, "spec": {"nodeName": "n1"}, "status": status});
             let Item::Valid(pod) = Pod::item(&document) else { panic!("a valid pod") };
-            assert_eq!(pod.not_ready_reason(), expected);
+            assert_eq!(crate::command::plain(&pod.not_ready_reason()), expected, "{document}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Job, abandoned, add_block, optional};
 use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
 use crate::facts::backup::Progress;
-use crate::facts::longhorn::{AttachState, Volume};
+use crate::facts::longhorn::{AttachState, Attachment, Ticket, Volume};
 use crate::facts::{Facts, Metadata};
 use crate::gates::support::storage::required;
 use crate::gates::{Draft, GateInput, Problem};
@@ -14,10 +14,12 @@ use crate::gates::{Draft, GateInput, Problem};
 const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
 /// The final states of a system backup or restore.
 const SYSTEM_FINAL_STATES: &[&str] = &["Ready", "Completed", "Error", "Deleting"];
+/// The type of the attachment ticket that every unfinished backup has, whether or not it makes progress.
+const BACKUP_TICKET: &str = "backup-controller";
 /// Attachment ticket types that indicate an operation in progress, each with its wording.
 const OPERATION_TICKETS: &[(&str, &str)] = &[
     ("snapshot-controller", "is taking a snapshot of"),
-    ("backup-controller", "is backing up"),
+    (BACKUP_TICKET, "is backing up"),
     ("clone-controller", "is cloning"),
     ("volume-clone-controller", "is cloning"),
     ("restore-controller", "is restoring"),
@@ -51,7 +53,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
         }
     }
     check_engines(draft, input, &placement);
-    check_tickets(draft, input, &placement);
+    let mut abandoned_backups = BTreeMap::new();
     for backup in optional(draft, SourceId::LonghornBackups, &facts.longhorn_backups).unwrap_or_default() {
         if !FINAL_STATES.contains(&backup.progress.phase.as_str()) && placement.involves_target(input, &backup.subject)
         {
@@ -60,9 +62,14 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
             let same = facts.longhorn_backups.valid().filter(|other| other.subject == backup.subject);
             let last_success = abandoned::last_success(same.map(|other| &other.progress), "Completed");
             let job = job("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
-            Job { about, last_success, ..job }.report(draft, input.now);
+            let job = Job { about, last_success, ..job };
+            job.report(draft, input.now);
+            if job.why_abandoned(input.now).is_some() {
+                abandoned_backups.insert(backup.subject.as_str(), &backup.metadata);
+            }
         }
     }
+    check_tickets(draft, input, &placement, &abandoned_backups);
     let system_backups = optional(draft, SourceId::LonghornSystemBackups, &facts.longhorn_system_backups);
     let system_restores = optional(draft, SourceId::LonghornSystemRestores, &facts.longhorn_system_restores);
     if input.moment == Moment::Start {
@@ -143,25 +150,53 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement:
     }
 }
 
-/// Checks for operations for which Longhorn has attached a volume to the target.
-fn check_tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement: &Placement<'a>) {
+/// Whether a pod will take the volume to another node. Longhorn interrupts a backup's ticket only for that
+/// (`shouldDoDetach` in longhorn-manager).
+fn leaves_with_pod(input: &GateInput<'_>, attachment: &Attachment, claim: Option<&str>) -> bool {
+    let (namespace, claim) = claim.and_then(|claim| claim.split_once('/')).unwrap_or_default();
+    let mut pinned =
+        input.facts.target_pods.valid().filter(|pod| pod.is_live() && pod.placement.names_only(input.target));
+    attachment.tickets.iter().any(Ticket::is_for_pod)
+        && !pinned.any(|pod| pod.metadata.namespace == namespace && pod.placement.claims.iter().any(|one| one == claim))
+}
+
+/// Checks for operations for which Longhorn has attached a volume to the target. `abandoned_backups` is keyed by volume.
+fn check_tickets<'a>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    placement: &Placement<'a>,
+    abandoned_backups: &BTreeMap<&str, &Metadata>,
+) {
     let attachments = optional(draft, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
     for attachment in attachments.unwrap_or_default() {
+        let volume = placement.volumes.get(attachment.volume.as_str());
+        let claim = volume.and_then(|volume| volume.claim.as_deref());
         for ticket in attachment.tickets.iter().filter(|ticket| ticket.node == input.target) {
             let Some((kind, work)) = OPERATION_TICKETS.iter().find(|(kind, _)| *kind == ticket.kind) else { continue };
             // A standby volume always has this ticket, and gate `longhorn-volumes` reports an active restore. The
             // ticket still counts before a drain, because no eviction moves the engine off the node.
-            let standby = placement.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
-            let permanent = standby && kind.ends_with("restore-controller");
+            let permanent = volume.is_some_and(|volume| volume.standby) && kind.ends_with("restore-controller");
             if permanent && input.strategy == Strategy::CordonOnly {
                 continue;
             }
-            let message = format!("Longhorn {work} volume {} on {}", attachment.volume, input.target);
+            let abandoned = abandoned_backups.get(attachment.volume.as_str()).filter(|_| *kind == BACKUP_TICKET);
+            if abandoned.is_some() && leaves_with_pod(input, attachment, claim) {
+                continue;
+            }
+
+            let work = if abandoned.is_some() { "has an abandoned backup that holds" } else { work };
+            let claim = claim.map(|claim| format!(" (claim {claim})")).unwrap_or_default();
+            let message = format!("Longhorn {work} volume {} on {}{claim}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");
             let problem = Problem::block(Reason::LonghornWorkOnTarget, message, evidence);
-            let needs = "the standby volume to be activated, deleted or attached to another node";
-            draft.push(if permanent { problem.needs(needs).lasting() } else { problem });
+            draft.push(match abandoned {
+                Some(backup) => problem.needs(format!("Backup {} to be deleted", backup.full_name())).lasting(),
+                None if permanent => {
+                    problem.needs("the standby volume to be activated, deleted or attached to another node").lasting()
+                }
+                None => problem,
+            });
         }
     }
 }

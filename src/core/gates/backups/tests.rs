@@ -467,6 +467,39 @@ fn standby_volume_does_not_resolve_by_itself() {
     }
 }
 
+#[test]
+fn the_ticket_of_an_abandoned_backup_blocks_only_if_no_pod_takes_the_volume_away() {
+    // The backup's age in hours, the node to which a pod that uses the volume is pinned, and the result.
+    let rows = [
+        (216, Some(None), Warn, SelfResolving::No),
+        (216, Some(Some("worker2")), Block, SelfResolving::No),
+        (216, None, Block, SelfResolving::No),
+        (0, Some(None), Block, SelfResolving::Yes),
+        (0, None, Block, SelfResolving::Yes),
+    ];
+    for (hours, user, status, heals) in rows {
+        let mut world = World::healthy().with_longhorn();
+        world.of(LonghornBackups).push(aged(longhorn("Backup", "Pending", "pvc-b"), hours));
+        let mut attachment = longhorn_attachment("pvc-b", "backup-controller", "worker2");
+        if let Some(pinned_to) = user {
+            attachment["spec"]["attachmentTickets"]["csi-1"] = json!({"type": "csi-attacher", "nodeID": "worker2"});
+            let mut user = pod("media", "app", "worker2");
+            user["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "pvc-b"}}]);
+            user["spec"]["nodeSelector"] = json!(pinned_to.map(|node| json!({"kubernetes.io/hostname": node})));
+            world.of(TargetPods).push(user);
+        }
+        world.of(LonghornAttachments).push(attachment);
+
+        let finding = world.case().evaluate(&GATE);
+        let outlook = finding.outlook.as_ref().expect("an outlook");
+        assert_eq!((finding.status, outlook.heals), (status, heals), "{hours} {user:?}: {finding:?}");
+        if (status, heals) == (Block, SelfResolving::No) {
+            assert!(finding.message.contains("holds volume pvc-b on worker2 (claim media/pvc-b)"), "{finding:?}");
+            assert_eq!(outlook.needs, "Backup longhorn-system/b-pending to be deleted");
+        }
+    }
+}
+
 const WITHOUT_TOOLS: &[Row] = &[
     when("no backup tool").does_not_apply(NotInstalled, ""),
     when("mover pods are detected without any CRD")

@@ -314,7 +314,31 @@ fn request(world: &mut World, is_approved: bool) {
     world.set(Maintenances, &[json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": status})]);
 }
 
+fn crds_lack(case: &mut Case, fields: &[&str]) {
+    case.facts.missing_fields =
+        Observation::Known { value: fields.iter().map(ToString::to_string).collect(), at: now() };
+}
+
 const SERVICE: &[Row] = &[
+    when("current CRDs").input(|c| crds_lack(c, &[])).passes(""),
+    when("outdated CRDs").input(|c| crds_lack(c, &["Maintenance.status.host"])).blocks(
+        CrdsOutdated,
+        "the API server drops Maintenance.status.host; install or upgrade maint with its chart or manifests",
+    ),
+    when("outdated CRDs, while it runs")
+        .input(|c| {
+            crds_lack(c, &["Maintenance.status.host"]);
+            c.moment = Moment::Handover;
+        })
+        .passes(""),
+    when("CRDs that are not published")
+        .input(|c| c.facts.missing_fields = Observation::Absent { at: now() })
+        .is_unknown(ObservationFailed, "cannot read the schema of maint's CRDs"),
+    when("CRDs that cannot be read")
+        .input(|c| {
+            c.facts.missing_fields = Observation::Failed { kind: FailureKind::Server, detail: "503".into(), at: now() };
+        })
+        .is_unknown(ObservationFailed, "cannot read the schema of maint's CRDs: 503"),
     when("the leader was not checked").input(|c| leader_on_target(c, None)).passes(""),
     when("the leader is elsewhere").input(|c| leader_on_target(c, Some(false))).passes(""),
     when("the leader is on the target").input(|c| leader_on_target(c, Some(true))).blocks(

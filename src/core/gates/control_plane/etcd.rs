@@ -246,8 +246,11 @@ fn verify(
     }
 
     if target.node.is_control_plane() || matches!(target.signal, Signal::StaticPod(_)) {
-        format!("etcd member {name} is back")
-    } else {
-        format!("node {name} is Ready, but runs no API server through which its etcd member could be verified")
+        return format!("etcd member {name} is back");
     }
+    let message =
+        format!("node {name} is Ready, but runs no API server through which its etcd member could be verified");
+    let evidence = Evidence::new(format!("Node {name}"), "etcd member", "not verified", "verified");
+    draft.push(Problem::warn(Reason::EtcdMembersUnknown, message, evidence).needs("a custom gate that checks etcd"));
+    String::new()
 }

@@ -272,9 +272,9 @@ const AFTER: &[Row] = &[
     when("verify: nothing verifies the member of a node without an API server")
         .cluster(|world| node(world, "worker2")["metadata"]["labels"] = json!({"node-role.kubernetes.io/etcd": "true"}))
         .input(verify)
-        .passes(
-            "checked API servers worker1, worker2, worker3; node worker2 is Ready, but runs no API server through which its \
-             etcd member could be verified",
+        .warns(
+            Reason::EtcdMembersUnknown,
+            "node worker2 is Ready, but runs no API server through which its etcd member could be verified",
         ),
     when("verify: it is a learner")
         .cluster(|world| learner(world, "worker2"))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
-use crate::facts::network::Plugin;
+use crate::facts::network::{Plugin, is_cilium};
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
@@ -138,21 +138,42 @@ impl<'a> AgentChecker<'a> {
         block(Reason::NetworkAgentJustReady, message, Some(since), evidence)
     }
 
-    /// Warns if agents use the target's address for the API server. No agent can start while the target is down.
+    /// Warns about what the agents cannot do while the target is down, if they reach the API server only there.
     fn warn_if_pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
         let Some(target) = self.target else { return };
+        let (facts, name) = (self.input.facts, self.input.target);
+        let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+
+        // An agent answers ARP for an address only while it renews a Lease (`pkg/l2announcer` in Cilium).
+        let mut configs =
+            facts.cilium_config.valid().filter(|config| config.namespace == daemon_set.metadata.namespace);
+        let announces = is_cilium(daemon_set) && configs.any(|config| config.has_l2_announcements);
+        let addresses = "the load balancer addresses that they announce are unreachable";
+
+        // With a single server, no other address can help.
+        if target.is_control_plane() && facts.nodes.valid().filter(|node| node.is_control_plane()).count() == 1 {
+            if announces {
+                let message =
+                    format!("the Cilium agents lose the only API server while {name} is down, so {addresses}");
+                let evidence = Evidence::new(object, "API servers on other nodes", "0", ">= 1");
+                let problem = Problem::warn(Reason::NetworkAgentPinnedToTarget, message, evidence);
+                draft.push(problem.needs_more_nodes("more control-plane nodes to keep the API available"));
+            }
+            return;
+        }
+
         let hosts =
             daemon_set.containers.iter().flat_map(|container| &container.env).filter(|(key, _)| key == API_HOST);
         let Some(host) = hosts.filter_map(|(_, value)| value.as_ref()).find(|host| target.internal_ips.contains(host))
         else {
             return;
         };
+        let also = if announces { format!(", and {addresses}") } else { String::new() };
         let message = format!(
-            "the {} agents reach the API server only at {host} (node {}); no agent can start while that node is \
-             down",
-            plugin.name, self.input.target
+            "the {} agents reach the API server only at {host} (node {name}); no agent can start while that node is \
+             down{also}",
+            plugin.name
         );
-        let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
         let evidence =
             Evidence::new(object, format!("env {API_HOST}"), host, "127.0.0.1 or a highly available address");
         draft.warn(Reason::NetworkAgentPinnedToTarget, message, evidence);

@@ -534,3 +534,31 @@ fn a_rollout_that_waits_only_for_an_ignored_node_that_is_down_warns() {
     let finding = case.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Warn, NetworkAgentRollingOut));
 }
+
+#[test]
+fn announced_addresses_go_down_with_the_api_server_that_the_agents_use() {
+    // Whether the target is the only server, the agents' address, L2 announcements, and the result.
+    let rows = [
+        (true, "127.0.0.1", "true", Warn),
+        (true, "10.0.0.2", "true", Warn),
+        (true, "10.0.0.2", "false", Pass),
+        (false, "10.0.0.2", "true", Warn),
+        (false, "10.0.0.2", "false", Warn),
+        (false, "127.0.0.1", "true", Pass),
+    ];
+    for (is_only_server, host, announces, status) in rows {
+        let mut world = cilium();
+        if is_only_server {
+            for worker in ["worker1", "worker3"] {
+                world.named(Nodes, worker)["metadata"]["labels"] = json!({});
+            }
+        }
+        set(&mut world)["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] = json!(host);
+        let metadata = json!({"name": "cilium-config", "namespace": "kube-system"});
+        world.of(CiliumConfig).push(json!({"metadata": metadata, "data": {"enable-l2-announcements": announces}}));
+
+        let finding = world.case().evaluate(&GATE);
+        let names_addresses = finding.message.contains("addresses that they announce are unreachable");
+        assert_eq!((finding.status, names_addresses), (status, status == Warn && announces == "true"), "{finding:?}");
+    }
+}

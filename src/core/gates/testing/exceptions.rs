@@ -15,6 +15,7 @@ const REPORTED_ELSEWHERE: &[(GateId, SourceId, GateId)] = &[
     (GateId::Workloads, DaemonSets, GateId::Exclusive),
     (GateId::Workloads, PodDisruptionBudgets, GateId::DisruptionBudgets),
     (GateId::Replacements, Nodes, GateId::NodesReady),
+    (GateId::Upgrades, Nodes, GateId::NodesReady),
 ];
 
 /// The gate that must block if the source becomes unreadable: it runs at the case's moment, and does not block yet.
@@ -40,6 +41,7 @@ pub(super) const NOT_REQUIRED: &[(GateId, &[SourceId])] = &[
     (GateId::Host, &[TargetPods]),
     (GateId::Replacements, &[PodDisruptionBudgets, WebhookServices, ReplicaSets, OtherPods]),
     (GateId::Databases, &[CnpgPlugins, DatabasePods, PersistentVolumes]),
+    (GateId::Upgrades, &[Nodes]),
     (GateId::Gitops, &[Nodes, DaemonSets]),
 ];
 
@@ -573,7 +575,7 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["spec.containers.0.image", "spec.containers.0.imagePullPolicy"],
     ),
     (GateId::Workloads, TargetPods, &["a host path"], &["spec.containers*"]),
-    (GateId::Workloads, TargetPods, &["a host path", "a later taint"], &["spec.volumes*"]),
+    (GateId::Workloads, TargetPods, &["a host path", "a later taint", "a shared claim"], &["spec.volumes*"]),
     (
         GateId::Workloads,
         Nodes,
@@ -590,6 +592,6 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["spec.volumes*"],
     ),
     (GateId::Workloads, TargetPods, &["a deleted controller"], &["metadata.ownerReferences.0.*"]),
-    (GateId::Workloads, PersistentVolumes, &["a deleted volume"], &["spec.claimRef"]),
+    (GateId::Workloads, PersistentVolumes, &["a deleted volume", "a shared claim"], &["spec.claimRef"]),
     (GateId::Workloads, ReplicaSets, &["a deleted controller"], &["metadata.uid"]),
 ];

@@ -113,8 +113,6 @@ fn is_tolerated(gate: GateId, source: SourceId, change: Change) -> bool {
     // Only the Longhorn settings that a gate uses must be valid, and a dump may have only some of the ReplicaSets.
     (source, change) == (SourceId::LonghornSettings, Change::AddMalformed)
         || (gate, source, change) == (GateId::Workloads, SourceId::ReplicaSets, Change::Fail(FailureKind::Partial))
-        // Earlier roles cannot list claims, which warns.
-        || (source, change) == (SourceId::PersistentVolumeClaims, Change::Fail(FailureKind::Forbidden))
 }
 
 /// A source that the gate reads is declared, and prevents a pass if it has failed, is stale or has a malformed object.

@@ -1,9 +1,11 @@
 //! Decides which Jobs of helm-controller are worth waiting for. By default, a Job retries a broken chart 1,000 times.
 
+use std::collections::BTreeSet;
+
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId};
 use crate::command;
 use crate::config::Settings;
-use crate::facts::{Job, Observation};
+use crate::facts::{Distribution, Job, Observation};
 use crate::gates::support::baseline::evidence_of;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::reading::required;
@@ -53,6 +55,19 @@ pub(super) fn unfinished(job: &Job) -> Evidence {
     Evidence::new(format!("Job {}", job.metadata.full_name()), "status.conditions", value, "Complete or Failed")
 }
 
+/// A clause on why a Job of k3s may fail. It fetches a bundled chart from any server, and only those of the same release
+/// have the file (k3s#6223).
+pub(super) fn version_skew(input: &GateInput<'_>, job: &Job) -> &'static str {
+    let servers =
+        input.facts.nodes.valid().filter(|node| node.is_control_plane() && node.distribution == Distribution::K3s);
+    let versions: BTreeSet<&str> = servers.map(|node| node.kubelet_version.as_str()).collect();
+    if versions.len() > 1 && job.metadata.namespace == "kube-system" {
+        "; the servers run different versions of k3s, and only an upgraded one has its new charts"
+    } else {
+        ""
+    }
+}
+
 /// Checks the charts of the cluster's components after an upgrade or a power-on. A failed upgrade can uninstall the ingress controller, which no
 /// other gate would miss, because a deleted workload wants no pods.
 pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
@@ -82,7 +97,7 @@ fn problem_after_boot(input: &GateInput<'_>, job: &Job) -> Option<Problem> {
     if job.is_in_progress() {
         let evidence = unfinished(job);
         let was_running = evidence_of(input, GateId::Upgrades).any(|then| then.object == evidence.object);
-        let message = format!("Job {name} has not finished installing chart {chart}");
+        let message = format!("Job {name} has not finished installing chart {chart}{}", version_skew(input, job));
         let problem = Problem::block(Reason::HelmJobRunning, message, evidence).since(job.started);
         return Some(
             problem.needs(format!("the Job to succeed; if it keeps failing, see: {logs}")).accepted_if(was_running),

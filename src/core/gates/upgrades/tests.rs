@@ -174,7 +174,7 @@ const HEALTHY: &[Row] = &[
         start,
         Warn,
         UpgradePending,
-        "upgrade plan system-upgrade/server is not complete and may start on nodes at any time (spec.window is outside",
+        "upgrade plan system-upgrade/server is not complete and may start on nodes when its window opens (spec.window is",
     ),
 ];
 
@@ -462,4 +462,23 @@ fn a_failed_plan_needs_a_user_only_until_its_next_job_runs() {
 
     run(&mut world, "apply-server-on-worker3-with-5f0c");
     assert_eq!(needs_user(&mut world), (false, false));
+}
+
+#[test]
+fn a_helm_job_names_the_servers_versions_only_while_they_differ() {
+    for (version, is_named) in [("v1.34.4+k3s1", true), ("v1.34.3+k3s1", false)] {
+        for moment in [crate::api::Moment::Start, crate::api::Moment::Settle] {
+            let mut world = World::healthy();
+            for node in world.of(Nodes) {
+                node["status"]["nodeInfo"]["kubeletVersion"] = json!("v1.34.3+k3s1");
+            }
+            world.named(Nodes, "worker1")["status"]["nodeInfo"]["kubeletVersion"] = json!(version);
+            let metadata = json!({"name": "helm-install-traefik", "namespace": "kube-system"});
+            world.of(Jobs).push(json!({"metadata": metadata, "spec": {}, "status": {"active": 1}}));
+
+            let finding = Case { moment, ..world.case() }.evaluate(&GATE);
+            assert_eq!((finding.status, finding.reason), (Block, HelmJobRunning), "{finding:?}");
+            assert_eq!(finding.message.contains("different versions of k3s"), is_named, "{finding:?}");
+        }
+    }
 }

@@ -8,12 +8,15 @@ use crate::gates::{Draft, GateInput, Problem};
 /// Blocks for each entry of `status.unrecovered`, which the leader keeps current.
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let runs = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances).unwrap_or_default();
+    let target = input.facts.nodes.named(input.target);
     for run in runs.into_iter().filter(|run| !run.unrecovered.is_empty()) {
         // The pods may need this node, and the user may need another run before the uncordon.
-        let continues_work = run.node_name == input.target
-            && input.facts.nodes.named(input.target).is_some_and(|node| node.unschedulable);
-        let status = if continues_work { Status::Warn } else { Status::Block };
+        let continues_work = run.node_name == input.target && target.is_some_and(|node| node.unschedulable);
         for entry in &run.unrecovered {
+            // A reboot cannot spread the software to a node that has it already.
+            let software = entry.software.as_ref().zip(target);
+            let is_harmless = software.is_some_and(|(software, node)| !software.is_newer_than(&node.software()));
+            let status = if continues_work || is_harmless { Status::Warn } else { Status::Block };
             draft.push(problem(status, run, entry));
         }
     }

@@ -6,12 +6,16 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::capacity;
+use super::obstacles::pods_elsewhere;
 use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Problem};
+
+/// A pod that has waited this long for its containers is stalled, in seconds.
+const STALLED_SECONDS: i64 = 600;
 
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
 pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
@@ -27,6 +31,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
         .map(|entry| entry.pod)
         .filter(can_move)
         .collect();
+    stalled_shares(draft, input, &moving);
     local_volumes(draft, input, &mut moving);
     // A pod that waits for this node needs no capacity on another. The plan has a note about it.
     for entry in view.to_evict().filter(|entry| view.destination(entry) == Destination::SameNode) {
@@ -137,6 +142,36 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
             draft.warn(Reason::JobRunningOnTarget, message, evidence);
         }
     }
+}
+
+/// Warns if another user of a pod's shared volume cannot start, as when the NAS is off. The pod itself stays Ready while
+/// its mount hangs, but its replacement has to mount the volume again.
+fn stalled_shares(draft: &mut Draft<'_>, input: &GateInput<'_>, moving: &[&Pod]) {
+    let mut stalled = pods_elsewhere(input);
+    stalled.retain(|pod| pod.awaits_containers() && is_unready_for_long(input, pod));
+    if stalled.is_empty() {
+        return;
+    }
+    for pod in moving {
+        for volume in input.facts.volumes_of(pod).filter(|volume| !volume.exclusive || volume.is_file_share) {
+            let Some((namespace, claim)) = &volume.claim else { continue };
+            let Some(other) = stalled.iter().find(|other| volume.is_used_by(other)) else { continue };
+
+            let (name, other) = (pod.metadata.full_name(), other.metadata.full_name());
+            let message = format!(
+                "pod {name} may not start again: it shares claim {namespace}/{claim} with pod {other}, whose \
+                 containers do not start"
+            );
+            let evidence = Evidence::new(format!("Pod {other}"), "containers", "not started", "started");
+            draft.push(Problem::warn(Reason::ClaimShared, message, evidence).needs("a volume that can be mounted"));
+        }
+    }
+}
+
+fn is_unready_for_long(input: &GateInput<'_>, pod: &Pod) -> bool {
+    let since =
+        pod.conditions.iter().find(|condition| condition.kind == "Ready").and_then(|ready| ready.last_transition);
+    since.is_some_and(|since| input.now.duration_since(since).as_secs() > STALLED_SECONDS)
 }
 
 /// Warns about pods with a volume that no other node can mount, and removes them from `moving`.

@@ -7,14 +7,12 @@ use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, rebo
 use crate::drain::{
     CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, protection,
 };
-use crate::facts::{FailureKind, Observation, Pod};
+use crate::facts::{Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::kured::{drain_selector_argument, selector_remedy};
-
-const FORBIDDEN: &str = "listing them is forbidden; apply the roles of this version";
 
 /// The pods that are evicted or go down with the node. Kubernetes can replace a pod that a reboot has stopped, and the
 /// kubelet does not mount a claim that is being deleted.
@@ -122,7 +120,7 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
         require_readable(draft, SourceId::Nodes, &facts.nodes);
     }
     if pods().any(Pod::is_recreated) {
-        require_namespaces(draft, input);
+        require_readable(draft, SourceId::Namespaces, &facts.namespaces);
     }
     if !has_claims {
         return;
@@ -142,28 +140,13 @@ fn depends_on_nodes(pod: &Pod) -> bool {
     pod.would_move() && (has_claims || !content.images.is_empty() || !content.host_paths.is_empty())
 }
 
-/// Earlier roles cannot list Namespaces. That only warns, because it would block every node.
-fn require_namespaces<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let (source, namespaces) = (SourceId::Namespaces, &input.facts.namespaces);
-    if matches!(namespaces, Observation::Failed { kind: FailureKind::Forbidden, .. }) {
-        let message = format!("Namespaces were not checked for Pod Security levels or a pending deletion: {FORBIDDEN}");
-        draft.warn(Reason::ObservationFailed, message, Evidence::new(source.as_str(), "read", "forbidden", "a list"));
-    } else {
-        require_readable(draft, source, namespaces);
-    }
-}
-
-/// Earlier roles and dumps do not cover claims. That only warns, because it would block every node with a volume.
+/// A dump may lack the claims, which only warns.
 fn require_claims<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let (source, claims) = (SourceId::PersistentVolumeClaims, &input.facts.persistent_volume_claims);
-    let (reason, value, why) = match claims {
-        Observation::Failed { kind: FailureKind::Forbidden, .. } => (Reason::ObservationFailed, "forbidden", FORBIDDEN),
-        Observation::NotQueried if input.run.is_none() => (Reason::NotAsked, "not queried", "the input contains none"),
-        _ => {
-            read_built_in(draft, source, claims);
-            return;
-        }
-    };
-    let message = format!("PersistentVolumeClaims were not checked for a pending deletion: {why}");
-    draft.warn(reason, message, Evidence::new(source.as_str(), "read", value, "a list"));
+    if matches!(claims, Observation::NotQueried) && input.run.is_none() {
+        let message = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
+        draft.warn(Reason::NotAsked, message, Evidence::new(source.as_str(), "read", "not queried", "a list"));
+    } else {
+        read_built_in(draft, source, claims);
+    }
 }

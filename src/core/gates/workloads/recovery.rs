@@ -8,8 +8,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use crate::api::v1alpha1::WorkloadStatus;
-use crate::api::{Evidence, GateId, Policy, Reason, SourceId, after, stored_text};
+use crate::api::v1alpha1::{Regression, Software, WorkloadStatus};
+use crate::api::{Evidence, GateId, Policy, Reason, Remediation, SourceId, after};
 use crate::facts::{Cause, Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
@@ -296,6 +296,7 @@ fn describe(
 }
 
 /// A workload that is not known to have recovered.
+#[derive(Default)]
 pub(crate) struct Shortfall {
     /// `Kind namespace/name`
     pub object: String,
@@ -308,21 +309,53 @@ pub(crate) struct Shortfall {
     pub is_known: bool,
     /// Neither an exemption nor the gate's policy excuses it.
     pub is_required: bool,
+    /// The software on which it fails, if it has begun to do so after the run.
+    pub software: Option<Software>,
+}
+
+impl Shortfall {
+    fn new(input: &GateInput<'_>, recorded: &WorkloadStatus, message: String, is_known: bool) -> Self {
+        let (object, mut draft) = (recorded.to_string(), Draft::new(GateId::Workloads, input));
+        draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
+        let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
+        Self { object, message, is_known, is_required, ..Self::default() }
+    }
+
+    /// One that keeps its entry in `status.unrecovered` as it is.
+    pub(crate) fn of_entry(entry: &Regression) -> Self {
+        Self { object: entry.object.clone(), ..Self::default() }
+    }
+
+    /// Its entry in `status.unrecovered`.
+    pub(crate) fn entry(&self) -> Regression {
+        Regression {
+            gate: GateId::Workloads.as_str().to_owned(),
+            reason: Reason::WorkloadNotRecovered.as_str().to_owned(),
+            object: self.object.clone(),
+            message: self.message.clone(),
+            needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
+            unknown: !self.is_known,
+            state: self.state.clone(),
+            software: self.software.clone(),
+            remedy: None,
+        }
+    }
+}
+
+/// A workload that fails with this pod on the newer software of its node.
+pub(crate) fn on_newer_software(input: &GateInput<'_>, recorded: &WorkloadStatus, pod: &Pod, node: &Node) -> Shortfall {
+    let (host, cause) = (&node.metadata.name, working::describe(pod));
+    let message = format!("{recorded} fails on the newer software of {host}: pod {}: {cause}", pod.metadata.name);
+    Shortfall { software: Some(node.software()), ..Shortfall::new(input, recorded, message, true) }
 }
 
 /// The workloads that a run has taken pods from and that are not back, for a run that does not settle.
 pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
-    let shortfall = |recorded: &WorkloadStatus, message: String, is_known| {
-        let (object, mut draft) = (recorded.to_string(), Draft::new(GateId::Workloads, input));
-        draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
-        let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
-        Shortfall { object, message, ready: 0, state: String::new(), is_known, is_required }
-    };
     let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
     let Some(mut workloads) = read(&mut Draft::new(GateId::Workloads, input), input) else {
-        let message = |recorded| format!("{recorded} {}", stored_text::UNREAD);
-        return expected.map(|recorded| shortfall(recorded, message(recorded), false)).collect();
+        let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
+        return expected.map(|recorded| Shortfall::new(input, recorded, message(recorded), false)).collect();
     };
     let other_runs = OtherRuns::of(input);
     let found = expected.filter_map(|recorded| {
@@ -339,7 +372,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         Some(Shortfall {
             ready,
             state,
-            ..shortfall(recorded, describe(input, recorded, &workload, ready, expected), true)
+            ..Shortfall::new(input, recorded, describe(input, recorded, &workload, ready, expected), true)
         })
     });
     found.collect()

@@ -1,14 +1,14 @@
 //! The notifications about a shutdown.
 
 use super::watch::RELEASE_SECONDS;
-use crate::api::v1alpha1::ShortForm;
+use crate::api::v1alpha1::{ShortForm, open_entries};
 use crate::api::{MessageKind, NextStep, Reason, Shutdown, ShutdownFailure};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Observation;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
-use crate::notification::{self, Notification, few};
+use crate::notification::{Notification, few};
 use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, release};
 use crate::text::{duration, list, plural, uppercase_first};
 
@@ -193,7 +193,7 @@ pub(super) fn of_forced_start(input: &Input<'_>, shutdown: &Shutdown, awaited: &
 
 /// Says that the shutdown has ended, unless the post-check's message will do. `without` is what a forced start has lacked.
 pub(super) fn of_end(input: &Input<'_>, shutdown: Option<&Shutdown>, without: Option<&str>, update: &mut Update) {
-    let is_expected = notification::open(&update.status.outbox).next().is_some() || !input.settings.monitor.post_check;
+    let is_expected = open_entries(&update.status.outbox).next().is_some() || !input.settings.monitor.post_check;
     let ended = match without {
         Some(_) if told(update).last().is_some_and(|subject| subject == FORCED) => return,
         // A later alert has replaced that notification.

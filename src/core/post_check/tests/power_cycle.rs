@@ -231,8 +231,11 @@ fn a_record_follows_a_shutdown_whatever_the_clock_of_its_user_shows() {
     for (after_shutdown, follows) in [(None, false), (Some(since), true)] {
         let text =
             json!({"at": now(), "boots": {}, "workloads": {}, "containers": [], "afterShutdown": after_shutdown});
-        let record: crate::api::WorkingRecord = serde_json::from_value(text).unwrap();
-        assert_eq!(record.follows(since), follows);
+        let mut world = World::healthy();
+        store(&mut world, "maint-state", "working", &text);
+        store(&mut world, "maint-control", "shutdown", &json!({"by": "anna", "since": since, "boots": {}}));
+        let case = world.case();
+        assert_eq!(case.facts.unverified_shutdown(&case.settings).is_none(), follows);
     }
 }
 

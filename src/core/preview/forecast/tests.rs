@@ -473,6 +473,18 @@ fn no_reboot_is_promised_after_an_obstacle_that_shows_only_in_a_window() {
 }
 
 #[test]
+fn no_reboot_is_promised_while_the_leader_finds_the_crds_outdated() {
+    let found = forecast_of(AUTO, |world| {
+        let finding = json!({"gate": "control", "status": "block", "reason": "CrdsOutdated", "message": "outdated"});
+        for name in ["worker2-1", "worker3-1"] {
+            world.named(Maintenances, name)["status"]["findings"] = json!([finding]);
+        }
+    });
+
+    assert_eq!(summary(&found), "worker2 CrdsOutdated!, worker3 CrdsOutdated!");
+}
+
+#[test]
 fn a_post_check_is_as_old_as_it_is_now_and_not_as_in_the_window() {
     for (hours, needs_user) in [(5, false), (25, true)] {
         let found = forecast_of(AUTO, |world| {

@@ -59,10 +59,9 @@ pub fn verbatim(character: char, text: &mut String) {
 
 /// Lays out an entry. `resolved` is whether its problem ended before the delivery.
 pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
-    let (headline, mut lines, command): (&str, Vec<&str>, &str) = match &entry.content {
-        Some(content) => (&content.headline, content.lines.iter().map(String::as_str).collect(), &content.command),
-        None => (entry.text.lines().next().unwrap_or_default(), entry.text.lines().skip(1).collect(), ""),
-    };
+    let content = entry.content.clone().unwrap_or_default();
+    let (headline, command) = (content.headline.as_str(), content.command.as_str());
+    let mut lines: Vec<&str> = content.lines.iter().map(String::as_str).collect();
     if resolved && lines.last().is_some_and(|line| line.ends_with(':')) {
         // The line introduces the command.
         lines.pop();
@@ -169,6 +168,7 @@ pub fn inert(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::migration::tests::decoded;
     use crate::api::v1alpha1::Content;
 
     fn origin() -> Origin {
@@ -214,6 +214,7 @@ mod tests {
         let quoting = text(&held("n1 is held", "Details: `maint show n1-a`"), false);
         assert_eq!(quoting.matches("maint show").count(), 1, "{quoting}");
         let released = OutboxEntry { content: None, text: "n1 is HELD\n- a cause".to_owned(), ..entry };
+        let released = decoded(&[released]).remove(0);
         assert_eq!(text(&released, false), "home: n1 is HELD\n- a cause\nThis needs you now. 2026-11-30 02:04 CET");
         assert_eq!(
             Origin::of(&Settings::default()),

@@ -1,6 +1,7 @@
 //! Tests the order of delivery, retries, filters and the marks in the outbox.
 
 use super::*;
+use crate::api::migration::tests::decoded;
 use crate::api::v1alpha1::Content;
 use crate::testing::now;
 
@@ -214,8 +215,8 @@ fn an_instruction_is_sent_only_while_it_is_valid() {
         ("followed by other news", vec![valid(), resolving("2", "incident", &[])], &["go", "2"]),
         ("resolved", vec![valid(), resolving("2", "incident", &["go"])], &["2"]),
         ("the run has ended", vec![valid(), resolving("2", "finished", &[])], &["2"]),
-        ("stored by 0.1.0", vec![released()], &["go"]),
-        ("stored by 0.1.0 and followed", vec![released(), entry("2", 0)], &["2"]),
+        ("stored by 0.1.0", decoded(&[released()]), &["go"]),
+        ("stored by 0.1.0 and followed", decoded(&[released(), entry("2", 0)]), &["2"]),
     ];
     for (name, outbox, expected) in rows {
         assert_eq!(sent(outbox, ALL), expected, "{name}");

@@ -23,8 +23,6 @@ pub fn attention(entry: &OutboxEntry) -> Attention {
     });
     let derived = match entry.kind.parse() {
         _ if urgency(entry) == Severity::Critical => Attention::Now,
-        // Release 0.1.0 stored only the severity.
-        _ if content.is_none() && !needs_action(entry) && urgency(entry) == Severity::Warning => Attention::Tomorrow,
         _ if !needs_action(entry) => Attention::Never,
         Ok(MessageKind::Go | MessageKind::PostCheck) => Attention::Now,
         Ok(MessageKind::Approval | MessageKind::Forecast) => Attention::BeforeWindow,
@@ -93,6 +91,7 @@ fn label(entry: &OutboxEntry, is_outdated: bool) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::migration::tests::decoded;
     use crate::api::v1alpha1::Content;
     use crate::config::Zone;
     use crate::report::delivery::{Origin, layout};
@@ -125,7 +124,7 @@ mod tests {
             ("finished", "info", None, Attention::Never),
         ];
         for (kind, severity, content, expected) in rows {
-            assert_eq!(attention(&entry(kind, severity, content)), expected, "{kind} {severity}");
+            assert_eq!(attention(&decoded(&[entry(kind, severity, content)])[0]), expected, "{kind} {severity}");
         }
     }
 

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use jiff::civil::Weekday;
 
 use super::skipped::Skipped;
-use super::{NodeResult, Results, WindowInput, belongs_to};
+use super::{NodeResult, Results, WindowInput, belongs_to, night};
 use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
 use crate::api::{Phase, Reason, ReportKind};
-use crate::config::Zone;
+use crate::config::{Severity, Zone};
 use crate::failures::Failures;
 use crate::host::REBOOT_REQUIRED;
 use crate::notification::{Calls, Notification, ProblemKey};
@@ -34,6 +34,8 @@ pub(super) fn mark(
         announce_next(content, input);
         let served = served_this_week(input, earlier).into_iter();
         content.omitted_for = served.filter(|name| is_empty || content.known_to.contains(name)).collect();
+    } else if report.severity == Severity::Info && !content.needs_action {
+        content.omitted_for = night::informed_receivers(results, earlier);
     }
     report
 }

@@ -3,10 +3,11 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{WindowInput, is_ready_to_report, was_evaluated_in, window_report_name};
-use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportSpec, WindowSpan};
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportSpec, MaintenanceStatus, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
 use crate::mutant;
+use crate::windows::{Occurrence, WindowState};
 
 /// How far back a missing report is still created.
 const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);
@@ -16,15 +17,20 @@ const MAX_DELAY: SignedDuration = SignedDuration::from_hours(2);
 /// The window occurrences that ended within the last day, oldest first.
 pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
     let from = now.saturating_sub(LOOKBACK).unwrap_or(now);
-    let ended = settings.schedule().ended(from, now);
-    ended
-        .into_iter()
-        .map(|occurrence| WindowSpan {
-            occurrence: occurrence.id(),
-            starts_at: Time::from(occurrence.starts_at),
-            ends_at: Time::from(occurrence.ends_at),
-        })
-        .collect()
+    settings.schedule().ended(from, now).iter().map(span_of).collect()
+}
+
+/// The occurrence that is open now.
+pub fn open_span(settings: &Settings, now: Timestamp) -> Option<WindowSpan> {
+    match settings.schedule().state(now) {
+        WindowState::Open(open) => Some(span_of(&open.occurrence)),
+        WindowState::Closed(_) => None,
+    }
+}
+
+fn span_of(occurrence: &Occurrence) -> WindowSpan {
+    let (starts_at, ends_at) = (Time::from(occurrence.starts_at), Time::from(occurrence.ends_at));
+    WindowSpan { occurrence: occurrence.id(), starts_at, ends_at }
 }
 
 /// A new, empty report for a window occurrence.
@@ -39,7 +45,7 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
 pub fn was_covered(input: &WindowInput<'_>, since: Timestamp) -> bool {
     // A window that was moved keeps its name, so the ID alone may stand for other hours.
     let existed = |run: &Maintenance| {
-        let started = run.status.as_ref().and_then(crate::notification::started_at);
+        let started = run.status.as_ref().and_then(MaintenanceStatus::started_at);
         let window = run.status.as_ref().and_then(|status| status.window.as_ref());
         let since = started.filter(|_| window.is_some_and(|window| window.occurrence == input.span.occurrence));
         since.or(run.created()) <= input.span.ends_at.instant()

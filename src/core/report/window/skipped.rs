@@ -4,7 +4,6 @@ use super::WindowInput;
 use crate::api::v1alpha1::{Maintenance, SkippedNode, WaitStatus};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
 use crate::facts::Facts;
-use crate::notification::earlier_hold;
 use crate::scheduling::backlog;
 
 /// A waiting node.
@@ -63,7 +62,7 @@ fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
             Phase::Failed => format!("failed ({})", status.outcome),
             Phase::Held => format!("is held ({})", status.outcome),
             _ if status.data_left_at.is_some() => "parted a pod from its data".to_owned(),
-            _ => format!("was {}", earlier_hold(status)?),
+            _ => format!("was {}", status.earlier_hold()?),
         };
         Some(format!("the run on {} {what}, so no other run started", maintenance.spec.node_name))
     })
@@ -88,6 +87,9 @@ fn cause(input: &WindowInput<'_>, maintenance: &Maintenance, stopped: Option<&st
             of_window(Reason::WindowTooShort, "too little of the window was left when maint evaluated the request")
         }
         (_, _, Some(waited)) => waited,
+        (_, None, None) if input.span.ends_at.instant() > Some(input.now) => {
+            WaitStatus { message: "it has not started yet".to_owned(), ..WaitStatus::default() }
+        }
         (_, None, None) => WaitStatus {
             message: "maint did not evaluate the request while the window was open".to_owned(),
             ..WaitStatus::default()

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::skipped::Skipped;
-use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict, window_report_name};
+use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict};
 use crate::api::v1alpha1::Regression;
 use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, accept_command, approve_command};
 use crate::command;
 use crate::command::Command;
 use crate::config::Severity;
 use crate::host::REBOOT_REQUIRED;
-use crate::notification::{Notification, earlier_hold, kernel_change, kubelet_change};
+use crate::notification::Notification;
 use crate::text::{count, duration, list, quoted, sanitize};
 use crate::windows::{self, Occurrence};
 
@@ -113,12 +113,8 @@ fn headline(results: &Results<'_>) -> String {
 }
 
 /// One line for each node that had a run and for each cause of waiting, then the backlog and the next window.
-pub(super) fn notification(
-    input: &WindowInput<'_>,
-    results: &Results<'_>,
-    verdict: WindowVerdict,
-    next: Option<&Occurrence>,
-) -> Notification {
+pub(super) fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &str) -> Notification {
+    let verdict = results.verdict(input.settings.mode);
     let mut runs = results.last_runs();
     runs.sort_by_key(|run| NodeResult::of(&run.reported));
     let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
@@ -163,7 +159,7 @@ pub(super) fn notification(
         .lines(results.notes.iter().take(MAX_NOTIFIED / 2).cloned())
         .lines(backlog)
         .lines(overdue(results))
-        .lines(next.map(|next| next_window(input, next)));
+        .lines(input.next_window().map(|next| next_window(input, &next)));
     let is_stranded = |run: &&WindowRun<'_>| {
         NodeResult::of(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
     };
@@ -177,7 +173,7 @@ pub(super) fn notification(
         }
         Some(step) => report.next_step(step),
         None if verdict == WindowVerdict::Quiet => report,
-        None => report.command(command!("maint report {}", window_report_name(input.span))),
+        None => report.command(command!("maint report {report_name}")),
     }
 }
 
@@ -214,10 +210,10 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
         NodeResult::Unverified => format!("{node} {label}: a user accepted it without verification"),
         _ => format!("{node} {label} ({}): {}", run.outcome, run.message),
     }];
-    parts.extend(earlier_hold(&status).filter(|_| run.was_held).map(|held| format!("was {held}")));
+    parts.extend(status.earlier_hold().filter(|_| run.was_held).map(|held| format!("was {held}")));
     if result == NodeResult::Verified {
-        parts.extend(kernel_change(&status));
-        parts.extend(kubelet_change(&status));
+        parts.extend(status.kernel_change());
+        parts.extend(status.kubelet_change());
         parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
     }
     if let Some(jobs) = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::interrupted_jobs) {

@@ -8,7 +8,7 @@ use crate::config::Severity;
 use crate::notification::Notification;
 use crate::report::delivery::{self, Next, Subscription};
 
-fn span() -> WindowSpan {
+pub(super) fn span() -> WindowSpan {
     WindowSpan {
         occurrence: "nightly-2026-11-30".into(),
         starts_at: "2026-11-30T01:00:00Z".into(),
@@ -17,7 +17,7 @@ fn span() -> WindowSpan {
 }
 
 /// Builds a run that started at `time` and has been in `phase` since 01:20.
-fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
+pub(super) fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     let mut maintenance = maintenance(phase, |status| {
         status.outcome = outcome.into();
         "the cause; a detail".clone_into(&mut status.message);
@@ -42,7 +42,7 @@ fn without_dns(mut maintenance: Maintenance) -> Maintenance {
     maintenance
 }
 
-fn in_window(mut maintenance: Maintenance) -> Maintenance {
+pub(super) fn in_window(mut maintenance: Maintenance) -> Maintenance {
     let status = maintenance.status.get_or_insert_default();
     status.window = Some(WindowStatus { occurrence: span().occurrence, ends_at: span().ends_at });
     maintenance
@@ -54,7 +54,7 @@ fn was_held(mut maintenance: Maintenance) -> Maintenance {
 }
 
 /// A request that waited for `reason` in this window, or that was not evaluated.
-fn request(node: &str, reason: Option<&str>) -> Maintenance {
+pub(super) fn request(node: &str, reason: Option<&str>) -> Maintenance {
     let mut maintenance = maintenance("Pending", |status| {
         status.waited = reason.map(|reason| WaitStatus {
             occurrence: span().occurrence,
@@ -72,7 +72,7 @@ fn request(node: &str, reason: Option<&str>) -> Maintenance {
     maintenance
 }
 
-fn settings(mode: &str) -> Settings {
+pub(super) fn settings(mode: &str) -> Settings {
     let window = "{ name = 'nightly', days = ['mon'], start = '01:00', end = '05:00', zone = 'UTC' }";
     Settings::parse(&format!("mode = '{mode}'\nwindows = [{window}]"), "test").expect("settings")
 }
@@ -423,4 +423,19 @@ fn an_overdue_node_needs_the_user_whatever_blocks_it() {
     facts.maintenances = crate::testing::valid(&[serde_json::json!(waiting)]);
 
     assert_eq!(nights(8, 0, &facts, |_, _| vec![waiting.clone()]), "mmmmmmmC");
+}
+
+#[test]
+fn an_open_window_shows_its_night_so_far() {
+    let night = [started_run("n1", "01:05:00", "Succeeded", "Proven"), request("n2", Some("WindowFull"))];
+    let so_far = |maintenances, time| report_so_far(&settings("auto"), maintenances, &Facts::default(), at(time));
+
+    let report = so_far(&night, "02:00:00").expect("a report");
+    let status = report.status.expect("a status");
+    assert_eq!((report.spec.window, status.verdict.as_str(), status.outbox.len()), (Some(span()), "waiting", 0));
+    assert!(status.message.contains("1 node maintained and verified (n1); 1 node waiting (n2)"), "{}", status.message);
+    assert!(status.message.ends_with("; the window is still open"), "{}", status.message);
+    assert_eq!(status.skipped[0].reason, "WindowFull");
+
+    assert!(so_far(&night, "05:00:00").is_none() && so_far(&[], "02:00:00").is_none());
 }

@@ -113,7 +113,7 @@ impl DowntimeTracker {
                 Account::resume(one, now)
             });
         }
-        if let Some(started) = crate::notification::started_at(status) {
+        if let Some(started) = status.started_at() {
             for account in accounts.values_mut() {
                 account.restart_if_ahead(started, now);
             }
@@ -190,8 +190,7 @@ impl DowntimeTracker {
     }
 }
 
-/// The status of a run in flight, and its figures. There are none before the drain, if an older version began it, or if
-/// an older CRD drops them.
+/// The status of a run in flight, and its figures. There are none before the drain, or if an older version began it.
 pub fn measured(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &DowntimeStatus)> {
     let status = maintenance.status.as_ref().filter(|_| maintenance.phase().is_in_flight())?;
     Some((status, status.downtime.as_ref()?))
@@ -260,7 +259,7 @@ pub fn initial(status: &MaintenanceStatus, facts: &Facts, node: &str, now: Times
         keys.remove(&key(&known.namespace, &known.kind, &known.name));
     }
     // A leader can have been away since the cordon. The pods show whether they have served since then.
-    let since = crate::notification::started_at(status).unwrap_or(now).min(now);
+    let since = status.started_at().unwrap_or(now).min(now);
     downtime.workloads.extend(keys.iter().map(|key| unaffected(key, since)));
     downtime.truncated(MAX_MEASURED)
 }

@@ -6,7 +6,7 @@ use crate::gates::recovery;
 use crate::mutant;
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, drain, hooks, host_data, jobs, other_workloads, preconditions, preflight};
+use crate::run::steps::{cordon, drain, hooks, host_data, jobs, other_workloads, preconditions, preflight, workloads};
 use crate::run::transition::{Next, back_out, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -43,7 +43,7 @@ fn prepare_drain(run: &mut Run<'_>, node: &Node) -> Next {
     hooks::prepare(run, node)?;
     jobs::let_finish(run)?;
     match run.with_gate_input(Moment::Cordoned, recovery::affected) {
-        Ok(workloads) => run.status.workloads = workloads,
+        Ok(workloads) => workloads::record(run, workloads),
         Err(why) => return preconditions::wait_while_blocked(run, &why),
     }
     host_data::record_nodes(run);

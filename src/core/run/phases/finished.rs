@@ -5,15 +5,15 @@ use crate::mutant;
 use crate::run::actions::kured::{closing, sentinel};
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
-use crate::run::steps::{canary, preflight, workloads};
+use crate::run::steps::{canary, failing, preflight};
 use crate::run::transition::{Next, stay};
 
 /// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
 pub fn step(run: &mut Run<'_>) -> Next {
-    workloads::follow(run);
+    failing::after_run(run);
     if !run.has_finalizer() {
         // The finalizer is removed last, so the run either never started or is cleaned up.
-        run.done = run.status.unrecovered.is_empty();
+        run.done = !run.status.has_failing_workloads();
         // A cancel also ends the user's earlier request.
         if run.status.node.is_none() && (run.input.maintenance.spec.cancel.is_some() || is_backing_off(run)) {
             keep(run);

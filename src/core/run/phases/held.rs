@@ -8,12 +8,12 @@ mod resume;
 
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, SelfResolving, Status, Time, after};
 use crate::config::WhenHealed;
-use crate::gates;
 use crate::mutant;
 use crate::run::actions::pod;
 use crate::run::effect::Effect;
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{acceptance, canary, cordon, early_uncordon, unrelated, verification, workloads};
+use crate::run::steps::failing::unrelated;
+use crate::run::steps::{acceptance, canary, cordon, early_uncordon, verification, workloads};
 use crate::run::transition::{Next, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -109,11 +109,8 @@ fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     let is_cause = |finding: &Finding| match &run.status.stopped_by {
         Some(by) => finding.gate.as_str() == by.gate,
-        // An earlier release or its CRD has stored only the reason, if the outcome is one.
-        None => match run.status.outcome.reason() {
-            Some(reason) => gates::spec_of(finding.gate).is_some_and(|gate| gate.reasons.contains(&reason)),
-            None => finding.gate != GateId::Host,
-        },
+        // No finding has caused the hold, but the outcome can be a reason.
+        None => run.status.outcome.reason().map_or(finding.gate != GateId::Host, |reason| finding.reason == reason),
     };
     let cause = run.status.stopped_by.as_ref().map_or(run.status.outcome.reason(), |by| by.reason.parse().ok());
     // An unknown does not show that the fault has ended. Nor does its repair in progress, such as a rebuild.

@@ -382,6 +382,8 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
         devices_before: node.devices.offered(),
         kernel_before: node.kernel_version.clone(),
         kubelet_before: node.kubelet_version.to_string(),
+        runtime_before: node.runtime_version.to_string(),
+        architecture: node.software().architecture,
         // Use the field only, because the taint lags behind it. This run's own cordon does not count.
         was_unschedulable: node.unschedulable && !run.owns_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),

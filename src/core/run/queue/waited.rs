@@ -3,6 +3,7 @@
 
 use crate::api::v1alpha1::{FindingStatus, WaitStatus};
 use crate::api::{GateId, Reason, SelfResolving, Status, Time};
+use crate::config::Mode;
 use crate::run::state::Run;
 use crate::windows::Open;
 
@@ -10,10 +11,7 @@ use crate::windows::Open;
 pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     let occurrence = open.occurrence.id();
     let known = run.status.waited.as_ref().filter(|known| known.occurrence == occurrence);
-    // In mode `observe`, a request that only the mode blocked would have started at that moment.
-    let is_final =
-        |known: &WaitStatus| run.input.now > open.latest_start || known.reason == Reason::ObserveMode.as_str();
-    if known.is_some_and(is_final) {
+    if known.is_some_and(|known| is_final(run, open, known)) {
         return;
     }
     // A step that could not evaluate the gates can leave the findings from before the window.
@@ -33,6 +31,17 @@ pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
     run.status.waited = Some(new);
 }
 
+/// Whether the stored cause stays for the rest of the window. One that was found under other settings does not.
+fn is_final(run: &Run<'_>, open: &Open, known: &WaitStatus) -> bool {
+    if known.reason == Reason::ObserveMode.as_str() {
+        // A request that only the mode blocked would have started at that moment.
+        return run.input.settings.mode == Mode::Observe;
+    }
+    let is_approval_over =
+        known.reason == Reason::ApprovalRequired.as_str() && run.input.settings.mode != Mode::Approve;
+    run.input.now > open.latest_start && known.ends_at.instant() == Some(open.ends_at) && !is_approval_over
+}
+
 fn needs_action(finding: &FindingStatus) -> bool {
     !matches!(finding.reason.get(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
         && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
@@ -45,6 +54,8 @@ fn rank(finding: &FindingStatus) -> u8 {
         _ if finding.status != Status::Block => 6,
         // An approval lapses when the window is used up, which is then the cause.
         (_, Ok(Reason::ApprovalRequired)) => 4,
+        // A replica on another node takes the Lease as soon as it is Ready.
+        (_, Ok(Reason::LeaderOnTarget)) if !needs_action(finding) => 5,
         (Ok(GateId::Control), _) => 0,
         (_, Ok(Reason::WindowStopped)) => 1,
         _ if needs_action(finding) => 2,

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::v1alpha1::Maintenance;
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, GateId, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
 use crate::drain::{DATABASE_READS, DrainTriggers, SURGE_READS};
-use crate::notification::kubelet_change;
 use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
@@ -197,7 +196,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Held && unsettled {
         sources.extend(gates::sources_of(Moment::Settle, settings));
     }
-    if matches!(phase, Phase::Settling | Phase::Held) && maintenance.status.as_ref().and_then(kubelet_change).is_none()
+    if matches!(phase, Phase::Settling | Phase::Held)
+        && maintenance.status.as_ref().and_then(MaintenanceStatus::kubelet_change).is_none()
     {
         // The list can be long, and only a new k3s upgrades its charts.
         sources.remove(&SourceId::Jobs);
@@ -206,7 +206,8 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
         let is_due = matches!(phase, Phase::Settling | Phase::BackingOut)
             || (phase == Phase::Held && maintenance.spec.cancel.is_some())
-            || !status.unrecovered.is_empty()
+            || status.has_failing_workloads()
+            || (phase.is_terminal() && status.workloads.iter().any(|workload| !workload.images.is_empty()))
             || (phase.is_in_flight() && (!status.outages.is_empty() || host_data::is_at_risk(status)))
             || unsettled
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
@@ -221,6 +222,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if maintenance.status.as_ref().is_some_and(|status| status.away_from_data().next().is_some()) {
         // The remedy removes no cordon while kured holds its lock for the node.
         sources.insert(SourceId::DaemonSets);
+    }
+    if phase.is_terminal() && maintenance.status.as_ref().is_some_and(MaintenanceStatus::has_failing_workloads) {
+        // A faulted volume leads the alert about its workload.
+        sources.insert(SourceId::LonghornVolumes);
     }
     if phase == Phase::Cordoning || checks_recovery {
         sources.extend(gates::recovery::READS);
@@ -259,7 +264,7 @@ pub fn overlap_sources() -> BTreeSet<SourceId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
+    use crate::api::v1alpha1::MaintenanceSpec;
 
     #[test]
     fn concurrent_drains_read_each_other_before_a_replica_is_evicted() {

@@ -5,7 +5,9 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm};
+use crate::api::v1alpha1::{
+    FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm, open_entries,
+};
 use crate::api::{MessageKind, NextStep, Phase, Time, after};
 use crate::command;
 use crate::config::{Settings, Severity};
@@ -92,7 +94,7 @@ impl OutageNotices {
 
     /// Whether a notification still says that the API is away.
     pub fn is_open(&self) -> bool {
-        notification::open(&self.outbox).next().is_some()
+        open_entries(&self.outbox).next().is_some()
     }
 
     /// Queues what is due while the API is away.
@@ -102,10 +104,10 @@ impl OutageNotices {
         let due = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
             self.is_late = true;
             Some(self.late(outage, deadline, settings))
-        } else if let Some(last) = notification::open(&self.outbox).next_back() {
+        } else if let Some(last) = open_entries(&self.outbox).next_back() {
             let first = notification::first_reminder_seconds(last, settings);
             let is_due = notification::is_reminder_due(last, since, first, now);
-            Notification::of(last, "").filter(|_| is_due).map(|again| again.reminder(since, now))
+            Notification::of(last).filter(|_| is_due).map(|again| again.reminder(since, now))
         } else {
             (outage.has_lost_lease && !self.run.expects_outage).then(|| self.lost(outage, settings))
         };
@@ -129,7 +131,7 @@ impl OutageNotices {
 
     fn queue(&mut self, notification: Notification, now: Timestamp) {
         let notification = notification.reason(IncidentKind::ApiOutage.as_str());
-        notification.resolves(notification::open(&self.outbox)).queue(&mut self.outbox, &self.owner, now);
+        notification.resolves(open_entries(&self.outbox)).queue(&mut self.outbox, &self.owner, now);
     }
 
     fn lost(&self, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {

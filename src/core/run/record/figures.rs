@@ -79,7 +79,7 @@ impl Run<'_> {
 
     /// Adds a workload that joins the run later. Its pods may not account for the time since the start.
     pub fn measure_downtime(&mut self, workload: &WorkloadStatus) {
-        let since = crate::notification::started_at(&self.status).unwrap_or(self.input.now);
+        let since = self.status.started_at().unwrap_or(self.input.now);
         let Some(downtime) = &mut self.status.downtime else { return };
         let new = downtime::key(&workload.namespace, &workload.kind, &workload.name);
         if downtime.workloads.iter().any(|one| downtime::key(&one.namespace, &one.kind, &one.name) == new) {

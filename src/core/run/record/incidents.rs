@@ -60,7 +60,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| incident.node.is_empty()).collect();
     // The start of a run is a write, so no outage spans it. Its observed bounds can, by a few seconds.
     let was_earlier =
-        started_at(&run.status).is_none_or(|started| until.duration_since(started) < started.duration_since(from));
+        run.status.started_at().is_none_or(|started| until.duration_since(started) < started.duration_since(from));
     // Two replicas observe the same outage with different bounds.
     let is_known = known.iter().any(|incident| incident.ended_at.as_ref().and_then(Time::instant) > Some(from));
     if was_earlier || is_known || known.len() >= MAX_INCIDENTS {
@@ -187,14 +187,10 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     let mut baseline = run.status.baseline.iter().flat_map(|finding| &finding.evidence);
     let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
     let is_joining =
-        node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
+        node.metadata.created.zip(run.status.started_at()).is_some_and(|(created, started)| created > started);
     let is_leaving = node.metadata.deletion_timestamp.is_some() || node.deletion_taint().is_some();
     let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
     !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
-}
-
-fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
-    status.timeline.iter().find(|entry| entry.phase != Phase::Pending).map(|entry| &entry.at).and_then(Time::instant)
 }
 
 fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {

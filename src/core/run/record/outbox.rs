@@ -1,12 +1,13 @@
 //! Queues notifications in the status.
 
 use crate::api::MessageKind;
-use crate::api::v1alpha1::OutboxEntry;
+use crate::api::v1alpha1::{OutboxEntry, open_entries};
 use crate::command;
 use crate::command::Command;
-use crate::failures::{self, Failures, RunRecord};
+use crate::facts::RunRecord;
+use crate::failures::{self, Failures};
 use crate::mutant;
-use crate::notification::{self, Notification};
+use crate::notification::Notification;
 use crate::run::input::StepInput;
 use crate::run::state::Run;
 
@@ -23,16 +24,22 @@ impl Run<'_> {
 
     /// What is wrong now, as far as this step has read it.
     pub fn failures(&self) -> Failures {
+        self.with_records(|_, input| Failures::of(input))
+    }
+
+    /// Calls `read` with the record of this run as it is now, and with all records.
+    pub fn with_records<T>(&self, read: impl FnOnce(&RunRecord, &failures::Input<'_>) -> T) -> T {
         let StepInput { facts, settings, maintenance, now, .. } = *self.input;
+        let own = RunRecord::of(self.name(), self.node_name(), &self.status, maintenance.spec.resume.as_ref());
         let mut runs = RunRecord::all(facts);
         runs.retain(|run| run.name != self.name());
-        runs.push(RunRecord::of(maintenance, &self.status));
-        Failures::of(&failures::Input { facts, settings, runs: &runs, reports: &[], now })
+        runs.push(&own);
+        read(&own, &failures::Input { facts, settings, runs: &runs, reports: &[], now })
     }
 
     /// The open notifications of one kind.
     pub fn open_notifications(&self, kind: MessageKind) -> impl Iterator<Item = &OutboxEntry> {
-        notification::open(&self.status.outbox).filter(move |entry| entry.kind == kind.as_str())
+        open_entries(&self.status.outbox).filter(move |entry| entry.kind == kind.as_str())
     }
 
     /// The open notifications of one kind that have this reason.

@@ -1,7 +1,7 @@
 //! Records the checks that a run goes without although they are enabled. Its headline and `maint status` name them.
 
 use crate::api::v1alpha1::SkippedCheck;
-use crate::api::{Finding, GateId, Moment, Reason, Status};
+use crate::api::{CRD_REMEDY, Finding, GateId, Moment, Reason, Status};
 use crate::facts::Observation;
 use crate::run::state::Run;
 
@@ -20,6 +20,19 @@ impl Run<'_> {
 
     pub fn has_skipped(&self, check: &str) -> bool {
         self.status.skipped_checks.iter().any(|skipped| skipped.check == check)
+    }
+
+    /// Whether the API server is known to drop a part of the status.
+    pub fn has_outdated_crds(&self) -> bool {
+        self.input.facts.missing_fields.known().is_some_and(|missing| !missing.is_empty())
+    }
+
+    /// A run in flight continues with outdated CRDs. But a check that compares with a dropped field passes without a look.
+    pub fn skip_dropped_checks(&mut self) {
+        if self.has_outdated_crds() {
+            let effect = "the CRDs are outdated, so the checks of this run may have missed a fault";
+            self.skip_check("crds", format!("{effect}; {CRD_REMEDY}"));
+        }
     }
 
     /// Records the failed reads that only warn in the findings with which the run continues.

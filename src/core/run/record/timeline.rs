@@ -109,11 +109,11 @@ impl Run<'_> {
         match &self.described_wait {
             Some((topic, message)) if *message == self.status.message => Some(*topic),
             _ if self.has_new_message() => None,
-            _ => self.status.message_topic.known().or_else(|| stored_text::topic(&self.status.message)),
+            _ => self.status.message_topic.known(),
         }
     }
 
-    /// The topic changes only with the message, so that a CRD that drops it causes no further writes.
+    /// The topic changes only with the message.
     pub fn store_message_topic(&mut self) {
         if self.has_new_message() {
             self.status.message_topic = self.message_topic().map(Into::into).unwrap_or_default();

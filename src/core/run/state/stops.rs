@@ -7,7 +7,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::Run;
 use crate::api::v1alpha1::{MessageTopic, OperatorCommand};
-use crate::api::{Action, Author, Halt, Hold, Outcome, Phase, stored_text};
+use crate::api::{Action, Author, Halt, Hold, Outcome, Phase};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source as _, UnknownHalt};
 use crate::mutant;
 use crate::run::transition::{Flow, back_out};
@@ -86,7 +86,7 @@ impl Run<'_> {
 
     /// The same for a held run. Once the halt has ended, the message says again why the run is held.
     pub fn held_run_waits_for_unhalt(&mut self) -> bool {
-        if self.waits_for_unhalt(stored_text::HELD) {
+        if self.waits_for_unhalt("held") {
             return true;
         }
         if self.message_topic() == Some(MessageTopic::Halt)

@@ -64,6 +64,10 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
         all.boots.insert(node.metadata.name.clone(), node.boot_id.clone());
     }
     for fault in faults {
+        // The watch after the run would ask about it again.
+        for workload in run.status.workloads.iter_mut().filter(|workload| workload.to_string() == fault.object) {
+            workload.images.clear();
+        }
         if !all.covers(&fault) && all.faults.len() < MAX_NAMED {
             all.faults.push(fault);
         }

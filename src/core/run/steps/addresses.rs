@@ -6,7 +6,7 @@
 use crate::api::v1alpha1::{Regression, Remedy};
 use crate::api::{GateId, Reason, WorkloadName};
 use crate::drain::pin_to_node;
-use crate::facts::{HarmKind, MaintenanceSummary};
+use crate::facts::{HarmKind, RunRecord};
 use crate::host_data::was_moved_by_user;
 use crate::run::state::Run;
 
@@ -14,14 +14,11 @@ const REASON: Reason = Reason::PodAddressChanges;
 
 /// Whether an earlier run answers for the workload: it has left the address of another node, or a user has accepted that.
 pub fn is_known(run: &Run<'_>, workload: &WorkloadName) -> bool {
-    let answers = |earlier: &MaintenanceSummary| {
-        earlier.harm.as_ref().is_some_and(|harm| {
-            let has_moved =
-                harm.workloads.iter().any(|one| one.kind == HarmKind::LostAddress && one.workload == *workload);
-            has_moved && (earlier.node_name != run.node_name() || harm.accepted_by.is_some())
-        })
+    let answers = |earlier: &RunRecord| {
+        let has_moved = earlier.harmed.iter().any(|one| one.kind == HarmKind::LostAddress && one.workload == *workload);
+        has_moved && (earlier.node != run.node_name() || earlier.accepted_by.is_some())
     };
-    run.input.facts.maintenances.valid().any(answers)
+    RunRecord::all(run.input.facts).into_iter().any(answers)
 }
 
 /// Stores them while the run is held, which can last for days. Its end replaces them.

@@ -1,7 +1,7 @@
 //! Selects the next evictions and records drain progress in the status. [`crate::drain`] decides which pods may be
 //! evicted.
 
-mod new_kernel;
+pub mod new_kernel;
 pub mod pinned;
 pub mod progress;
 pub mod storage;
@@ -293,14 +293,11 @@ fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
     run.status.drain = Some(drain);
 }
 
-/// Lists the remaining pods. They change only with their lines, so that a CRD that drops them causes no further writes.
+/// Lists the remaining pods.
 fn list_pods(drain: &mut DrainStatus, waiting: &[WaitingPod], now: Timestamp) {
     let before: Vec<_> = drain.remaining().collect();
     let describe = |pod: &WaitingPod| describe(pod, &before, now);
-    let (pods, lines): (Vec<_>, Vec<_>) = waiting.iter().take(MAX_WAITING).map(describe).unzip();
-    if lines != drain.waiting {
-        (drain.pods, drain.waiting) = (pods, lines);
-    }
+    (drain.pods, drain.waiting) = waiting.iter().take(MAX_WAITING).map(describe).unzip();
 }
 
 /// Describes a remaining pod, why it remains and since when. An unchanged cause keeps its earlier time.
@@ -344,7 +341,7 @@ pub fn waiting_line(run: &Run<'_>) -> String {
     let Some(drain) = &run.status.drain else { return "cannot read the node's pods".to_owned() };
     if drain.left == 0 {
         let is_waiting = drain.kernel_wait.as_ref().is_some_and(|wait| wait.since.is_some());
-        let why = if is_waiting { "a replacement on another kernel is not stable" } else { "gates blocked the run" };
+        let why = if is_waiting { "a replacement on other software is not stable" } else { "gates blocked the run" };
         return format!("all pods are gone, but {why}");
     }
     let shown = count(drain.waiting.len());
@@ -355,6 +352,7 @@ pub fn waiting_line(run: &Run<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::migration::tests::with_pods;
     use crate::drain::{UnevictableReason, Wave, WaveKind};
 
     #[test]
@@ -507,15 +505,17 @@ mod tests {
             ),
         ];
         for (row, waiting, before, expected) in rows {
-            let mut drain =
-                DrainStatus { waiting: before.into_iter().map(str::to_owned).collect(), ..Default::default() };
+            let mut drain = with_pods(DrainStatus {
+                waiting: before.into_iter().map(str::to_owned).collect(),
+                ..Default::default()
+            });
             list_pods(&mut drain, &[waiting], at(now));
             assert_eq!(drain.waiting, [expected], "{row}");
         }
     }
 
     #[test]
-    fn a_crd_that_drops_the_pods_loses_nothing_and_causes_no_write() {
+    fn a_drain_that_is_migrated_from_its_lines_loses_nothing_and_causes_no_write() {
         let (now, budget) = (Timestamp::UNIX_EPOCH, || "shop/web".to_owned());
         let first = Wave { order: 3, kind: WaveKind::Ordinary, own: false, last: false, depth: 0, pinned: false };
         let rows = [
@@ -537,7 +537,7 @@ mod tests {
             let mut written = DrainStatus::default();
             list_pods(&mut written, &waiting, now);
             assert_eq!(written.pods[0].state, state, "{written:?}");
-            let pruned = DrainStatus { pods: Vec::new(), ..written.clone() };
+            let pruned = with_pods(DrainStatus { pods: Vec::new(), ..written.clone() });
             assert!(pruned.remaining().eq(written.remaining()), "{written:?}");
             for stored in [written, pruned] {
                 let mut next = stored.clone();

@@ -4,9 +4,8 @@
 //! blocks. A drain with pinned pods gets the result for Acting before it evicts them. An attempt is stored before
 //! its pod is created, and has its own pod name, so no result counts twice.
 //!
-//! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, where
-//! they never worked: with the manifests or the image of an earlier release, or on a host that the pod cannot enter.
-//! Any other failure is an unknown.
+//! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, on a
+//! host that the pod cannot enter. Any other failure is an unknown.
 
 pub mod examined;
 pub mod removable;
@@ -16,7 +15,6 @@ pub mod storage;
 use std::ops::ControlFlow::Continue;
 
 use self::examined::Examined;
-use crate::api::stored_text::EXAMINING;
 use crate::api::v1alpha1::{AcceptedFault, HostReport, HostStatus, MaintenanceStatus, MessageTopic};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Reason, Status, Time, after};
 use crate::command::Command;
@@ -30,6 +28,8 @@ use crate::run::steps::drain::pinned;
 use crate::run::transition::Flow;
 use crate::text::count;
 
+/// The message of a run that waits for the report of its host.
+const EXAMINING: &str = "examining the host";
 const TIMEOUT_SECONDS: i64 = Examined::TIMEOUT_SECONDS;
 /// The pause before an examination is repeated. It grows with the age of the phase, because a run can be Held for days.
 const MIN_PAUSE_SECONDS: i64 = 10;

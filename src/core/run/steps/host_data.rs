@@ -13,7 +13,7 @@ use crate::facts::{Facts, Pod};
 use crate::failures::State;
 use crate::gates::recovery::{self, Workload};
 use crate::host_data::{self, AwayFromData, Comparison, Place};
-use crate::notification::{Notification, ProblemKey, started_at};
+use crate::notification::{Notification, ProblemKey};
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAwayFromData;
@@ -110,9 +110,7 @@ pub fn track(run: &mut Run<'_>) {
         if known.is_none() {
             new.push(entry.message.clone());
         }
-        // An outdated CRD drops the remedy, which must not cause a write in each step.
-        let same = known.filter(|known| known.message == entry.message && known.needs == entry.needs);
-        entries.push(same.cloned().unwrap_or(entry));
+        entries.push(entry);
     }
 
     let has_ended = entries.is_empty() && !before.is_empty();
@@ -133,7 +131,7 @@ pub fn track(run: &mut Run<'_>) {
 
 /// Names the pods that were to stay for an `emptyDir`, and were replaced all the same.
 fn warn_of_replacements(run: &mut Run<'_>) {
-    let (facts, started) = (run.input.facts, started_at(&run.status));
+    let (facts, started) = (run.input.facts, run.status.started_at());
     let Some(node) = &run.status.node else { return };
     if !run.status.phase.effective().is_in_flight() {
         return;
@@ -186,8 +184,8 @@ fn places<'a>(run: &Run<'a>, recorded: &'a WorkloadStatus, pods: &[&'a Pod]) -> 
         return recorded.pod_nodes.iter().map(|(pod, node)| Place { pod, node }).collect();
     }
 
-    // Without that record, as in a run of an earlier release, the pods older than the run show the other nodes.
-    let (node, started) = (run.node_name(), started_at(&run.status));
+    // Without that record, the pods older than the run show the other nodes.
+    let (node, started) = (run.node_name(), run.status.started_at());
     let older = pods.iter().filter(|pod| pod.metadata.created < started).filter_map(|pod| pod.node_name.as_deref());
     // A workload whose pod arrived after the cordon has no count.
     let here = (0..recorded.on_node.max(1)).take(MAX_PODS).map(|_| node);

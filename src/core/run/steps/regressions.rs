@@ -7,7 +7,6 @@ use crate::api::{Finding, Moment, SelfResolving};
 use crate::code;
 use crate::gates;
 use crate::gates::other_pods::is_small_cluster;
-use crate::notification::started_at;
 use crate::run::state::Run;
 use crate::text::count;
 
@@ -56,7 +55,7 @@ fn find(run: &Run<'_>) -> Vec<Regression> {
 /// The regressions whose outlook is `least` or worse.
 fn compare(run: &Run<'_>, findings: &[Finding], least: SelfResolving) -> Vec<Regression> {
     let baseline: Vec<Finding> = run.status.baseline.iter().filter_map(FindingStatus::parse).collect();
-    let found = gates::regressions(run.input.settings, &baseline, started_at(&run.status), findings).into_iter();
+    let found = gates::regressions(run.input.settings, &baseline, run.status.started_at(), findings).into_iter();
     found
         .filter(|(_, part)| part.outlook.heals >= least)
         .map(|(gate, part)| Regression {

@@ -6,7 +6,6 @@ use super::{cordon, hooks, host, workloads};
 use crate::api::v1alpha1::{DowntimeStatus, DrainStatus};
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
-use crate::notification::{kernel_change, kubelet_change};
 use crate::run::effect::Effect;
 use crate::run::ownership;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
@@ -47,16 +46,16 @@ fn summary(run: &Run<'_>) -> String {
     let status = &run.status;
     let mut parts = Vec::new();
     if status.reboots {
-        parts.extend(kernel_change(status));
+        parts.extend(status.kernel_change());
     }
-    parts.extend(kubelet_change(status));
+    parts.extend(status.kubelet_change());
 
     parts.push(format!("{} evicted", count(status.drain.as_ref().map_or(0, |drain| drain.evicted), "pod")));
     parts.extend(
         status.drain.iter().filter_map(DrainStatus::interrupted_jobs).map(|jobs| format!("interrupted {jobs}")),
     );
     let kernel_wait = status.drain.iter().flat_map(|drain| &drain.kernel_wait).filter(|wait| wait.seconds > 0);
-    parts.extend(kernel_wait.map(|wait| format!("waited {} for pods on the new kernel", duration(wait.seconds))));
+    parts.extend(kernel_wait.map(|wait| format!("waited {} for pods on other software", duration(wait.seconds))));
     parts.extend(status.dns.iter().filter(|dns| dns.is_notable()).map(ToString::to_string));
     parts.extend(status.reported_downtime().and_then(DowntimeStatus::summary));
     parts.extend(workloads::failing_before(status));

@@ -32,8 +32,7 @@ pub fn record_return(run: &mut Run<'_>, node: &Node) {
 /// and a user can replace it while the run is held. Before the return, only a change is recorded.
 pub fn record_kubelet(run: &mut Run<'_>, node: &Node) {
     let has_returned = run.status.returned_at.is_some();
-    // An older CRD drops both versions, so each step would write the status again.
-    if let Some(stored) = run.status.node.as_mut().filter(|stored| !stored.kubelet_before.is_empty()) {
+    if let Some(stored) = &mut run.status.node {
         let version = node.kubelet_version.to_string();
         stored.kubelet_after = if has_returned || version != stored.kubelet_before { version } else { String::new() };
     }

@@ -1,33 +1,36 @@
-//! Keeps the workloads that a run has disrupted until each is back, scaled down, deleted or accepted.
+//! Records the workloads that a run disrupts, and counts their pods when it ends.
 //!
-//! Settling waits for them on the way to success. A rollback waits for a minute. What is missing at the end of a run is
-//! stored in `status.unrecovered`, which keeps other runs from starting. The leader then adds no workload, so
-//! one that breaks again later is not blamed on the run.
+//! Settling waits for them on the way to success. A rollback waits for a minute. [`super::failing`] follows those that
+//! are missing then.
 
-use std::collections::BTreeSet;
-
-use super::{acceptance, host_data, unrelated};
-use crate::api::v1alpha1::{MaintenanceStatus, Regression, WorkloadStatus};
-use crate::api::{GateId, MessageKind, Moment, Outcome, Phase, Reason, Remediation, Time, after, stored_text};
-use crate::config::Severity;
+use super::{acceptance, host_data};
+use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
+use crate::api::{Moment, Outcome, Phase, Reason, Time, after};
 use crate::facts::Pod;
+use crate::failures::watch;
 use crate::gates::recovery::{self, Shortfall};
 use crate::mutant;
-use crate::notification::{self, Notification, started_at};
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
 use crate::text::list;
 use crate::working;
 
-/// The time after the end of a run from which its workloads are polled less often, and that interval.
-const RECENT_SECONDS: i64 = 600;
-const SLOW_POLL_SECONDS: i64 = 60;
 /// Maximum number of workloads that get a warning of their own, and that one message names.
 const MAX_WARNED: usize = 5;
-const MAX_NAMED: usize = 10;
+pub const MAX_NAMED: usize = 10;
 /// Maximum number of workloads that a headline names.
 pub const MAX_IN_HEADLINE: usize = 3;
+
+/// At the cordon: stores the workloads of the node.
+pub fn record(run: &mut Run<'_>, mut workloads: Vec<WorkloadStatus>) {
+    let facts = run.input.facts;
+    for workload in &mut workloads {
+        let pods = recovery::live_pods(workload, facts);
+        watch::begin(workload, &pods, facts, run.input.now);
+    }
+    run.status.workloads = workloads;
+}
 
 /// Adds the working pods that this step takes down to what must recover, unless they were counted at the cordon.
 pub fn join(run: &mut Run<'_>) {
@@ -42,7 +45,7 @@ pub fn join(run: &mut Run<'_>) {
     // A node can also reboot without a hand-over.
     let commits = run.status.phase.effective().is_committed() && !run.input.maintenance.phase().is_committed();
     let goes_down = (hands_over || commits) && run.status.downtime.is_some();
-    let started = started_at(&run.status);
+    let started = run.status.started_at();
     for pod in run.input.facts.target_pods.valid() {
         let (uid, is_evicted) = (&pod.metadata.uid, evicted.contains(&pod.metadata.uid));
         let is_working = working::has_worked(pod, started, run.input.now);
@@ -55,7 +58,9 @@ pub fn join(run: &mut Run<'_>) {
             && let Some(workload) = new_workload(run, pod)
         {
             run.measure_downtime(&workload);
-            run.status.workloads.push(WorkloadStatus { ready: is_working.into(), ..workload });
+            let mut workload = WorkloadStatus { ready: is_working.into(), ..workload };
+            watch::begin(&mut workload, &[pod], run.input.facts, run.input.now);
+            run.status.workloads.push(workload);
         }
 
         if is_evicted || run.enters_phase() {
@@ -98,7 +103,7 @@ pub fn beyond_headline(status: &MaintenanceStatus) -> Option<String> {
 }
 
 /// The workloads that the run has taken pods from and that are not back.
-fn missing(run: &Run<'_>) -> Vec<Shortfall> {
+pub fn missing(run: &Run<'_>) -> Vec<Shortfall> {
     mutant!(ForgetsWorkloads => return Vec::new());
     if run.status.drain.is_none() && run.status.committed_at.is_none() && run.status.returned_at.is_none() {
         return Vec::new();
@@ -136,12 +141,12 @@ pub fn waits(run: &mut Run<'_>) -> bool {
 
     let needs_read = !awaited.is_empty() || run.status.other_workloads.is_some();
     let failure = needs_read.then(|| run.with_gate_input(Moment::Settle, recovery::read_failure)).flatten();
-    if failure.is_none() && (awaited.is_empty() || is_extended(run)) {
+    if failure.is_none() && (awaited.is_empty() || run.status.deadline_extended) {
         return false;
     }
 
     run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RECOVERY_SECONDS)));
-    if let Some(why) = failure.as_ref().filter(|_| run.is_past_deadline() && !is_extended(run)) {
+    if let Some(why) = failure.as_ref().filter(|_| run.is_past_deadline() && !run.status.deadline_extended) {
         extend_deadline(run, why);
     }
     if run.is_past_deadline() {
@@ -161,17 +166,7 @@ pub fn waits(run: &mut Run<'_>) -> bool {
 fn extend_deadline(run: &mut Run<'_>, why: &str) {
     run.status.deadline = Some(Time::from(after(run.input.now, READ_RETRY_SECONDS)));
     run.status.deadline_extended = true;
-
-    // An outdated CRD drops that field, so the sentence must be stored even if the list of warnings is full.
-    let warning = format!("{}{why}", stored_text::EXTENDED);
-    run.warn(&warning);
-    if !stored_text::was_deadline_extended(&run.status) {
-        run.note(warning);
-    }
-}
-
-fn is_extended(run: &Run<'_>) -> bool {
-    run.status.deadline_extended || stored_text::was_deadline_extended(&run.status)
+    run.warn(format!("the deadline was extended to read the workloads: {why}"));
 }
 
 /// Stores the workloads that an ending run leaves down, and warns about them. Returns the end of the run's message.
@@ -190,75 +185,7 @@ pub fn conclude(run: &mut Run<'_>) -> String {
         run.warn(format!("also not recovered: {}", names(others)));
     }
     if !is_accepted(run) {
-        run.status.unrecovered.extend(missing.iter().filter(|shortfall| shortfall.is_required).map(entry));
+        run.status.unrecovered.extend(missing.iter().filter(|shortfall| shortfall.is_required).map(Shortfall::entry));
     }
     format!("; not recovered: {}", names(&missing))
-}
-
-fn entry(shortfall: &Shortfall) -> Regression {
-    Regression {
-        gate: GateId::Workloads.as_str().to_owned(),
-        reason: Reason::WorkloadNotRecovered.as_str().to_owned(),
-        object: shortfall.object.clone(),
-        message: shortfall.message.clone(),
-        needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
-        unknown: !shortfall.is_known,
-        state: shortfall.state.clone(),
-        remedy: None,
-    }
-}
-
-/// After the end of a run: removes the workloads that are back or accepted, and notifies when none is left.
-pub fn follow(run: &mut Run<'_>) {
-    let maintenance = run.input.maintenance;
-    let Some(stored) = maintenance.status.as_ref().filter(|status| !status.unrecovered.is_empty()) else { return };
-    let names = list(stored.unrecovered.iter().map(|known| &known.object).collect::<BTreeSet<_>>(), MAX_NAMED);
-    let resume = maintenance.spec.resume.as_ref().filter(|resume| !resume.is_handled(stored.heard_resume.as_ref()));
-    let mut missing = required(run);
-    missing.retain(|shortfall| stored.left_down().iter().any(|known| known.object == shortfall.object));
-    if let Some(resume) = resume.filter(|resume| resume.accept) {
-        acceptance::of_workloads(run, Some(&resume.author()), &missing);
-        return close(run, format!("{} accepted the state of {names}", resume.author()));
-    }
-
-    host_data::track(run);
-    let ended = stored.step_started_at.as_ref().and_then(Time::instant);
-    if let Some(why) = unrelated::release(run, &missing, ended) {
-        return close(run, why);
-    }
-
-    let update = |known: &Regression| {
-        if known.is_away_from_data() {
-            return Some(known.clone());
-        }
-        let current = missing.iter().find(|shortfall| shortfall.object == known.object)?;
-        // The state of a crashing pod changes with each restart, which is not worth a write.
-        let is_same = match known.state.as_str() {
-            "" => stored_text::is_same_shortfall(&current.message, &known.message),
-            state => state == current.state,
-        };
-        Some(if is_same || !current.is_known { known.clone() } else { entry(current) })
-    };
-    run.status.unrecovered = run.status.unrecovered.iter().filter_map(update).collect();
-    if run.status.unrecovered.is_empty() {
-        return close(run, format!("recovered or no longer required: {names}"));
-    }
-    if ended.is_some_and(|ended| run.input.now >= after(ended, RECENT_SECONDS)) {
-        run.wake_at = after(run.input.now, SLOW_POLL_SECONDS);
-    }
-}
-
-fn close(run: &mut Run<'_>, why: String) {
-    run.status.unrecovered.clear();
-    run.note(&why);
-    let headline = format!("maint no longer waits for the workloads of {}", run.node_name());
-    // A failure or another new problem stays open.
-    let is_over = run.status.phase != Phase::Failed && run.status.regressions.is_empty() && !run.has_finalizer();
-    let alerts = host_data::open_alerts(run);
-    let resolved = notification::open(&run.status.outbox).filter(|entry| is_over || alerts.contains(entry));
-    let closed = Notification::new(MessageKind::Incident, Severity::Info, headline)
-        .line(why)
-        .reason(Reason::WorkloadNotRecovered.as_str())
-        .resolves(resolved);
-    run.notify(closed);
 }

@@ -61,13 +61,13 @@ fn roll_out(sim: &mut Simulation, seconds: i64) {
 }
 
 fn other_kernel(sim: &mut Simulation) {
-    sim.scene.find("worker1").unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!("6.9.0");
+    sim.scene.find("worker1").unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!("6.9.0-rpi");
 }
 
 #[test]
 fn a_hold_ends_after_a_day_only_if_no_reboot_has_broken_the_application() {
     #[rustfmt::skip]
-    let rows: [(&str, fn(&mut Simulation, &mut Vec<Value>), bool); 14] = [
+    let rows: [(&str, fn(&mut Simulation, &mut Vec<Value>), bool); 15] = [
         ("it has failed since the drain", |_, _| {}, true),
         ("it failed after the commit", |sim, pods| fails_later(sim, pods), false),
         ("a rollout in the run", |sim, pods| { fails_later(sim, pods); roll_out(sim, -60) }, true),
@@ -76,6 +76,10 @@ fn a_hold_ends_after_a_day_only_if_no_reboot_has_broken_the_application() {
         ("its node rebooted in the same night", |sim, _| verify_boot(sim, "worker1", 7_200), false),
         ("its node got another kernel last week", |sim, _| other_kernel(sim), false),
         ("its node has an older boot", |sim, _| { other_kernel(sim); verify_boot(sim, "worker1", 30 * DAY) }, true),
+        ("its node has had a newer kernel for weeks", |sim, _| {
+            sim.scene.find("worker1").unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!("6.9.0");
+            verify_boot(sim, "worker1", 30 * DAY);
+        }, false),
         ("it waits for a volume", |sim, pods| pods[0] = replacement(sim, &pods[0], "ContainerCreating"), false),
         ("its database is on the rebooted node", |sim, pods| {
             let status = sim.scene.maintenance.as_mut().unwrap().status.as_mut().unwrap();

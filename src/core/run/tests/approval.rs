@@ -5,7 +5,7 @@ use serde_json::json;
 use super::simulation::{Simulation, spec};
 use super::world::TARGET;
 use crate::api::Phase;
-use crate::api::v1alpha1::OperatorCommand;
+use crate::api::v1alpha1::{OperatorCommand, open_entries};
 use crate::config::{Mode, Settings};
 
 /// A time as `DAY HH:MM`, where day 0 is the Monday of the start.
@@ -75,7 +75,7 @@ fn maint_asks_once_per_window_and_by_day() {
         assert_eq!(sim.status().outbox.len(), expected, "{at}");
         sim.scene.term += 1;
     }
-    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 1);
+    assert_eq!(open_entries(&sim.status().outbox).count(), 1);
     assert!(sim.status().blocked_since.is_some(), "the queue skips it");
 }
 

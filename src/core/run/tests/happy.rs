@@ -202,7 +202,7 @@ fn a_kubelet_that_changes_while_the_run_is_held_is_recorded() {
         cancel_accept(&mut sim);
         sim.run();
 
-        let change = crate::notification::kubelet_change(&sim.status());
+        let change = sim.status().kubelet_change();
         assert_eq!((sim.phase(), change.as_deref()), (Phase::Cancelled, Some("kubelet v1.34.3 -> v1.34.4")));
     }
 }

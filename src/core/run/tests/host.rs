@@ -111,14 +111,11 @@ fn a_report_counts_before_its_pod_has_ended() {
 
 #[test]
 fn only_a_check_that_is_off_or_has_no_subject_is_skipped_quietly() {
-    const OLD_POLICY: &str = "a pod of maint may run only maint's own steps; apply the manifests";
-    let rows: [(fn(&mut Scene), &str, bool); 7] = [
+    let rows: [(fn(&mut Scene), &str, bool); 5] = [
         (|scene| scene.settings.action.pod.enabled = false, "[action.pod] is not enabled", false),
         (|scene| _ = scene.settings.gates.insert(crate::api::GateId::Host, Policy::Off), "gate host is off", false),
         (|scene| scene.cluster.host.report.unsupported = "it has no systemd".into(), "it has no systemd", false),
         (|scene| scene.settings.image = None, "maint does not know its own image", true),
-        (|scene| scene.cluster.host.denial = Some(OLD_POLICY), "the admission policy is of an earlier release", true),
-        (|scene| scene.cluster.host.status = Some(ended("Failed", 2, "")), "the image is of an earlier release", true),
         (|scene| scene.cluster.host.report.unsupported = "cannot enter it".into(), "cannot enter it", true),
     ];
     for (change, why, warns) in rows {
@@ -134,8 +131,12 @@ fn only_a_check_that_is_off_or_has_no_subject_is_skipped_quietly() {
 
 #[test]
 fn a_refused_examination_is_repeated_and_then_protects_the_disk() {
-    let rows: [fn(&mut FakeHost); 2] =
-        [|host| host.denial = Some("failed calling webhook"), |host| host.status = Some(ended("Failed", 128, ""))];
+    let rows: [fn(&mut FakeHost); 4] = [
+        |host| host.denial = Some("failed calling webhook"),
+        |host| host.denial = Some("a pod of maint may run only maint's own steps; apply the manifests"),
+        |host| host.status = Some(ended("Failed", 2, "")),
+        |host| host.status = Some(ended("Failed", 128, "")),
+    ];
     for fail in rows {
         let mut sim = examining(reboot());
         sim.scene.settings.run.start_timeout_seconds = 600;
@@ -473,7 +474,7 @@ fn a_held_run_names_the_fault_that_is_left() {
 #[test]
 fn a_run_that_is_held_by_another_gate_names_the_host_after_that() {
     let clock = crate::api::v1alpha1::StoppedBy { gate: "target".to_owned(), reason: "NodeClockBehind".to_owned() };
-    // An older CRD drops the field.
+    // An earlier release has stored none, and the finding that it could be migrated from has ended.
     for stopped_by in [Some(clock), None] {
         let mut sim = examining(reboot());
         sim.run_until(Verifying, 0);

@@ -9,10 +9,10 @@ use crate::api::Phase::{Cancelled, Draining, Held, Pending, Returning, Settling,
 use crate::api::SourceId::{
     ConfigMaps, Nodes, PersistentVolumeClaims, PersistentVolumes, ReplicaSets, StatefulSets, TargetPods, WorkloadPods,
 };
+use crate::api::v1alpha1::open_entries;
 use crate::api::{GateId, MessageKind, Policy};
 use crate::facts::{Facts, Observation};
 use crate::health::{HealthInput, Level, Problem, assess};
-use crate::notification;
 use crate::run::required_facts;
 
 const ALERT: &str = "Deployment shop/web is away from its data on worker2";
@@ -120,7 +120,7 @@ fn command(sim: &Simulation) -> String {
 }
 
 fn has_open_alert(sim: &Simulation) -> bool {
-    notification::open(&sim.status().outbox).any(|entry| entry.text.starts_with(ALERT))
+    open_entries(&sim.status().outbox).any(|entry| entry.text.starts_with(ALERT))
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::table::*;
 use super::world::later;
 use crate::api::Phase::{Returning, Settling};
 use crate::api::SourceId;
-use crate::api::v1alpha1::IncidentKind;
+use crate::api::v1alpha1::{IncidentKind, open_entries};
 use crate::election::Outage;
 use crate::run::{OngoingOutage, OutageNotices, RunInFlight};
 
@@ -162,7 +162,7 @@ fn a_node_failure_notifies_in_the_next_step() {
     assert_eq!(sim.messages(), "started:info incident:critical");
     other_up(&mut sim);
     sim.run_until(Settling, 0);
-    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0);
+    assert_eq!(open_entries(&sim.status().outbox).count(), 0);
     assert!(sim.status().outbox[2].text.starts_with("worker3 is Ready again\n- resolved"), "{}", sim.describe());
     let incidents = sim.status().incidents;
     assert!(

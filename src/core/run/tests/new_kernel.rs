@@ -1,12 +1,12 @@
-//! The drain verifies the replacements that run on another kernel.
+//! The drain verifies the replacements that run on other software.
 
 use serde_json::{Value, json};
 
-use super::recovery::{advance_for, draining, set_pods};
+use super::recovery::{advance_for, draining, draining_after, set_pods};
 use super::simulation::Simulation;
 use super::world::{Scene, later};
 use crate::api::Phase::{Acting, BackingOut, Draining, Failed, Succeeded};
-use crate::api::v1alpha1::KernelWait;
+use crate::api::v1alpha1::{KernelWait, WorkloadStatus};
 use crate::api::{MessageKind, SourceId};
 
 const NEW_KERNEL: &str = "6.99.1";
@@ -78,6 +78,68 @@ pub(super) fn repair_application(sim: &mut Simulation) {
     set_pods(sim, &pods);
 }
 
+fn advance_while_draining(sim: &mut Simulation, seconds: i64) {
+    let end = later(sim.scene.now, seconds);
+    while sim.phase() == Draining && sim.scene.now < end {
+        sim.advance();
+    }
+}
+
+#[test]
+fn an_application_that_waits_for_its_slow_database_causes_no_rollback_and_no_alert() {
+    let (mut sim, _) = beside_new_kernel();
+    crash_on_worker1(&mut sim);
+    advance_while_draining(&mut sim, 400);
+
+    repair_application(&mut sim);
+    sim.run_until(Succeeded, 0);
+    assert_eq!(sim.messages(), "started:info finished:info");
+}
+
+#[test]
+fn a_crash_on_any_other_software_stops_the_drain_and_only_an_update_is_blamed() {
+    let rows: [(Value, &str, &str); 3] = [
+        (
+            json!({"status": {"nodeInfo": {"containerRuntimeVersion": "containerd://2.1.5"}}}),
+            "worker1 has runtime containerd://2.1.5; it worked on containerd://1.7.29.",
+            "maint halt --reason runtime",
+        ),
+        (
+            json!({"status": {"nodeInfo": {"kernelVersion": "5.15.0"}}}),
+            "worker1 has kernel 5.15.0; it worked on worker2 with 6.1.0.",
+            "Pin it to worker2",
+        ),
+        (
+            json!({"metadata": {"labels": {"kubernetes.io/arch": "arm64"}},
+                "status": {"nodeInfo": {"kernelVersion": NEW_KERNEL}}}),
+            "worker1 has architecture arm64; it worked on worker2 with amd64.",
+            "Pin it to worker2",
+        ),
+    ];
+    for (change, cause, remedy) in rows {
+        let (mut sim, _) = draining_after(|scene| {
+            let same = json!({"metadata": {"labels": {"kubernetes.io/arch": "amd64"}},
+                "status": {"nodeInfo": {"containerRuntimeVersion": "containerd://1.7.29"}}});
+            scene.world.of(SourceId::Nodes).iter_mut().for_each(|node| json_patch::merge(node, &same));
+            for pod in scene.world.of(SourceId::TargetPods).iter_mut().take(2) {
+                pod["metadata"]["ownerReferences"][0]["name"] = json!("shop-1");
+            }
+            let owner = json!({"kind": "Deployment", "name": "shop", "controller": true});
+            scene.world.of(SourceId::ReplicaSets).push(json!({"spec": {"replicas": 2}, "status": {},
+                "metadata": {"name": "shop-1", "namespace": "shop", "ownerReferences": [owner]}}));
+        });
+        json_patch::merge(sim.scene.find("worker1").expect("a node"), &change);
+        crash_on_worker1(&mut sim);
+        advance_while_draining(&mut sim, 700);
+        sim.run_until(Failed, 0);
+
+        let alerts = json!(sim.status().outbox).to_string();
+        assert_eq!(sim.status().outcome.as_str(), "ReplacementCrashed", "{cause}");
+        assert!(alerts.contains(cause) && alerts.contains(remedy), "{cause}: {alerts}");
+        assert_eq!(alerts.contains("maint halt"), remedy.contains("halt"), "{alerts}");
+    }
+}
+
 #[test]
 fn the_drain_waits_only_for_what_can_show_a_bad_kernel() {
     type Replace = fn(&Simulation, &Value) -> Option<Value>;
@@ -115,7 +177,7 @@ fn the_result_reports_the_added_time() {
     let pods: Vec<Value> = old[..2].iter().map(|pod| started(&sim, pod, "worker1")).collect();
     set_pods(&mut sim, &pods);
     sim.run_until(Succeeded, 0);
-    assert!(sim.status().message.contains("s for pods on the new kernel"), "{}", sim.status().message);
+    assert!(sim.status().message.contains("s for pods on other software"), "{}", sim.status().message);
 }
 
 #[test]
@@ -134,6 +196,7 @@ fn the_limits_count_the_waits_before_earlier_waves() {
 fn a_crash_keeps_the_node_on_its_kernel_and_the_alert_has_the_way_back() {
     let (mut sim, _) = beside_new_kernel();
     crash_on_worker1(&mut sim);
+    advance_while_draining(&mut sim, 700);
     sim.run_until(Failed, 0);
 
     let status = sim.status();
@@ -152,6 +215,7 @@ fn a_crash_keeps_the_node_on_its_kernel_and_the_alert_has_the_way_back() {
 fn the_rollback_needs_the_user_only_for_the_crash() {
     let (mut sim, _) = beside_new_kernel();
     crash_on_worker1(&mut sim);
+    advance_while_draining(&mut sim, 700);
     sim.run_until(Failed, 0);
 
     let problems = |kind: MessageKind| {
@@ -163,11 +227,13 @@ fn the_rollback_needs_the_user_only_for_the_crash() {
 
 #[test]
 fn a_crash_for_lack_of_another_workload_is_not_blamed_on_the_kernel() {
-    // The database starts slowly on another node, or waits for this one.
-    for (is_unschedulable, expected) in [(false, Draining), (true, Acting)] {
+    // The database starts slowly on another node, or waits for this one. In another namespace, it explains nothing.
+    let rows = [("shop", false, Draining), ("shop", true, Acting), ("games", true, BackingOut)];
+    for (namespace, is_unschedulable, expected) in rows {
         let (mut sim, old) = beside_new_kernel();
         let mut database = waiting(&sim, &old[0], "ContainerCreating", None);
         database["metadata"]["ownerReferences"][0]["name"] = json!("db");
+        database["metadata"]["namespace"] = json!(namespace);
         database["spec"]["nodeName"] = json!("worker3");
         if is_unschedulable {
             database["spec"] = json!({});
@@ -176,18 +242,13 @@ fn a_crash_for_lack_of_another_workload_is_not_blamed_on_the_kernel() {
         }
         let status = sim.scene.maintenance.as_mut().and_then(|run| run.status.as_mut()).expect("a status");
         let recorded =
-            crate::api::v1alpha1::WorkloadStatus { name: "db".into(), ready: 1, ..status.workloads[0].clone() };
+            WorkloadStatus { namespace: namespace.into(), name: "db".into(), ready: 1, ..status.workloads[0].clone() };
         status.workloads.push(recorded);
 
         crash_on_worker1(&mut sim);
         sim.scene.world.of(SourceId::WorkloadPods).push(database);
-        if expected == Acting {
-            sim.run_until(Acting, 0);
-        } else {
-            advance_for(&mut sim, 300);
-        }
+        advance_while_draining(&mut sim, if expected == BackingOut { 700 } else { 300 });
         assert_eq!(sim.phase(), expected, "{}", sim.describe());
-        assert!(sim.status().timeline.iter().all(|entry| entry.phase != BackingOut));
     }
 }
 
@@ -208,4 +269,29 @@ fn a_pinned_pod_runs_until_the_replacements_are_stable() {
         "{waiting:?}"
     );
     sim.run_until(Acting, 0);
+}
+
+#[test]
+fn a_pinned_pod_leaves_although_the_crds_drop_its_wait() {
+    let (mut sim, old) = beside_new_kernel();
+    let mut pinned = super::world::pod("shop", "notes-0");
+    pinned["metadata"]["ownerReferences"][0]["name"] = json!("notes");
+    pinned["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "worker2"});
+    sim.scene.world.of(SourceId::TargetPods).push(pinned);
+    let pods: Vec<Value> = old[..2].iter().map(|pod| started(&sim, pod, "worker1")).collect();
+    set_pods(&mut sim, &pods);
+    sim.scene.missing_fields = vec!["Maintenance.status.drain.pinnedWait".to_owned()];
+
+    let limit = later(sim.scene.now, 120);
+    for _ in 0..200 {
+        if sim.phase() != Draining {
+            break;
+        }
+        sim.advance();
+        let status = sim.scene.maintenance.as_mut().and_then(|run| run.status.as_mut()).expect("a status");
+        status.drain.as_mut().expect("a drain").pinned_wait = None;
+    }
+
+    assert!(sim.phase() == Acting && sim.scene.now < limit, "{}", sim.describe());
+    assert!(sim.status().skipped_checks.iter().any(|skipped| skipped.message.contains("CRDs are outdated")));
 }

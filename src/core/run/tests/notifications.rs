@@ -6,9 +6,9 @@ use super::table::*;
 use super::world::later;
 use crate::api::Phase::{Held, Returning, Settling, Verifying};
 use crate::api::Time;
+use crate::api::v1alpha1::open_entries;
 use crate::api::v1alpha1::{Content, MaintenanceSpec};
 use crate::command::plain;
-use crate::notification::open;
 use crate::report::delivery::{Origin, layout};
 
 fn contents(sim: &Simulation) -> Vec<Content> {
@@ -16,7 +16,7 @@ fn contents(sim: &Simulation) -> Vec<Content> {
 }
 
 fn open_ids(sim: &Simulation) -> Vec<String> {
-    open(&sim.status().outbox).map(|entry| entry.id.split_once('/').expect("an ID").1.to_owned()).collect()
+    open_entries(&sim.status().outbox).map(|entry| entry.id.split_once('/').expect("an ID").1.to_owned()).collect()
 }
 
 fn wait(sim: &mut Simulation, seconds: i64) {
@@ -181,5 +181,66 @@ fn a_request_retains_what_blocked_it_while_it_could_start() {
         sim.advance();
         assert!(sim.status().findings.iter().any(|other| other.reason.as_str() == finding), "{}", sim.describe());
         assert_eq!(sim.status().waited.as_ref(), Some(&waited));
+    }
+}
+
+fn window_until(sim: &mut Simulation, end: &str) {
+    let text =
+        format!("windows = [{{ name = 'night', days = ['mon'], start = '00:30', end = '{end}', zone = 'UTC' }}]");
+    sim.scene.settings.windows = crate::config::Settings::parse(&text, "test").expect("a window").windows;
+}
+
+#[test]
+fn a_cause_from_before_a_change_of_the_settings_does_not_stay() {
+    use crate::config::Mode::{Approve, Auto, Observe};
+    // The mode at first, the end of the window after the change, and the causes before and after it.
+    let rows = [
+        (Approve, "05:00", "ApprovalRequired", "WindowTooShort"),
+        (Observe, "05:00", "ObserveMode", "WindowTooShort"),
+        (Auto, "05:05", "Halted", "WindowTooShort"),
+        (Auto, "05:00", "Halted", "Halted"),
+    ];
+    for (mode, end, before, after) in rows {
+        let mut sim = Simulation::new(reboot());
+        window_until(&mut sim, "05:00");
+        sim.scene.settings.mode = mode;
+        if mode == Auto {
+            halt(&mut sim);
+        }
+        sim.advance();
+        assert_eq!(sim.status().waited.expect("a cause").reason, before);
+
+        unhalt(&mut sim);
+        window_until(&mut sim, end);
+        sim.scene.settings.mode = Auto;
+        sim.scene.now = "2026-11-30T04:50:00Z".parse().expect("a time");
+        sim.advance();
+        assert_eq!(sim.status().waited.expect("a cause").reason, after, "{mode:?} {end}: {}", sim.describe());
+    }
+}
+
+#[test]
+fn only_an_unattended_run_without_warnings_leaves_its_start_and_result_to_the_night() {
+    type Change = fn(&mut Simulation);
+    let rows: [(&str, Change, [bool; 2]); 3] = [
+        ("routine", |_| {}, [true, true]),
+        ("manual", |sim| sim.edit_spec(|spec| spec.trigger = manual().trigger), [false, false]),
+        (
+            "a warning after the start",
+            |sim| {
+                sim.run_until(Settling, 0);
+                let run = sim.scene.maintenance.as_mut().expect("a run");
+                run.status.get_or_insert_default().warnings.push("something".to_owned());
+            },
+            [true, false],
+        ),
+    ];
+    for (row, change, expected) in rows {
+        let mut sim = Simulation::new(reboot());
+        change(&mut sim);
+        sim.run();
+        let routine: Vec<bool> =
+            sim.status().outbox.iter().map(crate::api::v1alpha1::OutboxEntry::is_routine).collect();
+        assert_eq!(routine, expected, "{row}: {}", sim.messages());
     }
 }

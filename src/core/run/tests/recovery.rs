@@ -6,6 +6,7 @@ use super::simulation::{Simulation, operator_command};
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Cancelled, Draining, Failed, Held, Settling, Succeeded, Verifying};
+use crate::api::v1alpha1::open_entries;
 use crate::api::{GateId, MessageKind, Phase, Policy, SourceId, after};
 use crate::facts::{Facts, Observation};
 use crate::health::{HealthInput, assess};
@@ -66,7 +67,7 @@ pub(super) fn draining() -> (Simulation, Vec<Value>) {
     draining_after(|_| {})
 }
 
-fn draining_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
+pub(super) fn draining_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
     let mut sim = Simulation::new(manual());
     setup(&mut sim.scene);
     let waits = &mut sim.scene.settings.run;
@@ -177,7 +178,7 @@ fn a_lasting_error_of_a_replacement_is_reported_while_the_node_is_down() {
 
         set_pods(&mut sim, &pods);
         advance_for(&mut sim, 20);
-        assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+        assert_eq!(open_entries(&sim.status().outbox).count(), 0, "{}", sim.describe());
     }
 }
 
@@ -312,7 +313,12 @@ fn a_rollback_retries_a_failed_read_of_the_workloads_for_two_minutes() {
 #[test]
 fn a_rollback_extends_its_deadline_once_with_only_the_field_or_only_the_sentence() {
     let rows: [(&str, fn(&mut crate::api::v1alpha1::MaintenanceStatus)); 2] = [
-        ("an outdated CRD", |status| status.deadline_extended = false),
+        ("an earlier release", |status| {
+            if std::mem::take(&mut status.deadline_extended) {
+                status.warnings[0] = "the deadline was extended to read the workloads: HTTP 500".to_owned();
+            }
+            *status = serde_json::from_value(json!(status)).unwrap();
+        }),
         ("other words", |status| status.timeline.iter_mut().for_each(|entry| entry.message.clear())),
     ];
     for (row, lose) in rows {
@@ -414,7 +420,7 @@ fn an_outage_ends_when_its_workload_is_scaled_to_zero() {
     }
     advance_for(&mut sim, 20);
     assert_eq!(sim.status().outages, [""; 0]);
-    assert_eq!(crate::notification::open(&sim.status().outbox).count(), 0, "{}", sim.describe());
+    assert_eq!(open_entries(&sim.status().outbox).count(), 0, "{}", sim.describe());
 }
 
 #[test]
@@ -528,4 +534,38 @@ fn a_long_result_names_each_workload_before_the_warnings() {
     for name in ["a", "b", "c", "d", "e", "f", "web"] {
         assert!(named.contains(&format!("ReplicaSet shop/{name}")), "{lines:#?}");
     }
+}
+
+#[test]
+fn the_first_alert_about_an_application_has_its_cause() {
+    let (mut sim, pods) = draining();
+    sim.scene.cluster.away_for = Some(400);
+    sim.run_until(Phase::Returning, 0);
+    let broken = replacement(&sim, &pods[0], "ImagePullBackOff");
+    set_pods(&mut sim, &[broken]);
+    advance_for(&mut sim, 180);
+
+    let short = sim.status().outbox.pop().unwrap().content.unwrap().short.unwrap();
+    assert_eq!(short.subject, "web lacks its image");
+    assert_eq!(short.lines, ["shop/web cannot get its image on worker1."]);
+}
+
+#[test]
+fn status_needs_attention_for_a_dead_node_of_which_a_run_has_alerted() {
+    let mut sim = Simulation::new(manual());
+    sim.run_until(Settling, 0);
+    sim.scene.world.switch_off_worker("worker3");
+    advance_for(&mut sim, 20);
+
+    let health = assess(&HealthInput {
+        facts: &sim.scene.facts(),
+        lease: &Observation::NotQueried,
+        maintenances: sim.scene.maintenance.as_slice(),
+        reports: &[],
+        errors: &[],
+        settings: &sim.scene.settings,
+        now: sim.scene.now,
+    });
+    let dead = health.problems.iter().find(|problem| problem.summary.starts_with("NOT READY worker3"));
+    assert_eq!(dead.map(|problem| problem.level), Some(crate::health::Level::Attention), "{}", sim.describe());
 }

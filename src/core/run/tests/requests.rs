@@ -30,7 +30,8 @@ fn by_label() -> MaintenanceSpec {
 
 /// As release 0.1.0 stored it.
 fn by_annotation() -> MaintenanceSpec {
-    MaintenanceSpec { requested_by: "annotation".to_owned(), requested_by_username: None, ..reboot() }
+    let stored = MaintenanceSpec { requested_by: "annotation".to_owned(), requested_by_username: None, ..reboot() };
+    serde_json::from_value(json!(stored)).expect("a spec")
 }
 
 fn labeled(scene: &mut Scene) {

@@ -229,6 +229,7 @@ impl Simulation {
         let value = serde_json::to_value(status).expect("JSON");
         let maintenance = self.scene.maintenance.as_mut().expect("a record");
         maintenance.status = Some(serde_json::from_value(value).expect("the same again"));
+        assert_eq!(maintenance.status.as_ref(), Some(status), "the migration must leave today's records alone");
         let phase = maintenance.phase();
         if phase != self.phase() {
             self.phases.push(phase);

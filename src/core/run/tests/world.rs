@@ -102,6 +102,8 @@ pub(super) struct Scene {
     pub maintenance: Option<Maintenance>,
     pub now: Timestamp,
     pub term: i64,
+    /// The fields that the CRDs lack.
+    pub missing_fields: Vec<String>,
     pub scheduled: Vec<(Timestamp, Scheduled)>,
     /// kured on the target, where there is one.
     pub kured: Option<Kured>,
@@ -171,6 +173,7 @@ impl Scene {
             maintenance: Some(maintenance),
             now: testing::now(),
             term: 1,
+            missing_fields: Vec::new(),
             scheduled: Vec::new(),
             kured: None,
             pods_created: Vec::new(),
@@ -202,6 +205,7 @@ impl Scene {
             let value = self.world.0.get(&id).into_iter().flatten().map(crate::facts::Pod::item).collect();
             Observation::Known { value, at: self.now }
         };
+        facts.missing_fields = Observation::Known { value: self.missing_fields.clone(), at: self.now };
         facts.target_pods = pods(SourceId::TargetPods);
         facts.action_pods = pods(SourceId::ActionPods);
         facts.unscheduled_pods = pods(SourceId::UnscheduledPods);

@@ -209,3 +209,41 @@ fn the_leader_does_not_hand_over_before_the_others_have_seen_the_window_open() {
         assert_eq!(wait.is_some(), waits, "{opens}, {leader:?}, {reason}");
     }
 }
+
+/// Servers `a` and `b` and workers `c` and `d`, with requests in that order.
+fn mixed_cluster(change: fn(&mut Vec<Value>)) -> Facts {
+    let mut nodes = ["a", "b", "c", "d"].map(crate::testing::node);
+    nodes[2..].iter_mut().for_each(crate::testing::make_worker);
+    let ages = [("a", 400), ("b", 300), ("c", 200), ("d", 100)];
+    let mut all: Vec<Value> = ages.map(|(node, age)| request(node, age, None)).into();
+    change(&mut all);
+    Facts { maintenances: known(&all), nodes: known(&nodes), ..Facts::default() }
+}
+
+#[test]
+fn the_servers_let_one_worker_go_first() {
+    fn block(request: &mut Value) {
+        request["status"]["blockedSince"] = json!(ago(90));
+    }
+    fn finish(request: &mut Value, phase: &str, seconds: i64) {
+        request["status"] = run(phase, seconds)["status"].take();
+    }
+    let rows: [(&str, fn(&mut Vec<Value>), &str); 7] = [
+        ("the rest of the order stays", |_| {}, "cabd"),
+        ("the first worker is blocked", |all| block(&mut all[2]), "dab"),
+        ("no worker can start", |all| all[2..].iter_mut().for_each(block), "ab"),
+        ("a worker is in its run", |all| finish(&mut all[2], "Draining", 80), "abd"),
+        ("it has succeeded", |all| finish(&mut all[2], "Succeeded", 80), "abd"),
+        ("it has failed", |all| finish(&mut all[2], "Failed", 80), "abd"),
+        ("its run was before the requests", |all| finish(&mut all[2], "Succeeded", 900), "dab"),
+    ];
+    for (row, change, expected) in rows {
+        let (facts, settings) = (mixed_cluster(change), settings(""));
+        let queue = Queue::new(&facts, &settings, None, now());
+        let queued = queue.queued();
+        assert_eq!(queued.iter().map(|request| request.node_name.as_str()).collect::<String>(), expected, "{row}");
+
+        let starting = queued.iter().filter(|request| queue.wait(request, None).is_none());
+        assert_eq!(starting.map(|request| request.node_name.as_str()).collect::<String>(), expected[..1], "{row}");
+    }
+}

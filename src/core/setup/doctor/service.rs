@@ -1,11 +1,7 @@
 //! Family `maint`: maint's own replicas, version, CRDs and RBAC.
 
-use std::collections::BTreeSet;
-
-use serde_json::Value;
-
 use super::{CheckResult, Family, FamilyId, Input, Live, read};
-use crate::api::{CRD_REMEDY, Denial, Reason, SourceId, Status, crds, names};
+use crate::api::{CRD_REMEDY, Denial, Reason, SourceId, Status, describe_missing, names};
 use crate::facts::{FailureKind, Observation, Pod};
 use crate::health::ProblemKind;
 use crate::kured::queries_any_installation;
@@ -145,22 +141,6 @@ fn check_version(leader: Option<&str>) -> CheckResult {
         .help("use the same version for both")
 }
 
-/// The paths of all fields in a CRD's schemas, such as `status.outbox.id`.
-fn fields_of(crd: &Value) -> BTreeSet<String> {
-    let versions = crd["spec"]["versions"].as_array().into_iter().flatten();
-    let mut open: Vec<(String, &Value)> =
-        versions.map(|version| (String::new(), &version["schema"]["openAPIV3Schema"])).collect();
-    let mut fields = BTreeSet::new();
-    while let Some((path, schema)) = open.pop() {
-        open.extend(schema.get("items").map(|items| (path.clone(), items)));
-        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            fields.insert(format!("{path}{name}"));
-            open.push((format!("{path}{name}."), property));
-        }
-    }
-    fields
-}
-
 fn check_crds(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
     let facts = input.facts;
     if matches!(facts.maintenances, Observation::Absent { .. })
@@ -168,21 +148,13 @@ fn check_crds(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {
     {
         return CheckResult::new(Status::Block, None, "maint's CRDs are not installed").help(CRD_REMEDY);
     }
-    let Some(installed) = live.crds.known() else {
-        return CheckResult::not_applicable("the CRDs were not compared, because their definitions cannot be read");
+    let Some(missing) = live.missing_fields.known() else {
+        return CheckResult::not_applicable("the CRDs were not compared, because their schema cannot be read");
     };
-    let mut missing = Vec::new();
-    for expected in crds().unwrap_or_default() {
-        let same = installed.iter().find(|crd| crd["metadata"]["name"] == expected["metadata"]["name"]);
-        let kind = expected["spec"]["names"]["kind"].as_str().unwrap_or_default();
-        let found = same.map(fields_of).unwrap_or_default();
-        missing.extend(fields_of(&expected).difference(&found).map(|field| format!("{kind}.{field}")));
-    }
     if missing.is_empty() {
         return CheckResult::pass("the CRDs have every field of this version");
     }
-    let message = format!("the CRDs are outdated, so the API server drops {}", list(missing, MAX_LISTED));
-    CheckResult::new(severity, None, message).help(CRD_REMEDY)
+    CheckResult::new(severity, None, describe_missing(missing)).help(CRD_REMEDY)
 }
 
 fn check_access(input: &Input<'_>, live: &Live, severity: Status) -> CheckResult {

@@ -42,6 +42,9 @@ impl Provider for Discord {
             204 => Attempt::Delivered(None),
             200 if reply.json["id"].is_string() => Attempt::Delivered(None),
             200..300 => reply.retry(Some("the response is not a Discord message")),
+            // A URL without a version selects API 6, whose `Retry-After` is documented in milliseconds. maint's own
+            // backoff is long enough.
+            429 => Attempt::Retry { retry_after_seconds: None, error: reply.describe(reply.numeric_code().as_deref()) },
             _ => reply.failure(reply.numeric_code().as_deref()),
         }
     }

@@ -27,17 +27,6 @@ pub(super) enum PolicyEffect {
     LacksParameter,
 }
 
-/// What the service does after the power-on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ServiceStart {
-    /// Nothing, or that is unknown.
-    None,
-    /// It removes the policy, but leaves all pods to the scheduler, as release 0.4.0 does.
-    Lifts,
-    /// It returns the pods to their nodes first.
-    ReturnsPods,
-}
-
 /// The resources of a policy and of its binding.
 fn policy_resources() -> [Request; 2] {
     [api::all::<ValidatingAdmissionPolicy>(), api::all::<ValidatingAdmissionPolicyBinding>()]
@@ -129,20 +118,13 @@ impl Shutdowns<'_> {
         }
     }
 
-    /// Tells the service's release by the rights of its account. The one that returns pods is the first to watch ConfigMaps.
-    pub async fn service_start(&self) -> ServiceStart {
-        let lift = json!({"verb": "delete", "group": "admissionregistration.k8s.io",
+    /// Whether the service may end a shutdown after the power-on.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn may_service_start(&self) -> Result<bool, WriteError> {
+        let attributes = json!({"verb": "delete", "group": "admissionregistration.k8s.io",
             "resource": "validatingadmissionpolicybindings", "name": SHUTDOWN_POLICY});
-        let watch = json!({"verb": "watch", "resource": "configmaps", "namespace": self.requests().namespace});
-
-        match (self.may_service(lift).await, self.may_service(watch).await) {
-            (Ok(true), Ok(true)) => ServiceStart::ReturnsPods,
-            (Ok(true), Ok(false)) => ServiceStart::Lifts,
-            _ => ServiceStart::None,
-        }
-    }
-
-    async fn may_service(&self, attributes: Value) -> Result<bool, WriteError> {
         let user = format!("system:serviceaccount:{}:{}", self.requests().namespace, names::SERVICE_BINDING);
         let review = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
             "spec": {"user": user, "resourceAttributes": attributes}});

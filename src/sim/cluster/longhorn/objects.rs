@@ -13,7 +13,7 @@ use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 use crate::cluster::fixture::{self, LONGHORN_NAMESPACE};
 use crate::cluster::{ClusterEvent, State, Write};
-use crate::invariants::views::is_cordoned;
+use crate::views::is_cordoned;
 
 /// The claim of a pod; pods of the simulated cluster have one at most.
 pub(in crate::cluster) fn claim_of(pod: &Value) -> Option<&str> {

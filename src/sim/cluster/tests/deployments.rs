@@ -1,7 +1,7 @@
 //! Tests of the Deployment, ReplicaSet and disruption controllers when a pod's labels change.
 
 use super::*;
-use crate::invariants::views::node_of;
+use crate::views::node_of;
 
 /// Starts the Deployment `solo` with one replica, a Service and this budget. Returns its pod.
 async fn solo(budget: Value) -> (Harness, ObjectKey) {

@@ -1,16 +1,33 @@
 //! Connection and usage errors produce one clear message that states the problem and gives a hint.
 
+use std::process::Command;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 
 use super::super::{Case, case};
-use super::maint;
+use super::{MAINT, maint};
 use crate::harness::Cluster;
 use crate::harness::control_plane::Stop;
 
 pub fn cases() -> Vec<Case> {
-    vec![case("check::one_clear_error", one_clear_error)]
+    vec![
+        case("check::one_clear_error", one_clear_error),
+        case("check::kubeconfig_works_only_inside", kubeconfig_works_only_inside),
+    ]
+}
+
+/// The clients run in an empty namespace, so that nothing is sent even if the guard is broken.
+async fn kubeconfig_works_only_inside(cluster: Arc<Cluster>) -> Result<()> {
+    for (program, arguments) in [(cluster.kubectl(), ["get", "nodes"]), (cluster.maint_binary(), ["check", "worker2"])]
+    {
+        let mut command = Command::new("unshare");
+        command.arg("--net").arg(program).args(arguments).env("KUBECONFIG", cluster.kubeconfig_path());
+        let output = cluster.run_in_hub(command, MAINT).await?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(!output.status.success() && error.contains("ca.crt") && !error.contains("unreachable"), "{output:?}");
+    }
+    Ok(())
 }
 
 async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {

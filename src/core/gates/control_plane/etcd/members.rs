@@ -75,8 +75,9 @@ pub(super) fn explain_absence(
     nodes: &Listing<'_, Node>,
 ) -> Option<String> {
     let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
-    let is_server =
-        |node: &&Node| node.is_control_plane() || servers.iter().any(|server| control_plane::serves(server, node));
+    let is_server = |node: &&Node| {
+        node.is_server(input.settings) || servers.iter().any(|server| control_plane::serves(server, node))
+    };
     match nodes.items.iter().copied().filter(is_server).collect::<Vec<_>>().as_slice() {
         [] => None,
         _ if input.settings.control_plane.external_datastore => Some("the datastore is declared external".to_owned()),

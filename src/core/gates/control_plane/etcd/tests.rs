@@ -38,6 +38,16 @@ fn with_node_info(count: usize, key: &str, value: &str) -> Case {
     case
 }
 
+fn microk8s() -> Case {
+    let mut world = servers(0);
+    for node in world.of(Nodes) {
+        node["metadata"]["labels"] = json!({"node.kubernetes.io/microk8s-controlplane": "microk8s-controlplane"});
+    }
+    let mut case = world.case();
+    case.facts.api_servers = Observation::NotQueried;
+    case
+}
+
 fn declared(members: &[&str]) -> Case {
     let mut case = servers(3).case();
     case.settings.control_plane.etcd_members = members.iter().map(ToString::to_string).collect();
@@ -64,6 +74,7 @@ fn discovers_members_on_each_distribution() {
         ("external etcd", servers(3).case(), Warn, UNDECLARED),
         ("API servers on unlabelled nodes", servers(0).case(), Warn, UNDECLARED),
         ("a managed control plane", with_node_info(0, "osImage", "Linux"), Pass, "etcd quorum is not applicable"),
+        ("MicroK8s", microk8s(), Warn, UNDECLARED),
         ("declared", declared(&NODES), Pass, KEPT),
         ("two declared", declared(&NODES[..2]), Block, LOST),
         ("a misspelled node", declared(&["worker1", "wroker2"]), Unknown, "names wroker2"),

@@ -137,7 +137,7 @@ pub(in crate::gates) fn table() -> Table {
         ("a deleted claim", deleted_claim, start, Block, ClaimBeingDeleted, claim),
         ("a deleted volume", |w| delete(w, PersistentVolumes), start, Block, VolumeBeingDeleted, "PersistentVolume pv"),
         ("a deleted controller", |w| delete(w, ReplicaSets), start, Block, ControllerBeingDeleted, "shop/web-1"),
-        ("earlier roles", same, forbidden, Warn, ObservationFailed, "apply the roles"),
+        ("forbidden claims", same, forbidden, Unknown, ObservationFailed, "persistent-volume-claims (forbidden)"),
         ("an earlier dump", same, not_queried, Warn, NotAsked, "the input contains none"),
         ("a run without claims", same, not_queried_in_a_run, Unknown, NotAsked, "persistent-volume-claims"),
         ("a claim deleted during a cordon-only run", deleted_claim, before_reboot, Block, ClaimBeingDeleted, claim),
@@ -171,7 +171,7 @@ pub(in crate::gates) fn table() -> Table {
         ("a later taint", tainted, start, Block, TaintNotTolerated, "does not tolerate the taint dedicated"),
         ("only an emptyDir", without_persistence, manual_power_off, Warn, EmptyDirDataLost, "storage (db)"),
         ("the host network", on_host_network, start, Warn, PodAddressChanges, "a volume that may have to detach"),
-        ("a shared claim", shared, start, Warn, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
+        ("a shared claim", shared, start, Block, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
         ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
     ];
     Table::new(world, rows)
@@ -298,8 +298,8 @@ fn shared_claim_counts_only_if_the_pods_can_part() {
         world.of(TargetPods)[1]["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
     }
     check_variants(shared, ClaimShared, &[
-        (same, Warn),
-        (stays, Warn),
+        (same, Block),
+        (stays, Block),
         (|w| waits(w, "other"), Warn),
         (|w| waits(w, "web-1"), Pass),
         (one_destination, Pass),
@@ -309,6 +309,32 @@ fn shared_claim_counts_only_if_the_pods_can_part() {
         (|w| w.of(TargetPods)[1]["status"]["phase"] = json!("Succeeded"), Pass),
         (|w| w.of(TargetPods)[1]["metadata"]["namespace"] = json!("other"), Pass),
     ]);
+}
+
+#[test]
+fn a_share_that_another_pod_has_long_waited_for_warns() {
+    fn stalled(world: &mut World) {
+        world.of(PersistentVolumes)[0]["spec"]["accessModes"] = json!(["ReadWriteMany"]);
+        let mut other = world.of(TargetPods)[0].clone();
+        other["metadata"]["name"] = json!("radarr");
+        other["spec"]["nodeName"] = json!("worker3");
+        let ready = json!({"type": "Ready", "status": "False", "lastTransitionTime": ago(10_800)});
+        other["status"] = json!({"phase": "Pending", "conditions": [ready]});
+        world.of(OtherPods).push(other);
+    }
+    fn status(world: &mut World) -> &mut Value {
+        &mut world.named(OtherPods, "radarr")["status"]
+    }
+    check_variants(
+        stalled,
+        ClaimShared,
+        &[
+            (same, Warn),
+            (|w| status(w)["conditions"][0]["lastTransitionTime"] = json!(ago(60)), Pass),
+            (|w| status(w)["containerStatuses"] = json!([{"state": {"waiting": {"reason": "ErrImagePull"}}}]), Pass),
+            (|w| w.named(OtherPods, "radarr")["spec"]["volumes"] = json!([]), Pass),
+        ],
+    );
 }
 
 #[test]
@@ -397,10 +423,10 @@ fn job_with_a_node_name_returns() {
 }
 
 #[test]
-fn unreadable_namespaces_block_unless_the_roles_or_the_dump_lack_them() {
+fn unreadable_namespaces_block_unless_a_dump_lacks_them() {
     for (namespaces, expected) in [
         (failed(FailureKind::Timeout), Unknown),
-        (failed(FailureKind::Forbidden), Warn),
+        (failed(FailureKind::Forbidden), Unknown),
         (Observation::NotQueried, Pass),
     ] {
         let mut case = world().case();

@@ -6,7 +6,6 @@
 
 use super::installation;
 use super::lock::{LOCK_HINT, Released};
-use crate::api::stored_text::{GRANT_STILL_OPEN, has_warned_of_open_grant};
 use crate::api::v1alpha1::WithdrawnGrant;
 use crate::api::{MessageKind, Phase, QueryOrigin, Time, after};
 use crate::command;
@@ -29,10 +28,11 @@ impl Run<'_> {
         let since = self.status.step_started_at.as_ref().and_then(Time::instant);
         let late = since.is_none_or(|since| self.input.now >= after(since, limit));
         let mut sent = self.status.outbox.iter().filter_map(|entry| entry.content.as_ref());
-        let is_notified = sent.any(|content| content.reason == SLOW_CLOSING) || has_warned_of_open_grant(&self.status);
+        let is_notified = sent.any(|content| content.reason == SLOW_CLOSING);
 
         if late && !is_notified {
-            self.warn(format!("{GRANT_STILL_OPEN}{} after it was withdrawn", crate::text::duration(limit)));
+            let waited = crate::text::duration(limit);
+            self.warn(format!("kured could still act on its grant {waited} after it was withdrawn"));
             let headline = format!("{} blocks all runs: kured's grant is still open", self.node_name());
             let slow = Notification::new(kind, severity, headline).line(what).reason(SLOW_CLOSING);
             self.notify(slow.needs_action(true).command(self.show_command()));

@@ -69,7 +69,7 @@ pub fn leftover_warning(node: &Node) -> Option<String> {
 pub(crate) fn is_grant_requested_again(maintenance: &Maintenance) -> bool {
     let Some(status) = &maintenance.status else { return false };
     let Some(kured) = status.kured.as_ref().filter(|kured| kured.grants > 0) else { return false };
-    // The epoch does not suffice for a run that an earlier release committed.
+    // A query from before the commit says nothing about the grant, whatever its epoch.
     let committed = status.committed_at.as_ref().and_then(Time::instant);
     let follows_commit =
         |query: &LastQuery| query.epoch == kured.query_epoch && committed.is_some_and(|at| query.at >= at);

@@ -1,20 +1,19 @@
-//! Verifies the replacements that run on another kernel, before this node boots into it too.
+//! Verifies the replacements that run on other software than this node, before it reboots.
 //!
-//! A bad kernel can show only as an application that crashes. Without this wait, the application would lose its last node with
-//! the old kernel before anything had noticed. The wait precedes the eviction of the pinned pods, so it costs them no downtime.
+//! A bad kernel or runtime can show only as an application that crashes. Without this wait, the application would lose its last
+//! working node before anything had noticed. The wait precedes the eviction of the pinned pods, so it costs them no downtime.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{KernelWait, WorkloadStatus};
-use crate::api::{Time, after};
+use crate::api::v1alpha1::{Difference, KernelWait, WorkloadStatus};
+use crate::api::{Phase, Time, after};
 use crate::facts::{Node, Pod, PodPhase, Source as _};
 use crate::gates::recovery::{self, Key, Workload};
 use crate::mutant;
-use crate::notification::started_at;
 use crate::run::state::Run;
-use crate::run::steps::{outages, unrelated};
+use crate::run::steps::failing;
 use crate::text::duration;
 use crate::working::{self, Crash, Fault, STABLE_SECONDS};
 
@@ -50,11 +49,11 @@ pub fn verify(run: &mut Run<'_>) -> Verdict {
     let verdict = judge(run, stored.seconds.saturating_add(waited));
     let wait = match (&verdict, since) {
         (Verdict::Wait(why), None) => {
-            run.note(format!("waiting for the replacements on another kernel: {why}"));
+            run.note(format!("waiting for the replacements on other software: {why}"));
             KernelWait { since: Some(Time::from(now)), ..stored }
         }
         (Verdict::Proceed, Some(_)) => {
-            run.note(format!("waited {} for the replacements on another kernel", duration(waited)));
+            run.note(format!("waited {} for the replacements on other software", duration(waited)));
             KernelWait { since: None, seconds: stored.seconds.saturating_add(waited) }
         }
         // Its presence makes the next steps read the replacements.
@@ -71,7 +70,7 @@ pub fn verify(run: &mut Run<'_>) -> Verdict {
 fn judge(run: &Run<'_>, waited: i64) -> Verdict {
     let facts = run.input.facts;
     let worked: Vec<&WorkloadStatus> = run.status.workloads.iter().filter(|workload| workload.ready > 0).collect();
-    if worked.is_empty() || !facts.nodes.valid().any(|node| has_new_kernel(run, node)) {
+    if worked.is_empty() || !facts.nodes.valid().any(|node| difference(run, node).is_some()) {
         return Verdict::Proceed;
     }
 
@@ -85,17 +84,21 @@ fn judge(run: &Run<'_>, waited: i64) -> Verdict {
     check.worked.iter().map(|recorded| check.of_workload(recorded)).max().unwrap_or(Verdict::Proceed)
 }
 
-/// Whether another node runs a kernel that this one may boot into.
-fn has_new_kernel(run: &Run<'_>, node: &Node) -> bool {
-    let old = old_kernel(run);
-    node.metadata.name != run.node_name()
-        && !old.is_empty()
-        && ![old, ""].contains(&node.kernel_version.as_str())
-        && !unrelated::has_not_rebooted(run, node)
+/// How another node differs from this one, on which the workloads have worked.
+fn difference(run: &Run<'_>, node: &Node) -> Option<Difference> {
+    if node.metadata.name == run.node_name() {
+        return None;
+    }
+    node.software().difference_from(&run.status.software_before())
 }
 
-fn old_kernel<'r>(run: &'r Run<'_>) -> &'r str {
-    run.status.node.as_ref().map_or("", |node| &node.kernel_before)
+/// Whether the drain is still waiting to see if this pod stops crashing.
+pub fn is_on_trial(run: &Run<'_>, pod: &Pod) -> bool {
+    let wait = run.status.drain.as_ref().and_then(|drain| drain.kernel_wait.as_ref());
+    let node = pod.node_name.as_deref().and_then(|name| run.input.facts.nodes.named(name));
+    run.status.phase == Phase::Draining
+        && wait.is_some_and(|wait| wait.since.is_some())
+        && node.is_some_and(|node| difference(run, node).is_some())
 }
 
 /// The workloads of the run at one time.
@@ -125,9 +128,8 @@ impl<'a> Check<'_, 'a> {
     fn of_pod(&self, recorded: &WorkloadStatus, pod: &Pod) -> Verdict {
         let (run, now) = (self.run, self.listed_at);
         let node = pod.node_name.as_deref().and_then(|name| run.input.facts.nodes.named(name));
-        let Some(node) = node.filter(|node| has_new_kernel(run, node) && !self.is_proven(pod)) else {
-            return Verdict::Proceed;
-        };
+        let Some(node) = node.filter(|_| !self.is_proven(pod)) else { return Verdict::Proceed };
+        let Some(Difference { part, own, other, .. }) = difference(run, node) else { return Verdict::Proceed };
 
         let others = self.needed_pods(recorded);
         let age = pod.arrived().map_or(0, |arrived| now.duration_since(arrived).as_secs());
@@ -145,20 +147,16 @@ impl<'a> Check<'_, 'a> {
             return Verdict::Proceed;
         }
 
-        let returned = outages::all_returned_at(run, others);
-        let is_lasting = age >= Fault::LASTING_SECONDS && Fault::own(pod, now, || returned) == Some(Fault::Crash);
-        let is_over = self.waited >= self.limit();
-        let (name, kernel) = (&node.metadata.name, &node.kernel_version);
-
-        if is_lasting || (is_over && has_crashed && returned.is_some()) {
-            let (target, old) = (run.node_name(), old_kernel(run));
+        // Nothing shows that a database without a probe is still starting, so only the limit ends the wait for a crash.
+        let (name, target) = (&node.metadata.name, run.node_name());
+        if self.waited < self.limit() {
+            Verdict::Wait(format!("{recorded} is not stable yet on {name}, which has {part} {own}"))
+        } else if (has_crashed || fault.is_some()) && failing::all_returned_at(run, others).is_some() {
             Verdict::Crashes(format!(
-                "{recorded} keeps crashing on {name} with kernel {kernel}; it worked on {target} with kernel {old}"
+                "{recorded} keeps crashing on {name} with {part} {own}; it worked on {target} with {part} {other}"
             ))
-        } else if is_over {
-            Verdict::Proceed
         } else {
-            Verdict::Wait(format!("{recorded} is not stable yet on {name}, which runs kernel {kernel}"))
+            Verdict::Proceed
         }
     }
 
@@ -178,7 +176,7 @@ impl<'a> Check<'_, 'a> {
     }
 
     fn is_new(&self, pod: &Pod) -> bool {
-        pod.metadata.created >= started_at(&self.run.status)
+        pod.metadata.created >= self.run.status.started_at()
     }
 
     /// Whether a controller or the scheduler has yet to respond to an eviction.
@@ -198,10 +196,10 @@ impl<'a> Check<'_, 'a> {
             && working::readiness_changed(pod) <= Some(after(self.listed_at, -seconds))
     }
 
-    /// The pods whose absence can explain a crash of this workload: those of the others that the drain has taken down.
+    /// The pods whose absence can explain a crash of this workload: those of its namespace that the drain has taken down.
     fn needed_pods(&self, own: &WorkloadStatus) -> Vec<&'a Pod> {
         let mut needed = Vec::new();
-        for other in self.worked.iter().filter(|other| other.key() != own.key()) {
+        for other in self.worked.iter().filter(|other| other.namespace == own.namespace && other.key() != own.key()) {
             let mut pods = self.pods(other);
             if pods.iter().any(|pod| pod.is_ready()) {
                 // It serves again, whatever becomes of its further replicas.

@@ -63,7 +63,8 @@ pub fn prepare(run: &mut Run<'_>) -> Verdict {
     let has_time = deadline.is_some_and(|deadline| after(now, limits.drain_seconds / 2) < deadline);
 
     let Some(wait) = stored(&run.status).cloned() else {
-        if !has_time {
+        // A wait that cannot be stored would begin again in each step.
+        if !has_time || run.has_outdated_crds() {
             return Verdict::Proceed;
         }
         host::forget_result(&mut run.status);

@@ -11,7 +11,7 @@ pub enum DrainState {
     Empty,
     /// The evictions to send now, possibly none, and what the drain waits for.
     InProgress(Vec<Eviction>, DrainTriggers),
-    /// The drain waits for the replacements on another kernel, or keeps the pinned pods running, as the text says.
+    /// The drain waits for the replacements on other software, or keeps the pinned pods running, as the text says.
     Postponed(String),
     /// The sources for that decision must be read first.
     NeedsFacts,

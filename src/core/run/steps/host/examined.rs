@@ -7,11 +7,6 @@ use crate::facts::{Node, Pod, PodPhase};
 use crate::run::actions::failure;
 use crate::text::duration;
 
-/// The exit code of a maint that does not know the subcommand.
-const USAGE_EXIT_CODE: i64 = 2;
-/// The denial of the admission policy of release 0.2.0, which does not know this pod.
-const UNKNOWN_STEP: &str = "a pod of maint may run only maint's own steps";
-
 /// How an examination has ended.
 pub(crate) enum Examined {
     Report(Box<HostReport>),
@@ -45,12 +40,8 @@ impl Examined {
 
     pub(super) fn of_failure(failure: &ActionFailure) -> Self {
         match failure.exit_code {
-            None if failure.output.contains(UNKNOWN_STEP) => {
-                Self::Impossible("the admission policy is of an earlier release".to_owned())
-            }
             // The codes are those of a container runtime that cannot run the program.
             None | Some(126..=128 | 255) => Self::Failed(format!("its pod could not start: {failure}")),
-            Some(USAGE_EXIT_CODE) => Self::Impossible("the image is of an earlier release".to_owned()),
             Some(_) => Self::Failed(format!("its pod failed with {failure}")),
         }
     }

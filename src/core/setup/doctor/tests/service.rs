@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::*;
 use super::{OF_MAINT, input};
-use crate::api::{NextStep, crds};
+use crate::api::NextStep;
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, known, now};
 use crate::health::{Level, Problem, ProblemKind};
@@ -45,7 +45,7 @@ impl Setup {
             stored: 0,
             health: Health { level: Level::Ok, problems: Vec::new() },
             kubernetes: read("v1.31.0+k3s1".to_owned()),
-            crds: read(crds().expect("schemas")),
+            missing_fields: read(Vec::new()),
             leader_version: Some(VERSION.to_owned()),
             denied: read(Vec::new()),
             is_probe_unconfined: read(false),
@@ -77,10 +77,7 @@ impl Setup {
     }
 
     fn drop_crd_field(&mut self) {
-        let mut installed = crds().expect("schemas");
-        let outbox = "/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/outbox/items/properties";
-        installed[0].pointer_mut(outbox).and_then(Value::as_object_mut).expect("fields").remove("lastError");
-        self.live.crds = read(installed);
+        self.live.missing_fields = read(vec!["Maintenance.status.outbox.lastError".to_owned()]);
     }
 
     fn deny_evictions(&mut self) {

@@ -269,3 +269,25 @@ fn data_that_stays_behind_is_named_while_its_gate_blocks() {
         "{effects:?}"
     );
 }
+
+fn with_node_labels(labels: &serde_json::Value) -> World {
+    let mut world = World::healthy();
+    for node in world.of(crate::api::SourceId::Nodes) {
+        node["status"]["conditions"].as_array_mut().expect("conditions").retain(|one| one["type"] != "EtcdIsVoter");
+        node["metadata"]["labels"] = labels.clone();
+    }
+    world
+}
+
+#[test]
+fn the_servers_of_microk8s_are_proposed_and_never_ignored() {
+    let mut world = with_node_labels(&json!({"node.kubernetes.io/microk8s-controlplane": "microk8s-controlplane"}));
+    let case = world.case();
+    let input = super::super::InitInput { facts: &case.facts, namespace: "maint", context: None, now: now() };
+    let mut proposal = super::super::propose(&input);
+    assert!(proposal.text.contains("MicroK8s with 3 nodes (3 in the control plane)"), "{}", proposal.text);
+    assert_eq!(proposal.settings.control_plane.api_servers["worker2"], "10.0.0.2:16443");
+
+    proposal.settings.limits.ignore_nodes.push("worker3".to_owned());
+    assert!(!case.facts.nodes.named("worker3").expect("a node").is_ignored(&proposal.settings));
+}

@@ -1,0 +1,208 @@
+//! The order in which a CloudNativePG database leaves a node: its standbys one at a time, then the former primary once
+//! another instance serves writes, then the operator and its plugins.
+//!
+//! The cordon makes the operator switch over, but not while a standby shares the primary's node
+//! (`setPrimaryOnSchedulableNode`). Budgets do not ensure this order: they can be disabled, and none selects the former
+//! primary during the switchover. An evicted primary refuses new connections until its last one closes, and only the
+//! operator recreates an instance and labels the new primary for the Service.
+
+mod commits;
+mod successor;
+#[cfg(test)]
+mod tests;
+
+use jiff::Timestamp;
+
+use crate::api::SourceId;
+use crate::drain::model::current::current;
+use crate::drain::model::database_wait::DatabaseWait;
+use crate::drain::model::view::{DrainView, PodEntry};
+use crate::drain::pod::classify::Disposition;
+use crate::drain::pod::pinning::is_pinned;
+use crate::drain::pod::waves::{Wave, WaveKind};
+use crate::drain::pod::workload::cluster_of_instance;
+use crate::facts::cnpg::{self, Cluster, Database};
+use crate::facts::{Facts, Observation, Pod, PodPhase, Source as _};
+use crate::mutant;
+pub use commits::commits_wait_until;
+pub use successor::has_successor;
+use successor::{is_fit, may_take_over};
+
+/// The sources of the waits.
+pub const DATABASE_READS: [SourceId; 3] = [SourceId::CnpgClusters, SourceId::CnpgPods, SourceId::CnpgPlugins];
+
+/// The assumed time in seconds for an instance without clients to stop. Its grace period is 30 minutes by default.
+const STOP_SECONDS: i64 = 30;
+
+/// Whether the pod's eviction depends on [`DATABASE_READS`].
+pub(in crate::drain) fn is_ordered(pod: &Pod, facts: &Facts) -> bool {
+    is_instance(pod) || cnpg::is_part_of_operator(pod, facts) || unknown_plugins(facts).is_some()
+}
+
+/// Why it is unknown which pods are plugins, if a cluster has one.
+fn unknown_plugins(facts: &Facts) -> Option<&str> {
+    let Observation::Failed { detail, .. } = &facts.cnpg_plugins else { return None };
+    facts.cnpg_clusters.valid().any(|cluster| !cluster.plugins.is_empty()).then_some(detail)
+}
+
+fn is_instance(pod: &Pod) -> bool {
+    cnpg::instance_of(pod).is_some()
+}
+
+/// Moves the operator and its plugins to a wave after that of the last instance.
+pub(in crate::drain) fn order(entries: &mut [PodEntry<'_>], facts: &Facts) {
+    let last = entries.iter().filter(|entry| is_instance(entry.pod)).filter_map(PodEntry::wave).max();
+    let Some(last) = last else { return };
+    for entry in entries.iter_mut().filter(|entry| cnpg::is_part_of_operator(entry.pod, facts)) {
+        if let Disposition::Evict(wave) = &mut entry.disposition {
+            *wave = (*wave).max(Wave { kind: WaveKind::DatabaseOperator, ..last });
+        }
+    }
+}
+
+/// Returns what an instance or the operator must wait for.
+pub(in crate::drain) fn wait(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Option<DatabaseWait> {
+    if is_instance(pod) {
+        mutant!(EvictsPrimaryAtOnce => return None);
+        match Database::of(view.facts, pod) {
+            Err(source) => Some(unreadable(view, now).unwrap_or_else(|| malformed(source))),
+            Ok(database) => unreadable(view, now).or_else(|| instance_wait(view, pod, &database?)),
+        }
+    } else if cnpg::is_part_of_operator(pod, view.facts) && pod.is_ready() {
+        mutant!(EvictsOperatorEarly => return None);
+        unreadable(view, now).or_else(|| operator_wait(view).map(DatabaseWait::Operator))
+    } else {
+        unknown_plugins(view.facts).map(|why| DatabaseWait::Unknown(format!("cannot read their plugins: {why}")))
+    }
+}
+
+fn malformed(source: SourceId) -> DatabaseWait {
+    DatabaseWait::Unknown(format!("an object of {source} is malformed"))
+}
+
+fn unreadable(view: &DrainView<'_>, now: Timestamp) -> Option<DatabaseWait> {
+    let (clusters, pods) = (&view.facts.cnpg_clusters, &view.facts.cnpg_pods);
+    let why = match current(clusters, now, Cluster::SPEC.max_age_seconds) {
+        _ if matches!(clusters, Observation::Absent { .. }) => return None,
+        Ok((clusters, _)) if clusters.is_empty() => return None,
+        Ok(_) => format!("cannot read their pods: {}", current(pods, now, Pod::CNPG.max_age_seconds).err()?),
+        Err(why) => format!("cannot read the PostgreSQL clusters: {why}"),
+    };
+    Some(DatabaseWait::Unknown(why))
+}
+
+/// Whether the operator leaves the cluster as it is.
+fn is_left_alone(cluster: &Cluster) -> bool {
+    let is_paused = cluster.hibernated || cluster.fenced || cluster.reconciliation_disabled;
+    is_paused || cluster.metadata.deletion_timestamp.is_some() || cluster.current_primary.is_empty()
+}
+
+/// Whether the operator can be expected to restore the cluster. Gate `databases` decides about the others.
+fn is_managed(view: &DrainView<'_>, cluster: &Cluster) -> bool {
+    !is_left_alone(cluster) && !view.databases.failing.contains(&cluster.metadata.full_name())
+}
+
+/// Whether the operator replaces the primary of a cluster that was not healthy: it has lost it, or an instance is Pending.
+fn switches_although_failing(view: &DrainView<'_>, database: &Database<'_>) -> bool {
+    let has_pending = database.instances.iter().any(|pod| pod.phase == PodPhase::Pending && !pod.is_terminating());
+    !is_left_alone(database.cluster)
+        && database.has_primary_on(view.node)
+        && database.standbys().any(|pod| may_take_over(pod, view.node, view.facts))
+        && (has_pending || database.serving_primary().is_none())
+}
+
+/// Whether the cluster goes down with the node: no instance elsewhere can take over, and that is no surprise.
+fn goes_down(view: &DrainView<'_>, database: &Database<'_>) -> bool {
+    let cannot_take_over = |pod: &Pod| match pod.node_name.as_deref() {
+        Some(node) => node == view.node || view.facts.nodes.named(node).is_some_and(|node| !is_fit(node)),
+        None => pod.unschedulable().is_some(),
+    };
+    let is_expected = view.databases.outages.contains(&database.cluster.metadata.full_name())
+        || database.standbys().all(|pod| is_pinned(pod, view.node, view.facts));
+    is_expected
+        && database.has_primary_on(view.node)
+        && database.has_all_pods()
+        && database.standbys().all(cannot_take_over)
+}
+
+fn instance_wait(view: &DrainView<'_>, pod: &Pod, database: &Database<'_>) -> Option<DatabaseWait> {
+    let cluster = database.cluster.metadata.full_name();
+    let is_standby_here =
+        |other: &Pod| !database.is_primary(other) && cluster_of_instance(other).is_some_and(|of| of == cluster);
+    let standby = view.to_evict().map(|entry| entry.pod).find(|other| is_standby_here(other));
+    if let Some(standby) = standby.filter(|_| database.is_primary(pod)) {
+        return Some(DatabaseWait::Instances { why: format!("{} leaves first", standby.metadata.name), cluster });
+    }
+    let is_awaited =
+        is_managed(view, database.cluster) || (database.is_primary(pod) && switches_although_failing(view, database));
+    if !is_awaited || goes_down(view, database) {
+        return None;
+    }
+    if database.serving_primary().is_none() || database.is_primary(pod) {
+        return Some(DatabaseWait::Switchover { cluster, why: primary_state(database) });
+    }
+    missing_instances(view, pod, database).map(|why| DatabaseWait::Instances { cluster, why })
+}
+
+fn primary_state(database: &Database<'_>) -> String {
+    let Cluster { current_primary, target_primary, .. } = database.cluster;
+    match database.primary() {
+        _ if database.cluster.is_failing_over() => "it is failing over".to_owned(),
+        _ if database.cluster.is_switching() => format!("it is switching over to {target_primary}"),
+        Some(pod) if pod.is_ready() && cnpg::has_primary_role(pod) => {
+            "the operator has not begun the switchover".to_owned()
+        }
+        Some(pod) if pod.is_ready() => format!("the operator has not labeled {current_primary} as the primary"),
+        _ => format!("its primary {current_primary} is not Ready"),
+    }
+}
+
+/// A standby leaves while the other instances are Ready. One that is not Ready itself ignores the others on the node,
+/// and an instance that waits for the node cannot return before the drain ends.
+fn missing_instances(view: &DrainView<'_>, pod: &Pod, database: &Database<'_>) -> Option<String> {
+    let is_excused = |other: &Pod| match other.node_name.as_deref() {
+        Some(node) => node == view.node && !pod.is_ready(),
+        None => is_pinned(other, view.node, view.facts),
+    };
+    let mut others = database.instances.iter().filter(|other| other.metadata.name != pod.metadata.name);
+    match others.find(|other| !other.is_ready() && !is_excused(other)) {
+        Some(other) => Some(format!("{} is not Ready ({})", other.metadata.name, other.not_ready_reason())),
+        None => (!database.has_all_pods()).then(|| "the operator has not created all of them".to_owned()),
+    }
+}
+
+fn operator_wait(view: &DrainView<'_>) -> Option<String> {
+    if let Some(instance) = view.to_evict().find(|entry| is_instance(entry.pod)) {
+        return Some(format!("{} leaves first", instance.pod.metadata.full_name()));
+    }
+    Database::all(view.facts).filter(|database| is_managed(view, database.cluster)).find_map(|database| {
+        let name = database.cluster.metadata.full_name();
+        if !database.has_all_pods() {
+            return Some(format!("an instance of {name} has no pod yet"));
+        }
+        let is_down = |pod: &&Pod| pod.unschedulable().is_some();
+        let can_serve = !database.instances.iter().all(is_down);
+        (can_serve && database.serving_primary().is_none())
+            .then(|| format!("{name} has no primary: {}", primary_state(&database)))
+    })
+}
+
+/// Whether the pod is a primary that its operator is expected to replace with another instance. `None` if its cluster
+/// is unknown. `evicts` is false for strategy cordon-only.
+pub(in crate::drain) fn switches_over(view: &DrainView<'_>, pod: &Pod, evicts: bool) -> Option<bool> {
+    let Some(database) = Database::of(view.facts, pod).ok()? else { return Some(false) };
+    let is_expected = is_managed(view, database.cluster) || switches_although_failing(view, &database);
+    Some(
+        database.is_primary(pod)
+            && is_expected
+            && has_successor(&database, view.node, view.facts, view.settings, evicts),
+    )
+}
+
+/// The time that the pod is expected to need of its grace period, if it is an instance. A primary that stays the
+/// primary waits for its clients.
+pub(in crate::drain) fn stop_seconds(view: &DrainView<'_>, pod: &Pod) -> Option<i64> {
+    let database = Database::of(view.facts, pod).ok()??;
+    let has_clients = database.is_primary(pod) && switches_over(view, pod, true) == Some(false);
+    Some(STOP_SECONDS.saturating_add(if has_clients { database.cluster.smart_shutdown_seconds } else { 0 }))
+}

@@ -1,0 +1,114 @@
+//! Decides whether it is known to be safe to release a pod, and to run a second one beside it.
+
+use jiff::Timestamp;
+
+use super::{NoSurge, deployment_of, read};
+use crate::drain::model::surge_state::Risk;
+use crate::drain::pod::pinning::may_use_host;
+use crate::drain::pod::rules::{SurgeRule, Treatment};
+use crate::facts::{
+    Access, Adoption, Deployment, Facts, LastingVolume, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
+};
+use crate::mutant;
+
+/// Whether one more replica is known to be safe on another node, so that maint may advise it.
+pub(in crate::drain) fn can_scale_up(
+    pod: &Pod,
+    replicas: i64,
+    treatment: &Treatment,
+    facts: &Facts,
+    now: Timestamp,
+) -> bool {
+    // The pods of a ReplicaSet share their claims.
+    if pod.is_controlled_by("ReplicaSet") && exclusive_claim(pod, facts).is_some() {
+        return false;
+    }
+    let deployment = || deployment_of(pod, facts, now).ok().flatten();
+    // A rollout that does not wait, as that of CoreDNS, is no reason against a second replica.
+    let is_harmless = |why: Option<NoSurge>| why.is_none_or(|why| why == NoSurge::NotOptedIn(vec![Risk::Rollout]));
+    replicas > 1 || (!may_use_host(pod) && conflict(pod, treatment, deployment(), facts).is_ok_and(is_harmless))
+}
+
+/// Why two pods must not run at once. Fails if that depends on a volume that is unknown.
+pub(super) fn conflict(
+    pod: &Pod,
+    treatment: &Treatment,
+    deployment: Option<&Deployment>,
+    facts: &Facts,
+) -> Result<Option<NoSurge>, String> {
+    mutant!(SurgesSecondWriter => return Ok(None));
+    let identity = deployment.and_then(|deployment| deployment.network_identity).or(pod.network_identity);
+    if identity == Some(NetworkIdentity::Address) {
+        return Ok(Some(NoSurge::Address));
+    }
+    let mut risks = Vec::new();
+    let mut is_known = true;
+    // A StatefulSet gives each pod a host name of its own, and claims that are named after it.
+    let is_member = pod.is_controlled_by("StatefulSet");
+    let identity = identity.filter(|identity| !(is_member && *identity == NetworkIdentity::HostName));
+    let is_own = |volume: &LastingVolume| is_member && volume.name.ends_with(&pod.metadata.name);
+    for volume in pod.lasting_volumes.iter().filter(|volume| !is_own(volume)) {
+        match volume.inline.or_else(|| storage_of_claim(&volume.name, pod, facts)) {
+            Some(_) if volume.access == Access::ReadOnly => {}
+            Some(Storage::Files) => {}
+            Some(Storage::Block) => return Ok(Some(NoSurge::BlockDevice(volume.clone()))),
+            Some(Storage::Unknown) => return Ok(Some(NoSurge::UnknownStorage(volume.clone()))),
+            None => is_known = false,
+        }
+        if volume.access == Access::Writable {
+            risks.push(Risk::Writers(volume.clone()));
+        }
+    }
+    risks.extend(identity.map(Risk::Identity));
+    risks.extend(deployment.filter(|found| found.rollout == Rollout::StopsOldPod).map(|_| Risk::Rollout));
+    if !risks.is_empty() && treatment.surge != Some(SurgeRule::ForWorkload) {
+        return Ok(Some(NoSurge::NotOptedIn(risks)));
+    }
+    if is_known { Ok(None) } else { Err("cannot read the volumes of its claims".to_owned()) }
+}
+
+fn storage_of_claim(claim: &str, pod: &Pod, facts: &Facts) -> Option<Storage> {
+    let mut volumes = facts.volumes_of(pod);
+    volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim)).map(|volume| volume.storage)
+}
+
+/// The name of a claim of the pod that is not known to be for several nodes. A claim can ask for fewer access modes
+/// than its volume offers.
+pub(super) fn exclusive_claim<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<&'a String> {
+    facts.volumes_of(pod).find_map(|volume| {
+        let (namespace, name) = volume.claim.as_ref()?;
+        let mut claims = facts.persistent_volume_claims.valid();
+        let claim = claims.find(|claim| claim.namespace == *namespace && claim.name == *name);
+        let is_exclusive = claim.map_or(volume.has_exclusive_mode, |claim| claim.is_exclusive);
+        (is_exclusive || !volume.is_for_many_nodes || volume.is_host_path()).then_some(name)
+    })
+}
+
+/// Finds another controller that selects the pod once it has the `released` metadata. It would adopt the pod, and
+/// delete it without an eviction. A StatefulSet adopts only pods that are named after it.
+pub(super) fn adopter(
+    pod: &Pod,
+    released: &Metadata,
+    facts: &Facts,
+    now: Timestamp,
+) -> Result<Option<NoSurge>, String> {
+    mutant!(OverlooksAdoption => return Ok(None));
+    let adopts = |kind: &'static str, controller: &Metadata, adoption: &Adoption| {
+        let is_own = pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name);
+        (controller.namespace == released.namespace && !is_own && adoption.matches(&released.labels))
+            .then(|| NoSurge::Adopted { kind, name: controller.full_name() })
+    };
+    let mut daemon_sets = read(&facts.daemon_sets, pod, now)?;
+    let mut replica_sets = read(&facts.replica_sets, pod, now)?;
+    let mut jobs = read(&facts.jobs, pod, now)?.filter(|job| !job.is_finished());
+    let found = daemon_sets
+        .find_map(|set| adopts("DaemonSet", &set.metadata, &set.adoption))
+        .or_else(|| replica_sets.find_map(|set| adopts("ReplicaSet", &set.metadata, &set.adoption)))
+        .or_else(|| jobs.find_map(|job| adopts("Job", &job.metadata, &job.adoption)));
+    // Few dumps have this kind. A run always reads it.
+    if found.is_some() || matches!(facts.replication_controllers, Observation::NotQueried) {
+        return Ok(found);
+    }
+    let mut controllers = read(&facts.replication_controllers, pod, now)?;
+    Ok(controllers.find_map(|controller| adopts("ReplicationController", &controller.metadata, &controller.adoption)))
+}

@@ -1,0 +1,94 @@
+//! Determines where the replacement of an evicted pod can run.
+
+use crate::drain::model::view::{DrainView, PodEntry};
+use crate::drain::pod::pinning::ReturnCause;
+use crate::facts::{Constraints, Node, Pod, Taint, TaintEffect, Taints};
+
+/// Where the replacement of an evicted pod can run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Destination {
+    /// Another node admits it.
+    OtherNode,
+    /// Only the drained node admits it.
+    SameNode,
+    /// No node admits it, as after the removal of a label that it selects, or a new taint.
+    NoNode,
+}
+
+impl<'a> DrainView<'a> {
+    /// The pods on the node that this one requires beside it, and that could leave.
+    pub(in crate::drain) fn followed_by<'v>(&'v self, pod: &'v Pod) -> impl Iterator<Item = &'v PodEntry<'a>> {
+        pod.placement.companions.iter().flat_map(move |selector| {
+            self.entries.iter().filter(move |other| {
+                other.pod.metadata.namespace == pod.metadata.namespace
+                    && other.pod.would_move()
+                    && selector.matches(&other.pod.metadata.labels)
+            })
+        })
+    }
+
+    /// Where the pod's replacement can run. Unlike [`crate::drain::is_pinned`], this also counts the devices that the pod requests.
+    pub fn destination(&self, entry: &PodEntry<'_>) -> Destination {
+        let (pod, nodes) = (entry.pod, &self.facts.nodes);
+        if entry.is_kept() {
+            return Destination::SameNode;
+        }
+        if excluding_taint(self, entry).is_some() {
+            return Destination::NoNode;
+        }
+        if self.followed_by(pod).any(PodEntry::is_kept) {
+            return Destination::SameNode;
+        }
+        if pod.placement.names_only(self.node) || entry.returns == Some(ReturnCause::NodeName) {
+            return Destination::SameNode;
+        }
+        if !entry.pinned && pod.devices.is_empty() {
+            return Destination::OtherNode;
+        }
+        let constraints = Constraints::of(pod, self.facts);
+        let admits = |node: &Node| {
+            constraints.allow(node, Taints::Lasting)
+                && pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
+        };
+        let mut others = nodes.valid().filter(|node| node.metadata.name != self.node);
+        if !entry.pinned && (nodes.known().is_none() || others.any(admits)) {
+            Destination::OtherNode
+        } else if nodes.named(self.node).is_none_or(admits) {
+            Destination::SameNode
+        } else {
+            Destination::NoNode
+        }
+    }
+}
+
+/// The taint that keeps the replacement off this node, if no other node admits it. The kubelet does not check a `NoSchedule`
+/// taint, so the pod itself restarts there.
+pub(in crate::drain) fn excluding_taint<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>) -> Option<&'a Taint> {
+    if !entry.pinned || entry.returns == Some(ReturnCause::NodeName) {
+        return None;
+    }
+    let node = view.facts.nodes.named(view.node)?;
+    let excludes = |taint: &&Taint| {
+        taint.effect == TaintEffect::NoSchedule
+            && Taints::Lasting.includes(taint)
+            && !entry.pod.placement.tolerates(taint)
+    };
+    node.taints.iter().find(excludes).filter(|_| Constraints::of(entry.pod, view.facts).select(node))
+}
+
+/// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.
+pub(in crate::drain) fn destinations<'a>(
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    nodes: impl Iterator<Item = &'a Node>,
+) -> impl Iterator<Item = &'a Node> {
+    let (own, is_bound) = (view.node, entry.returns == Some(ReturnCause::NodeName));
+    let constraints = Constraints::of(entry.pod, view.facts);
+    nodes.filter(move |node| {
+        !is_bound
+            && node.metadata.name != own
+            && !node.is_cordoned()
+            && !node.is_down()
+            && constraints.allow(node, Taints::All)
+    })
+}

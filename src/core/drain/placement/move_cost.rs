@@ -1,0 +1,129 @@
+//! What a pod keeps in a plain reboot of its node, and loses by its deletion. The drain, `maint check`, `maint init` and the
+//! shutdown share this rule.
+//!
+//! A pod with any loss [stays](crate::drain::staying). If it cannot, the [weight](Loss::weight) of the loss decides whether its node is blocked.
+
+use super::destination::{Destination, excluding_taint};
+use super::node_content::{data_paths, device_paths, may_lack_image};
+use crate::config::Settings;
+use crate::drain::model::view::{DrainView, PodEntry};
+use crate::drain::pod::loss::{Loss, NodeAddress, NodeDependencies};
+use crate::drain::pod::obstacle::pod_security;
+use crate::drain::pod::operator::Operator;
+use crate::drain::pod::pinning::is_pinned;
+use crate::drain::pod::workload::{cluster_of_instance, workload_of};
+use crate::facts::{Access, Content, Facts, LastingVolume, OwnVolume, Pod, Storage, components};
+
+/// A pod that listens on one of these ports of its node is an entry to the cluster, such as an ingress controller.
+const WEB_PORTS: [i64; 2] = [80, 443];
+
+/// What an eviction costs the pod. One whose replacement waits for this node leaves nothing behind there.
+pub(in crate::drain) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
+    let (pod, facts) = (entry.pod, view.facts);
+    let can_move = view.destination(entry) == Destination::OtherNode;
+    let mut losses = Vec::new();
+
+    let mut dependencies = NodeDependencies::of(pod, facts);
+    dependencies.images.retain(|image| may_lack_image(view, pod, image));
+    if can_move && !dependencies.is_empty() {
+        losses.push(Loss::Dependencies(dependencies));
+    }
+    if let Some(taint) = excluding_taint(view, entry) {
+        losses.push(Loss::OnlyNode(taint.key.clone()));
+    }
+    losses.extend(own_state(pod, facts, view.settings));
+
+    let system_data = &pod.node_content.system_data_paths;
+    if can_move && !system_data.is_empty() && !is_component(pod, facts, view.settings) {
+        losses.push(Loss::SystemData(system_data.iter().cloned().collect()));
+    }
+    if pod_security(facts, pod, false).is_some() {
+        losses.push(Loss::Admission);
+    }
+    if can_move && view.workloads.replicas(pod) == Some(1) {
+        losses.extend(node_address(view, pod).map(Loss::Address));
+    }
+    losses
+}
+
+/// The loss of the volumes that are deleted with the pod, if they are the only writable storage of an application.
+pub fn own_state(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
+    let content = deleted_volumes(pod).iter().map(|volume| volume.content).max()?;
+    let volumes = deleted_volumes(pod).iter().filter(|volume| volume.content == content);
+    let names = volumes.map(|volume| volume.name.clone()).collect();
+    let is_member = pod.is_controlled_by("StatefulSet");
+
+    let loss = match content {
+        Content::State if components::is_alertmanager(pod) => Loss::PossibleState(names),
+        Content::State => Loss::State(names),
+        Content::Home if is_member => Loss::PossibleState(names),
+        Content::Home | Content::Scratch => return None,
+    };
+    // A StatefulSet with state is taken at its word, also in the namespace of a component.
+    let is_exempt = || !(is_member && content == Content::State) && is_component(pod, facts, settings);
+    let is_disposable = workload_of(pod).is_none() || writes_elsewhere(pod) || has_twin(pod, facts) || is_exempt();
+    (!is_disposable).then_some(loss)
+}
+
+/// The volumes that the pod's deletion erases and a reboot keeps. Those of a database instance hold nothing that counts.
+pub fn deleted_volumes(pod: &Pod) -> &[OwnVolume] {
+    if cluster_of_instance(pod).is_some() { &[] } else { &pod.placement.own_volumes }
+}
+
+/// Whether the pod can write to storage that outlives it. Its own volumes are then usually helpers.
+fn writes_elsewhere(pod: &Pod) -> bool {
+    let is_storage =
+        |volume: &LastingVolume| volume.access == Access::Writable && volume.inline != Some(Storage::Unknown);
+    pod.lasting_volumes.iter().any(is_storage) || !pod.node_content.data_paths.is_empty()
+}
+
+/// Whether the pod is one of several that are interchangeable, so that none can have data of its own.
+fn has_twin(pod: &Pod, facts: &Facts) -> bool {
+    let is_replicated = pod.is_controlled_by("ReplicaSet") || pod.is_controlled_by("ReplicationController");
+    let Some(owner) = pod.controller.as_ref().filter(|_| is_replicated) else { return false };
+    if let Some(set) = facts.replica_sets.valid().find(|set| set.metadata.uid == owner.uid) {
+        return set.replicas > 1;
+    }
+
+    let mut pods = facts.target_pods.valid().chain(facts.other_pods.valid());
+    pods.any(|other| other.controller == pod.controller && other.metadata.name != pod.metadata.name && other.is_live())
+}
+
+/// Whether the pod rebuilds its files from the API or from Git.
+fn is_component(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    let mut operators = Operator::ALL.iter().flat_map(|operator| operator.controllers());
+
+    components::is_gitops_controller(pod)
+        || components::is_ingress_controller(pod)
+        || Operator::of_pod(pod) == Some(Operator::Rook)
+        || operators.any(|controller| controller.runs_in(pod))
+        || components::is_infrastructure(pod, facts, settings)
+}
+
+fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
+    if pod.node_content.uses_host_network {
+        let is_entry = pod.host_ports.iter().any(|port| WEB_PORTS.contains(port));
+        if is_entry || !components::is_infrastructure(pod, view.facts, view.settings) {
+            return Some(NodeAddress::HostNetwork);
+        }
+    } else if let Some(port) = pod.host_ports.iter().find(|port| **port > 0) {
+        return Some(NodeAddress::HostPort(*port));
+    }
+
+    // k3s's ServiceLB gives such a Service the addresses of the nodes with a Ready pod (`getStatus` in servicelb.go).
+    let is_of_node = |address| view.facts.nodes.named(view.node).is_some_and(|node| node.addresses().contains(address));
+    let mut local = components::services_of(pod, view.facts).filter(|service| service.has_local_traffic);
+    let service = local.find(|service| service.external_addresses.iter().any(is_of_node))?;
+    Some(NodeAddress::Service(service.metadata.name.clone()))
+}
+
+impl NodeDependencies {
+    /// There are none if the replacement cannot go to another node. A taint does not count, because it can be removed.
+    pub fn of(pod: &Pod, facts: &Facts) -> Self {
+        let images = pod.node_content.images.iter().cloned().collect();
+        let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
+
+        let can_move = |node| pod.would_move() && (facts.selects_other_node(pod, node) || !is_pinned(pod, node, facts));
+        if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }
+    }
+}

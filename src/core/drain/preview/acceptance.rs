@@ -1,0 +1,50 @@
+//! The drain rules with which a user accepts what a move costs a workload.
+
+use serde::Serialize;
+
+use crate::drain::model::view::{DrainView, PodEntry};
+use crate::drain::placement::labels::labels_for_rule;
+use crate::drain::placement::move_cost;
+use crate::drain::pod::classify::{Disposition, StayReason, describe_losses};
+use crate::drain::pod::loss::Loss;
+use crate::drain::pod::workload::workload_of;
+
+/// A workload that stays for its data or blocks its node, and the rule that lets it move.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct AcceptingRule {
+    /// The workload, as `namespace/name`.
+    pub workload: String,
+    /// What a move costs it, for a message.
+    pub loses: String,
+    /// The lines of the rule for the configuration. There are none if no labels select only this workload.
+    pub rule: Vec<String>,
+}
+
+/// The rules for the pods of a node. A pod that stays for what its node has gets [other advice](crate::drain::pin_advice).
+pub fn accepting_rules(view: &DrainView<'_>) -> Vec<AcceptingRule> {
+    view.disrupted().filter_map(|entry| accepting_rule(view, entry)).collect()
+}
+
+fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<AcceptingRule> {
+    let is_own_data = |loss: &Loss| matches!(loss, Loss::State(_) | Loss::PossibleState(_) | Loss::SystemData(_));
+    let losses = match (&entry.disposition, &entry.cannot_stay) {
+        (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(is_own_data) => losses.clone(),
+        (_, Some(why)) => Some(move_cost::of(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss)))?,
+        _ => return None,
+    };
+
+    let (namespace, (_, name)) = (&entry.pod.metadata.namespace, workload_of(entry.pod)?);
+    let mut rule = Vec::new();
+    if let Some(labels) = labels_for_rule(view, entry.pod) {
+        let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let quoted = |text: &str| toml::Value::from(text).to_string();
+        rule = vec![
+            "[[drain.rules]]".to_owned(),
+            format!("name = {}", quoted(&format!("move-{namespace}-{name}"))),
+            format!("namespaces = [{}]", quoted(namespace)),
+            format!("pods = {}", quoted(&selector.join(","))),
+            "then = \"evict\"".to_owned(),
+        ];
+    }
+    Some(AcceptingRule { workload: format!("{namespace}/{name}"), loses: describe_losses(&losses), rule })
+}

@@ -1,0 +1,180 @@
+//! What a run has recorded about workloads, in the one form from which the list of failures is derived.
+
+use jiff::Timestamp;
+
+use super::Facts;
+use crate::api::v1alpha1::{
+    FindingStatus, Maintenance, MaintenanceStatus, OpenCalls, OperatorCommand, Regression, Software, WorkloadStatus,
+};
+use crate::api::{GateId, Phase, Reason, Time, WorkloadName, after};
+
+/// The longest watch after a run.
+const MAX_WATCH_SECONDS: i64 = 7 * 86_400;
+
+/// Where a run has recorded a workload. The first kind that applies describes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum HarmKind {
+    /// `unrecovered`: it has started without its data.
+    AwayFromData,
+    /// `unrecovered`: a finished run waits for it.
+    Unrecovered,
+    /// `findings`: the run is held for it.
+    Hold,
+    /// `outages`: its replacement has a lasting error.
+    Outage,
+    /// `regressions`: it lacked pods at the end of the run.
+    Regression,
+    /// `otherWorkloads`: the run has not moved it, and it began to fail meanwhile.
+    Bystander,
+    /// `regressions`: it served at the address of the node, and has moved.
+    LostAddress,
+}
+
+impl HarmKind {
+    /// Whether the leader removes the record when the workload is back. The others stay as the run's end left them.
+    pub(crate) const fn is_kept_current(self) -> bool {
+        matches!(self, Self::AwayFromData | Self::Unrecovered | Self::Hold | Self::Outage)
+    }
+}
+
+/// One recorded workload.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Harmed {
+    pub kind: HarmKind,
+    pub workload: WorkloadName,
+    /// What the run has stored of it, if more than its name.
+    pub entry: Option<Regression>,
+    /// Since when the run has seen it failing.
+    pub since: Option<Timestamp>,
+}
+
+/// What a run has done to its node, what it has stored about workloads, and what it has told the user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub struct RunRecord {
+    pub(crate) name: String,
+    pub(crate) node: String,
+    pub(crate) phase: Phase,
+    pub(crate) started: Option<Timestamp>,
+    pub(crate) ended: Option<Timestamp>,
+    pub(crate) is_committed: bool,
+    pub(crate) has_returned: bool,
+    pub(crate) has_rebooted: bool,
+    pub(crate) has_drained: bool,
+    /// What its workloads worked on.
+    pub(crate) software_before: Software,
+    /// The workloads that are watched, and those that are not because of a crash.
+    pub(crate) workloads: Vec<WorkloadStatus>,
+    pub(crate) harmed: Vec<Harmed>,
+    /// `namespace/name` of the cluster's workloads that were failing at the cordon, if the run has looked at all of them.
+    failing_before: Option<Vec<String>>,
+    /// The user who has accepted what the finished run does not wait for.
+    pub(crate) accepted_by: Option<String>,
+    pub(crate) calls: OpenCalls,
+}
+
+impl RunRecord {
+    /// The runs in the facts.
+    pub(crate) fn all(facts: &Facts) -> Vec<&Self> {
+        facts.maintenances.valid().filter_map(|run| run.record.as_deref()).collect()
+    }
+
+    /// `resume` is that of the run's spec.
+    pub(crate) fn of(name: &str, node: &str, status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Self {
+        let phase = status.phase.effective();
+        let boots = status.node.as_ref().map(|node| (&node.boot_id_before, &node.boot_id_after));
+        let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty() || workload.crashed_at.is_some();
+
+        // The leader has no reason to look at a finished run, so the command counts before it is answered.
+        let command = resume.filter(|command| command.accept && !command.is_handled(status.heard_resume.as_ref()));
+        let accepted_by = command.filter(|_| phase.is_terminal()).map(|command| command.author().to_string());
+
+        Self {
+            name: name.to_owned(),
+            node: node.to_owned(),
+            phase,
+            started: status.started_at(),
+            ended: status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()),
+            is_committed: status.committed_at.is_some(),
+            has_returned: status.returned_at.is_some(),
+            has_rebooted: boots.is_some_and(|(before, after)| !after.is_empty() && after != before),
+            has_drained: status.drain.is_some(),
+            software_before: status.software_before(),
+            workloads: status.workloads.iter().filter(is_kept).cloned().collect(),
+            harmed: harmed(status),
+            failing_before: failing_before(status),
+            accepted_by: accepted_by.or_else(|| status.result_accepted_by.clone()),
+            calls: if is_troubled(status) { OpenCalls::of(&status.outbox) } else { OpenCalls::default() },
+        }
+    }
+
+    /// Whether it has ended within the longest watch, and has moved or restarted a workload that is watched.
+    pub(crate) fn may_watch(&self, now: Timestamp) -> bool {
+        self.ended.is_some_and(|ended| now < after(ended, MAX_WATCH_SECONDS))
+            && (self.has_drained || self.has_rebooted)
+            && self.workloads.iter().any(|workload| !workload.images.is_empty())
+    }
+
+    /// Whether it has seen the workload work after the end of an earlier run, which then explains no later failure.
+    pub(crate) fn has_seen_working(&self, workload: &WorkloadName, earlier: &Self) -> bool {
+        let is_later = self.started.zip(earlier.ended).is_some_and(|(start, end)| start > end);
+        is_later && self.failing_before.as_ref().is_some_and(|failing| !failing.contains(&workload.full_name()))
+    }
+}
+
+/// A run without trouble can have an open call too, which is its instruction to act.
+fn is_troubled(status: &MaintenanceStatus) -> bool {
+    let has_failure = !status.outages.is_empty() || !status.unrecovered.is_empty() || !status.incidents.is_empty();
+    has_failure || status.phase == Phase::Held || status.held_at.is_some()
+}
+
+fn failing_before(status: &MaintenanceStatus) -> Option<Vec<String>> {
+    let mut names = status.other_workloads.as_ref()?.failing_before.clone();
+    for workload in status.workloads.iter().filter(|workload| workload.ready == 0 || !workload.unready.is_empty()) {
+        names.push(format!("{}/{}", workload.namespace, workload.name));
+    }
+    Some(names)
+}
+
+fn harmed(status: &MaintenanceStatus) -> Vec<Harmed> {
+    let phase = status.phase.effective();
+    let mut all: Vec<(HarmKind, &str, Option<&Regression>)> = Vec::new();
+
+    for entry in &status.unrecovered {
+        let kind = if entry.is_away_from_data() { HarmKind::AwayFromData } else { HarmKind::Unrecovered };
+        all.push((kind, &entry.object, Some(entry)));
+    }
+    if phase == Phase::Held {
+        let of_gate = status.findings.iter().filter(|finding| finding.gate == GateId::Workloads.as_str());
+        all.extend(of_gate.flat_map(FindingStatus::failing_workloads).map(|object| (HarmKind::Hold, object, None)));
+    }
+    if phase.is_in_flight() {
+        all.extend(status.outages.iter().map(|object| (HarmKind::Outage, object.as_str(), None)));
+    }
+    for entry in &status.regressions {
+        match entry.reason.parse() {
+            Ok(Reason::WorkloadNotRecovered) => all.push((HarmKind::Regression, &entry.object, Some(entry))),
+            Ok(Reason::PodAddressChanges) => all.push((HarmKind::LostAddress, &entry.object, Some(entry))),
+            _ => {}
+        }
+    }
+    all.extend(status.newly_failing().iter().map(|name| (HarmKind::Bystander, name.as_str(), None)));
+
+    let parse = |(kind, object, entry): (HarmKind, &str, Option<&Regression>)| {
+        // An entry that keeps nodes waiting must show, even if its object cannot be parsed.
+        let unnamed = || WorkloadName { namespace: String::new(), kind: String::new(), name: "a workload".to_owned() };
+        let keeps_waiting = matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered);
+        let workload = WorkloadName::parse(object).or_else(|| keeps_waiting.then(unnamed))?;
+        let recorded = status.workloads.iter().find(|recorded| recorded.to_string() == object);
+        let since = recorded.and_then(|recorded| recorded.down_since.as_ref()?.instant());
+        Some(Harmed { kind, workload, entry: entry.cloned(), since })
+    };
+    all.into_iter().filter_map(parse).collect()
+}
+
+impl Maintenance {
+    /// Whether the run has recorded a workload that a user can accept.
+    pub fn has_harmed_workloads(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| !harmed(status).is_empty())
+    }
+}

@@ -1,0 +1,121 @@
+//! The watch after a run: finds the workloads that it has moved or restarted, and that begin to fail on newer software.
+//!
+//! maint is no general monitor. Only an update may be to blame, so a workload that crashed before the run, or that has got
+//! another image, is not watched. The monitor looks for the first sign, and the run then follows the workload itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::Input;
+use crate::api::v1alpha1::{Software, WorkloadStatus};
+use crate::api::{WorkloadName, after};
+use crate::facts::accepted::boot_accepted_at;
+use crate::facts::{Facts, Node, Pod, RunRecord};
+use crate::gates::accepted::covering;
+use crate::gates::recovery::{Key, Workload, live_pods};
+use crate::text::hash;
+use crate::working::{Crash, is_proven, is_working};
+
+/// How long a workload is watched in any case, and must not have crashed before its run.
+const DAY_SECONDS: i64 = 86_400;
+
+/// Decides whether a workload is watched, by the pods that it has before the run takes them down.
+pub(crate) fn begin(workload: &mut WorkloadStatus, pods: &[&Pod], facts: &Facts, now: Timestamp) {
+    // An earlier drain has replaced the pod whose status showed the crash.
+    let earlier = RunRecord::all(facts).into_iter().flat_map(|run| &run.workloads);
+    let stored = earlier.filter(|one| one.key() == workload.key()).filter_map(|one| one.crashed_at.as_ref()?.instant());
+    let crashes = pods.iter().filter_map(|pod| Crash::of(pod)).map(|crash| crash.at);
+    let crashed_at = crashes.chain(stored).max().filter(|at| now < after(*at, DAY_SECONDS));
+
+    workload.crashed_at = crashed_at.map(Into::into);
+    if let Some(pod) = pods.first().filter(|_| workload.ready > 0 && crashed_at.is_none()) {
+        workload.images = images(pod);
+    }
+}
+
+fn images(pod: &Pod) -> String {
+    let names: Vec<&str> = pod.node_content.all_images().map(String::as_str).collect();
+    format!("{:x}", hash(&names.join(" ")))
+}
+
+/// Whether a node that maint maintains still lacks this software.
+pub(super) fn is_spreading(software: &Software, input: &Input<'_>) -> bool {
+    let mut nodes = input.facts.nodes.valid().filter(|node| !node.is_ignored(input.settings));
+    nodes.any(|node| software.is_newer_than(&node.software()))
+}
+
+/// Whether the run watches the pods on this software now.
+fn covers(run: &RunRecord, software: &Software, input: &Input<'_>) -> bool {
+    let is_first_day = run.ended.is_some_and(|ended| input.now < after(ended, DAY_SECONDS));
+    run.may_watch(input.now)
+        && software.is_newer_than(&run.software_before)
+        && (is_first_day || is_spreading(software, input))
+}
+
+/// The finished runs whose workloads are worth reading.
+pub(crate) fn watching<'a>(input: &Input<'a>) -> Vec<&'a RunRecord> {
+    let all: BTreeSet<Software> = input.facts.nodes.valid().map(Node::software).collect();
+    input.runs.iter().copied().filter(|run| all.iter().any(|software| covers(run, software, input))).collect()
+}
+
+/// A pod on newer software than the workload had before the run, with its node, if no such pod works.
+fn failing_pod<'a>(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'a>) -> Option<(&'a Pod, &'a Node)> {
+    let mut found = None;
+    for pod in live_pods(workload, input.facts) {
+        let node = pod.node_name.as_deref().and_then(|name| input.facts.nodes.named(name));
+        let Some(node) = node.filter(|node| node.software().is_newer_than(&run.software_before)) else { continue };
+        if is_working(pod, input.now) {
+            return None;
+        }
+        found = found.or(Some((pod, node)));
+    }
+    found
+}
+
+/// The same for a workload that is still watched, unless something else explains the failure or answers for it.
+pub(crate) fn suspect<'a>(
+    workload: &WorkloadStatus,
+    run: &RunRecord,
+    input: &Input<'a>,
+) -> Option<(&'a Pod, &'a Node)> {
+    let Input { facts, settings, now, .. } = *input;
+    let (pod, node) = failing_pod(workload, run, input)?;
+    let name = WorkloadName::parse(&workload.to_string())?;
+
+    let is_watched = covers(run, &node.software(), input)
+        && live_pods(workload, facts).iter().all(|pod| images(pod) == workload.images)
+        && covering(&name, None, facts, settings, now).is_none();
+    let is_explained = node.is_down() || awaits_verification(node, input) || facts.shutdown(settings).is_set();
+    let has_other_run = input.runs.iter().any(|other| other.name != run.name && takes_over(other, run, &name));
+    (is_watched && !is_explained && !has_other_run).then_some((pod, node))
+}
+
+/// Whether a workload that has failed works again, or needs no pod. Neither a new image nor the end of the watch is enough.
+pub(crate) fn has_recovered(
+    workload: &WorkloadStatus,
+    all: &BTreeMap<Key<'_>, Workload<'_>>,
+    run: &RunRecord,
+    input: &Input<'_>,
+) -> bool {
+    let absent = Workload::default();
+    let current = all.iter().find(|(key, _)| **key == workload.key()).map_or(&absent, |(_, current)| current);
+    let works = current.count(|pod| is_proven(pod, input.now)) > 0 && failing_pod(workload, run, input).is_none();
+    works || current.wanted(&workload.kind) == Some(0)
+}
+
+/// Whether the node has booted again, so that a run or a post-check is examining its pods.
+fn awaits_verification(node: &Node, input: &Input<'_>) -> bool {
+    input.settings.monitor.post_check
+        && node.verified_boot().is_some_and(|verified| verified.boot_id != node.boot_id)
+        && boot_accepted_at(input.facts, input.settings, node).is_none()
+}
+
+/// Whether the other run waits for the workload, or has seen it work more recently and watches it from there.
+fn takes_over(other: &RunRecord, run: &RunRecord, name: &WorkloadName) -> bool {
+    let waits = other.harmed.iter().any(|one| one.workload == *name && one.kind.is_kept_current());
+    let is_later = other.started.zip(run.started).is_some_and(|(other, own)| other > own);
+    let has_disrupted = other.has_drained || other.has_rebooted;
+    let watches = other.workloads.iter().any(|one| !one.images.is_empty() && one.to_string() == name.to_string());
+    waits || (is_later && has_disrupted && watches)
+}

@@ -1,0 +1,54 @@
+//! The way back for a workload that crashes on other software, while the node that it came from is unchanged.
+
+use super::Input;
+use crate::api::{NextStep, Phase, WorkloadName};
+use crate::command;
+use crate::drain::pin_to_node;
+use crate::facts::{Node, Pod, RunRecord};
+use crate::text::quoted;
+use crate::working::Fault;
+
+/// The most nodes that the command cordons. In a larger cluster, the runbook describes the way.
+const MAX_CORDONED: usize = 4;
+
+/// The commands that return a crashing pod to the software on which it worked.
+pub(super) fn of(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
+    let Input { facts, settings, now, .. } = *input;
+    let old = &run.software_before;
+    let is_unchanged = |node: &Node| node.software().difference_from(old).is_none();
+
+    // A rollback is about to remove the cordon.
+    let takes_pods = |node: &Node| node.is_ready() && (!node.unschedulable || run.phase == Phase::BackingOut);
+    facts.nodes.named(&run.node).filter(|node| is_unchanged(node) && takes_pods(node) && !run.is_committed)?;
+
+    let difference = facts.nodes.named(pod.node_name.as_deref()?)?.software().difference_from(old)?;
+    if Fault::of(pod, now) != Some(Fault::Crash) {
+        return None;
+    }
+    if !difference.is_update {
+        // No update is at fault, so the reboots can go on.
+        let pin = pin_to_node(&workload.kind, &workload.namespace, &workload.name, &run.node, facts, settings)?;
+        return Some(NextStep::required(format!("Pin it to {}", run.node), pin.command));
+    }
+
+    // The other nodes are cordoned until the replacement is scheduled, and one that the user has cordoned stays so. A node
+    // selector would last, and the next reboot would then break the workload again. The halt comes last, because it pauses
+    // a rollback that has yet to remove its cordon.
+    let others = facts.nodes.valid().filter(|node| !is_unchanged(node) && !node.unschedulable);
+    let others: Vec<String> = others.map(|node| quoted(&node.metadata.name)).collect();
+    if others.len() > MAX_CORDONED {
+        return None;
+    }
+
+    let delete = format!("kubectl -n {} delete pod {}", quoted(&pod.metadata.namespace), quoted(&pod.metadata.name));
+    let part = difference.part;
+    let command = match others.join(" ") {
+        nodes if nodes.is_empty() => command!("{delete}; maint halt --reason {part}"),
+        nodes => {
+            command!(
+                "kubectl cordon {nodes} && {delete} && sleep 10; kubectl uncordon {nodes}; maint halt --reason {part}"
+            )
+        }
+    };
+    Some(NextStep::required("Move it back and stop reboots", command))
+}

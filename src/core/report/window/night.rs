@@ -1,0 +1,170 @@
+//! The one message that a chat gets for a good night, in place of the start and the result of each routine run.
+//!
+//! What a chat still lacks follows from the stored runs and reports alone, and not from the windows. So a result is told
+//! even after a change of the leader or of the settings.
+
+#[cfg(test)]
+mod tests;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{MAX_LISTED, Results, WindowInput, WindowRun, schedule, state, summary};
+use crate::api::v1alpha1::{
+    FindingStatus, GIVE_UP_SECONDS, Maintenance, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus,
+    WindowSpan,
+};
+use crate::api::{Lenient, MessageKind, Phase, Reason, ReportKind, SelfResolving, Time, Trigger, after};
+use crate::config::{Settings, Severity};
+use crate::facts::Facts;
+use crate::mutant;
+use crate::notification::few;
+use crate::text::plural;
+
+/// The time after a result in which each waiting request is evaluated again.
+const REEVALUATION_SECONDS: i64 = 45;
+/// The longest wait for further runs. In a window that is always open, a blocked request can start at any time.
+const MAX_WAIT: SignedDuration = SignedDuration::from_hours(12);
+/// The reasons that keep a request from starting for the rest of a window, unless a user steps in.
+const FINAL_REASONS: [Reason; 7] = [
+    Reason::OutsideWindow,
+    Reason::WindowTooShort,
+    Reason::WindowFull,
+    Reason::WindowStopped,
+    Reason::WindowTried,
+    Reason::Halted,
+    Reason::NodeOnHold,
+];
+
+/// Whether an unattended run is in progress or can still start. A held run can stay so for days, and does not count.
+pub fn goes_on(maintenances: &[Maintenance], settings: &Settings, now: Timestamp) -> bool {
+    mutant!(TellsEachResult => return false);
+    let is_open = schedule::open_span(settings, now).is_some();
+    maintenances.iter().filter(|run| run.spec.trigger == Trigger::Unattended).any(|run| match run.phase() {
+        Phase::Pending => is_open && !run.status.iter().flat_map(|status| &status.findings).any(is_final),
+        Phase::Held => false,
+        phase => phase.is_in_flight(),
+    })
+}
+
+fn is_final(finding: &FindingStatus) -> bool {
+    let is_lasting = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str());
+    finding.blocks() && (is_lasting || finding.reason.get().is_ok_and(|reason| FINAL_REASONS.contains(&reason)))
+}
+
+/// When the run queued a result that chats do not get, unless that is too long ago for any notification.
+pub fn routine_result(run: &Maintenance, now: Timestamp) -> Option<Timestamp> {
+    let result = run.status.as_ref()?.outbox.iter().find(|entry| entry.kind == MessageKind::Finished.as_str())?;
+    result.created_at.instant().filter(|at| result.is_routine() && now.duration_since(*at).as_secs() < GIVE_UP_SECONDS)
+}
+
+/// Whether the chat's form of the report's notification has the run's result. That of an alert has only the problem.
+fn tells(status: &MaintenanceReportStatus, run: &str) -> bool {
+    let is_listed = status.runs.iter().any(|listed| listed.maintenance == run && listed.phase == Phase::Succeeded);
+    is_listed && status.outbox.iter().flat_map(|entry| &entry.content).any(|content| content.short.is_none())
+}
+
+/// The routine results that no report has told the chats.
+#[derive(Debug)]
+pub struct Night<'a> {
+    /// Oldest first.
+    runs: Vec<&'a Maintenance>,
+    /// When the waiting requests, if any, have been evaluated after the last result.
+    settled_at: Timestamp,
+    /// From the start of the first run until now.
+    pub span: WindowSpan,
+}
+
+impl<'a> Night<'a> {
+    /// `None` if every result has been told.
+    pub fn untold(maintenances: &'a [Maintenance], reports: &[MaintenanceReport], now: Timestamp) -> Option<Self> {
+        mutant!(LosesRoutineResults => return None);
+        let is_told = |run: &Maintenance| {
+            reports.iter().flat_map(|report| &report.status).any(|status| tells(status, run.name()))
+        };
+        let mut runs: Vec<&Maintenance> =
+            maintenances.iter().filter(|run| routine_result(run, now).is_some() && !is_told(run)).collect();
+        runs.sort_by_cached_key(|run| (routine_result(run, now), run.name().to_owned()));
+        // A report lists no more, so the rest gets another.
+        runs.truncate(MAX_LISTED);
+
+        let (first, last) = (runs.first()?, runs.last()?);
+        let window = last.status.as_ref().and_then(|status| status.window.as_ref());
+        let span = WindowSpan {
+            occurrence: window.map(|window| window.occurrence.clone()).unwrap_or_default(),
+            starts_at: Time::from(first.started().unwrap_or(now)),
+            ends_at: Time::from(now),
+        };
+        let has_requests = maintenances.iter().any(|run| run.phase() == Phase::Pending);
+        let settled_at = after(routine_result(last, now)?, if has_requests { REEVALUATION_SECONDS } else { 0 });
+        Some(Self { runs, settled_at, span })
+    }
+
+    /// Whether to tell the results now. `goes_on` is the result of [`goes_on`].
+    pub fn is_due(&self, goes_on: bool, now: Timestamp) -> bool {
+        if goes_on {
+            return self.span.starts_at.instant().is_none_or(|start| now.duration_since(start) >= MAX_WAIT);
+        }
+        now >= self.settled_at
+    }
+
+    /// A new, empty report. Its name follows from the last run, so that another leader completes the same one.
+    pub fn new_report(&self) -> MaintenanceReport {
+        let spec = MaintenanceReportSpec { kind: ReportKind::Night.to_string(), window: None, accepted: None };
+        MaintenanceReport::new(&format!("night-{}", self.runs.last().map_or("", |run| run.name())), spec)
+    }
+
+    /// Builds the status with its notification, like [`super::window_report`].
+    pub fn status(
+        &self,
+        input: &WindowInput<'_>,
+        report: &MaintenanceReport,
+        earlier: &[MaintenanceReport],
+        facts: &Facts,
+    ) -> MaintenanceReportStatus {
+        let runs =
+            self.runs.iter().map(|maintenance| WindowRun { reported: super::run(input, maintenance), maintenance });
+        let mut results = Results::of(input, runs.collect(), facts);
+        let mut status = results.status(input);
+        let mut message = summary::notification(input, &results, report.metadata.name.as_deref().unwrap_or_default());
+
+        // Calling the user is left to the alerts and the window's report, which all receivers get.
+        let has_problem = message.severity != Severity::Info || message.content.needs_action;
+        (message.kind, message.severity) = (MessageKind::Night, Severity::Info);
+        (message.content.headline, message.content.needs_action) = (self.headline(), false);
+
+        // A node that only waits for its turn is no reason to withhold "no action needed".
+        results.skipped.clear();
+        let mut message = state::add(message, input, &results, &input.failures(earlier, facts), facts);
+        if has_problem {
+            message.content.attention = Lenient::default();
+        }
+        message.queue(&mut status.outbox, report.metadata.uid.as_deref().unwrap_or_default(), input.now);
+        status
+    }
+
+    fn headline(&self) -> String {
+        let mut nodes: Vec<&String> = self.runs.iter().map(|run| &run.spec.node_name).collect();
+        nodes.sort_unstable();
+        nodes.dedup();
+        let have_rebooted = self.runs.iter().flat_map(|run| &run.status).all(|status| status.reboots);
+        let verb = if have_rebooted { "rebooted" } else { "maintained" };
+        format!("{} {} {verb} and verified", few(&nodes), plural(nodes.len(), "is", "are"))
+    }
+}
+
+/// The receivers that have accepted the result of each of a window's runs in the message of a night.
+pub(super) fn informed_receivers(results: &Results<'_>, earlier: &[MaintenanceReport]) -> Vec<String> {
+    let nights = earlier.iter().filter(|report| report.spec.kind == ReportKind::Night.as_str());
+    let receivers_of = |run: &WindowRun<'_>| -> Vec<String> {
+        let telling =
+            nights.clone().flat_map(|report| &report.status).filter(|status| tells(status, run.maintenance.name()));
+        telling.flat_map(|status| &status.outbox).flat_map(|entry| entry.delivered_to.clone()).collect()
+    };
+
+    let mut informed = results.runs.first().map(receivers_of).unwrap_or_default();
+    for run in &results.runs {
+        let receivers = receivers_of(run);
+        informed.retain(|name| receivers.contains(name));
+    }
+    informed
+}
