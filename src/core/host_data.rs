@@ -11,7 +11,7 @@ use crate::cordon::{Cordon, CordonRemedy};
 use crate::drain::{DeletionCheck, Treatment, node_selector, pin_to_node};
 use crate::facts::{Constraints, Facts, HOST_NAME, Occupancy, Pod};
 use crate::kured::NodeLocks;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::text::{list, lowercase_first, plural, quoted};
 use crate::{code, command};
 

@@ -38,7 +38,7 @@ pub mod windows;
 // What is wrong, and how the user is told.
 pub mod failures;
 mod host_data;
-mod notification;
+mod messages;
 
 // Procedures, with their stored state and their previews.
 pub mod monitor;

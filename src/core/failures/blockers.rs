@@ -3,7 +3,7 @@
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
 use crate::api::{Circumstances, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
 use crate::command;
-use crate::notification::SUBJECT_CHARACTERS;
+use crate::messages::SUBJECT_CHARACTERS;
 use crate::text::{quoted, uppercase_first};
 
 /// The subject for a problem. `object` is that of its evidence, and `node` is the node that it keeps from rebooting, or

@@ -9,7 +9,7 @@ use crate::api::{MessageKind, names};
 use crate::config::Severity;
 use crate::facts::RunRecord;
 use crate::gates::testing::{World, ago, now};
-use crate::notification::{Notification, OtherProblem};
+use crate::messages::{Notification, OtherProblem};
 
 const CRASHED: &str = "web has crashed since worker2 rebooted, so reboots wait";
 

@@ -10,7 +10,7 @@ use crate::api::v1alpha1::{Difference, Regression, ShortForm};
 use crate::api::{Attention, NextStep, WorkloadName};
 use crate::command;
 use crate::facts::{Facts, HarmKind, Pod, RunRecord};
-use crate::notification::{Notification, OtherProblem};
+use crate::messages::{Notification, OtherProblem};
 use crate::text::{list, quoted};
 use crate::working::Fault;
 

@@ -12,7 +12,7 @@ use crate::gates::bystanders::has_only_standbys;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::host_data::was_moved_by_user;
-use crate::notification::few;
+use crate::messages::few;
 use crate::working::{Fault, is_stable};
 
 /// How long the record of a finished run counts if the pods cannot be read.

@@ -7,7 +7,7 @@ use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, Reason, ReportKind, Verdict};
 use crate::command;
 use crate::config::Severity;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::scheduling::breaker::{self, Breaker, Reset};
 
 /// The write to `maint-state` and the update of the report, if any.

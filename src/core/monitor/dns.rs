@@ -13,7 +13,7 @@ use crate::api::{Finding, GateId, MessageKind, Moment, Policy, Reason, ReportKin
 use crate::config::{Settings, Severity};
 use crate::facts::Observation;
 use crate::gates::{DnsSnapshot, NO_NODE, spec_of};
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::post_check::evaluate_at_settle;
 
 /// The gates, and the reasons that count as a fault of each.

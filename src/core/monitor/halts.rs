@@ -8,7 +8,7 @@ use crate::api::{
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Restriction;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::text::duration;
 
 /// The update of the halt's report, if the halt has started, changed or ended.

@@ -15,7 +15,7 @@ use crate::config::Severity;
 use crate::facts::{HarmKind, Observation};
 use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 use crate::gates::other_pods::is_small_cluster;
-use crate::notification::{Notification, ProblemKey};
+use crate::messages::{Notification, ProblemKey};
 use crate::working::is_stable;
 
 /// How long a node must be down. A reboot takes less, and Kubernetes waits as long before it moves the pods.

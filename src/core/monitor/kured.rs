@@ -6,7 +6,7 @@ use crate::api::{MessageKind, NextStep, Reason, ReportKind, Verdict};
 use crate::command::Command;
 use crate::config::Severity;
 use crate::kured::without_drain;
-use crate::notification::Notification;
+use crate::messages::Notification;
 
 pub(super) fn step(input: &Input<'_>) -> Option<Update> {
     if !input.facts.daemon_sets.is_complete() {

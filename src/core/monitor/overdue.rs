@@ -11,7 +11,7 @@ use crate::command::Command;
 use crate::config::{Mode, Severity};
 use crate::facts::MaintenanceSummary;
 use crate::failures::blockers;
-use crate::notification::{self, Notification, ProblemKey, few};
+use crate::messages::{self, Notification, ProblemKey, few};
 use crate::scheduling::backlog::{self, Overdue};
 use crate::text::{duration, list, plural, quoted};
 
@@ -72,7 +72,7 @@ fn is_between_requests(input: &Input<'_>, node: &str) -> bool {
 /// then nothing shows whether the user has removed the cause.
 fn is_reminder_due(update: &Update, input: &Input<'_>, late: &[Overdue<'_>]) -> bool {
     open_entries(&update.status.outbox).next_back().is_none_or(|last| {
-        let mut seconds = notification::first_reminder_seconds(last, input.settings);
+        let mut seconds = messages::first_reminder_seconds(last, input.settings);
         if seconds > 0 && late.iter().all(|one| one.is_intended) {
             seconds = seconds.max(WEEK_SECONDS);
         }
@@ -84,7 +84,7 @@ fn is_reminder_due(update: &Update, input: &Input<'_>, late: &[Overdue<'_>]) -> 
                 let due = last.created_at.instant().map(|at| after(at, seconds - EARLY_SECONDS));
                 seconds > 0 && Some(ended) > due && !input.is_run_active()
             }
-            None => notification::is_reminder_due(last, input.now, seconds, input.now),
+            None => messages::is_reminder_due(last, input.now, seconds, input.now),
         }
     })
 }

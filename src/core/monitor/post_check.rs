@@ -20,7 +20,7 @@ use crate::failures::{Failure, Record};
 use crate::host_data::{self, AwayFromData};
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{Calls, Notification, OtherProblem, ProblemKey};
+use crate::messages::{Calls, Notification, OtherProblem, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, not_checked,
     pods_away_from_data,

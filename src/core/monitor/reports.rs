@@ -11,7 +11,7 @@ use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::command;
 use crate::config::Severity;
 use crate::failures::{Failure, blockers};
-use crate::notification::{self, Notification, OtherProblem};
+use crate::messages::{self, Notification, OtherProblem};
 
 /// The kinds of report that the monitor writes.
 const KINDS: [ReportKind; 11] = [
@@ -186,13 +186,13 @@ pub(super) fn notify_about(
     input: &Input<'_>,
 ) {
     let outbox = &update.status.outbox;
-    if is_new && outbox.iter().filter(|entry| !notification::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
+    if is_new && outbox.iter().filter(|entry| !messages::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
         return queue_about(update, failure, is_subject, input);
     }
     let created = update.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
     let is_due = open_entries(outbox).next_back().is_some_and(|last| {
-        let first = notification::first_reminder_seconds(last, input.settings);
-        notification::is_reminder_due(last, created, first, input.now)
+        let first = messages::first_reminder_seconds(last, input.settings);
+        messages::is_reminder_due(last, created, first, input.now)
     });
     if is_due && failure.content.needs_action {
         queue_about(update, failure.reminder(created, input.now), is_subject, input);

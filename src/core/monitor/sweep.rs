@@ -17,7 +17,7 @@ use crate::facts::Observation;
 use crate::gates::NO_NODE;
 use crate::matrix::diagnosis::{Context, Problem, diagnose};
 use crate::matrix::{Matrix, PathResult, PathVerdict};
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::post_check::{SHOWN, evaluate_at_settle};
 
 /// Maximum number of paths that a report tracks. Further broken paths cause no notification.

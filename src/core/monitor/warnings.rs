@@ -15,7 +15,7 @@ use crate::command;
 use crate::config::{Mode, Severity};
 use crate::facts::Facts;
 use crate::failures::blockers;
-use crate::notification::{Calls, Notification, ProblemKey, few};
+use crate::messages::{Calls, Notification, ProblemKey, few};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};

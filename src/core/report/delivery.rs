@@ -20,7 +20,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::api::v1alpha1::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
 use crate::api::{Attention, MessageKind, Reason, Time};
 use crate::config::Severity;
-use crate::notification::ACTION_NEEDED;
+use crate::messages::ACTION_NEEDED;
 
 pub use crate::api::v1alpha1::is_resolved;
 pub use alerts::{AlertState, alerts, repeat_until};

@@ -20,7 +20,7 @@ use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::failures::{Object, blockers};
 use crate::matrix::WORKING_PATHS;
-use crate::notification::{self, Calls, Notification, ProblemKey};
+use crate::messages::{self, Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
 use crate::text::{count, duration, list, lowercase_first, plural};
 
@@ -419,9 +419,9 @@ impl Run<'_> {
             self.status.workloads.iter().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
         let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
         let since = down_since.filter(|_| waits_for_workloads).map_or(since, |down| down.max(since));
-        let first = notification::first_reminder_seconds(&last, self.input.settings);
+        let first = messages::first_reminder_seconds(&last, self.input.settings);
         let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
-        if !notification::is_reminder_due(&last, since, first, now) {
+        if !messages::is_reminder_due(&last, since, first, now) {
             return;
         }
 

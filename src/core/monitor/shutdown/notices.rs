@@ -6,9 +6,9 @@ use crate::api::{MessageKind, NextStep, Reason, Shutdown, ShutdownFailure};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Observation;
+use crate::messages::{Notification, few};
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
-use crate::notification::{Notification, few};
 use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, release};
 use crate::text::{duration, list, plural, uppercase_first};
 

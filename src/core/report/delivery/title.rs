@@ -7,7 +7,7 @@ use crate::config::Severity;
 use crate::text::{shorten, shorten_name};
 
 use super::inert;
-use crate::notification::is_reminder;
+use crate::messages::is_reminder;
 
 /// Maximum characters of the first line. A phone's lock screen shows about two rows of 40.
 pub const TITLE_CHARACTERS: usize = 80;

@@ -12,7 +12,7 @@ use crate::api::{Phase, Reason, ReportKind};
 use crate::config::{Severity, Zone};
 use crate::failures::Failures;
 use crate::host::REBOOT_REQUIRED;
-use crate::notification::{Calls, Notification, ProblemKey};
+use crate::messages::{Calls, Notification, ProblemKey};
 
 /// Marks the receivers that the report does not call again, and the chats that do not need it at all.
 pub(super) fn mark(

@@ -9,7 +9,7 @@ use crate::command;
 use crate::facts::Facts;
 use crate::facts::kernels::Kernels;
 use crate::failures::{Failure, Failures, State, blockers};
-use crate::notification::{Notification, few};
+use crate::messages::{Notification, few};
 use crate::text::{list, plural};
 
 /// The most nodes that a line names.

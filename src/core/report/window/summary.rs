@@ -10,7 +10,7 @@ use crate::command;
 use crate::command::Command;
 use crate::config::Severity;
 use crate::host::REBOOT_REQUIRED;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::text::{count, duration, list, quoted, sanitize};
 use crate::windows::{self, Occurrence};
 

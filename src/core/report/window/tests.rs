@@ -5,7 +5,7 @@ use super::*;
 use crate::api::v1alpha1::{NodeStatus, Roll, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
 use crate::api::{MessageKind, after};
 use crate::config::Severity;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::report::delivery::{self, Next, Subscription};
 
 pub(super) fn span() -> WindowSpan {
@@ -373,7 +373,7 @@ fn nights(count: i64, outage: i64, facts: &Facts, runs: impl Fn(i64, Timestamp) 
 
         if night >= outage && delivery::next(outbox, "chat", chat, now) == Next::Send(0) {
             let shown = delivery::as_sent(&outbox[0], "chat", chat);
-            let call = if crate::notification::is_reminder(&shown) { 'R' } else { 'C' };
+            let call = if crate::messages::is_reminder(&shown) { 'R' } else { 'C' };
             got.push(if delivery::rings(&shown) { call } else { 'm' });
             outbox[0].delivered_to.push("chat".to_owned());
         } else {

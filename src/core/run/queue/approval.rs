@@ -13,7 +13,7 @@ use crate::config::{Mode, Severity};
 use crate::drain::{DrainInput, DrainPlan, DrainView, StayInput};
 use crate::facts::Node;
 use crate::gates;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::run::input::{ExpectedRun, Turn};
 use crate::run::state::Run;
 use crate::text::{list, quoted};

@@ -4,7 +4,7 @@ use crate::api::{MessageKind, NextStep, Outcome, Phase, reboot_command};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::MaintenanceSummary;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::run::state::{self, Run};
 use crate::scheduling::queue::Wait;
 use crate::scheduling::requests::AfterEnd;

@@ -13,8 +13,8 @@ use crate::command;
 use crate::config::{Settings, Severity};
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
+use crate::messages::{self, Notification};
 use crate::mutant;
-use crate::notification::{self, Notification};
 use crate::text::duration;
 
 /// Whether the gates predicted at the start that the API goes down with the node.
@@ -105,8 +105,8 @@ impl OutageNotices {
             self.is_late = true;
             Some(self.late(outage, deadline, settings))
         } else if let Some(last) = open_entries(&self.outbox).next_back() {
-            let first = notification::first_reminder_seconds(last, settings);
-            let is_due = notification::is_reminder_due(last, since, first, now);
+            let first = messages::first_reminder_seconds(last, settings);
+            let is_due = messages::is_reminder_due(last, since, first, now);
             Notification::of(last).filter(|_| is_due).map(|again| again.reminder(since, now))
         } else {
             (outage.has_lost_lease && !self.run.expects_outage).then(|| self.lost(outage, settings))

@@ -15,7 +15,7 @@ use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::Flow;
 use crate::text::list;

@@ -6,8 +6,8 @@ use crate::command;
 use crate::command::Command;
 use crate::facts::RunRecord;
 use crate::failures::{self, Failures};
+use crate::messages::Notification;
 use crate::mutant;
-use crate::notification::Notification;
 use crate::run::input::StepInput;
 use crate::run::state::Run;
 

@@ -13,7 +13,7 @@ use crate::facts::{Facts, Pod};
 use crate::failures::State;
 use crate::gates::recovery::{self, Workload};
 use crate::host_data::{self, AwayFromData, Comparison, Place};
-use crate::notification::{Notification, ProblemKey};
+use crate::messages::{Notification, ProblemKey};
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAwayFromData;

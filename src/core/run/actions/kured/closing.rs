@@ -12,8 +12,8 @@ use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::kured::LockLocations;
+use crate::messages::Notification;
 use crate::mutant;
-use crate::notification::Notification;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 
 /// How long maint must have held the lock before a query counts that did not come from kured's address.

@@ -12,7 +12,7 @@ use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::config::Severity;
 use crate::facts::{DaemonSet, Node, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run};

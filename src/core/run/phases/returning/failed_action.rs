@@ -7,7 +7,7 @@ use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Status, Time};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
-use crate::notification::Notification;
+use crate::messages::Notification;
 use crate::run::actions::{failure, pod};
 use crate::run::state::{OwnPod, Run};
 use crate::run::steps::host;

@@ -8,7 +8,7 @@ use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::Pod;
 use crate::gates::recovery;
-use crate::notification::{Calls, Notification, ProblemKey};
+use crate::messages::{Calls, Notification, ProblemKey};
 use crate::run::state::Run;
 use crate::run::steps::host_data;
 use crate::run::steps::workloads::{MAX_IN_HEADLINE, MAX_NAMED};
