@@ -4,12 +4,11 @@
 //! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. `watch`
 //! finds those that begin to fail after their run has ended.
 
-pub(crate) mod blockers;
+mod cause;
 mod machines;
 mod records;
 #[cfg(test)]
 mod tests;
-mod text;
 pub(crate) mod watch;
 mod way_back;
 mod workloads;
@@ -99,6 +98,8 @@ pub(crate) struct Failure {
     pub event: Option<String>,
     /// The likely cause, in sentences.
     pub cause: String,
+    /// The pod that fails, with the error that the kubelet reports.
+    pub evidence: Option<String>,
     /// Why maint does not wait for it, if so.
     pub accepted: Option<Excuse>,
     /// The command that shows the cause, or repairs it.
@@ -117,6 +118,17 @@ impl Failure {
     /// Whether it is a node or a volume, whose failure can explain that of a workload.
     pub(crate) const fn is_machine(&self) -> bool {
         !matches!(self.object, Object::Workload(_))
+    }
+
+    /// Whether it is a node or a volume that may be the cause of the other failure. A claim serves one namespace.
+    pub(crate) fn may_explain(&self, other: &Self) -> bool {
+        match (&self.object, &other.object) {
+            (Object::Node(_), _) => other.is_effect,
+            (Object::Volume(claim), Object::Workload(workload)) => {
+                claim.split_once('/').is_some_and(|(namespace, _)| namespace == workload.namespace)
+            }
+            _ => false,
+        }
     }
 
     /// Whether this run has recorded it.

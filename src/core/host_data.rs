@@ -3,19 +3,17 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::ShortForm;
-use crate::api::{MessageKind, NextStep, Reason, WorkloadName};
+use crate::api::{NextStep, WorkloadName};
+use crate::command;
 use crate::command::Command;
-use crate::config::{Settings, Severity};
+use crate::config::Settings;
 use crate::cordon::{Cordon, CordonRemedy};
 use crate::drain::{DeletionCheck, Treatment, node_selector, pin_to_node};
 use crate::facts::{Constraints, Facts, HOST_NAME, Occupancy, Pod};
 use crate::kured::NodeLocks;
-use crate::messages::Notification;
-use crate::text::{list, lowercase_first, plural, quoted};
-use crate::{code, command};
+use crate::text::{list, quoted};
 
-/// The most paths or workloads that a message names.
+/// The most paths that a message names.
 const MAX_NAMED: usize = 3;
 /// The taint with which a user keeps a replacement off the other nodes. Unlike an uncordon, its removal cannot undo
 /// the cordon of someone else.
@@ -126,14 +124,6 @@ impl AwayFromData {
         self.pod.node_name.as_deref().unwrap_or_default()
     }
 
-    /// What a chat shows of it.
-    pub fn short(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> ShortForm {
-        let step = self.remedy(facts, settings, now);
-        ShortForm::new(format!("{} is away from its data", self.workload.name))
-            .line(self.to_string())
-            .step(&step.advice, &step.command)
-    }
-
     /// The command that brings the pod back. It also removes a cordon that nothing else will remove.
     pub fn remedy(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> NextStep {
         let name = &self.data_node;
@@ -189,29 +179,4 @@ impl AwayFromData {
             quoted(name)
         )
     }
-}
-
-/// `Deployment shop/web is away from its data`, or `None` without a workload.
-pub(crate) fn headline(workloads: impl IntoIterator<Item = String>) -> Option<String> {
-    let names: std::collections::BTreeSet<String> = workloads.into_iter().collect();
-    let state = plural(names.len(), "is away from its data", "are away from their data");
-    (!names.is_empty()).then(|| format!("{} {state}", list(&names, MAX_NAMED)))
-}
-
-/// The notification of pods that are away, from the description and the remedy of each.
-pub(crate) fn alert(kind: MessageKind, headline: String, pods: Vec<(String, NextStep)>) -> Notification {
-    let mut alert = Notification::new(kind, Severity::Critical, headline)
-        .reason(Reason::PodAwayFromData.as_str())
-        .lines(pods.iter().take(MAX_NAMED).map(|(message, _)| message.clone()))
-        .line("such a pod can be Ready without its data, and what it writes stays on the other node");
-    if pods.len() > MAX_NAMED {
-        let all = if kind == MessageKind::PostCheck { "post-check --timeout 0s" } else { "status" };
-        alert = alert.line(format!("{} shows the others", code!("maint {all}")));
-    }
-
-    let mut steps = pods.into_iter().take(MAX_NAMED).map(|(_, step)| step);
-    let Some(first) = steps.next() else { return alert };
-    // A command has a line of its own, because long lines are cut.
-    let others = steps.flat_map(|step| [format!("{}:", lowercase_first(&step.advice)), step.command.code()]);
-    alert.lines(others).next_step(first)
 }

@@ -3,7 +3,12 @@
 //! A warning or critical notification is *open* until a later one lists it in `resolves`. A reminder repeats an open
 //! notification under a new ID and replaces it, so an outbox has one open notification for each problem.
 
+pub(crate) mod api_outage;
+pub(crate) mod blockers;
 mod calls;
+mod failures;
+pub(crate) mod host_data;
+pub(crate) mod run;
 mod short;
 #[cfg(test)]
 mod tests;
@@ -19,7 +24,7 @@ use crate::mutant;
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
 pub(crate) use calls::{Calls, ProblemKey};
-pub(crate) use short::{OtherProblem, SUBJECT_CHARACTERS, few};
+pub(crate) use short::{OtherProblem, SUBJECT_CHARACTERS};
 
 /// Maximum number of entries in an outbox.
 const MAX_OUTBOX: usize = 40;

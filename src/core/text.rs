@@ -190,6 +190,15 @@ pub fn list(items: impl IntoIterator<Item = impl Display>, limit: usize) -> Stri
     }
 }
 
+/// The characters of the names in an alert's first line.
+const NAMES_CHARACTERS: usize = 28;
+
+/// As many of the names as fit an alert's first line, and the number of the others.
+pub(crate) fn few<T: Display>(names: &[T]) -> String {
+    let mut lists = (2..=3).rev().map(|limit| list(names, limit));
+    lists.find(|text| text.chars().count() <= NAMES_CHARACTERS).unwrap_or_else(|| list(names, 1))
+}
+
 /// The host of a URL, without the port.
 pub(crate) fn host_of(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);

@@ -344,7 +344,10 @@ pub struct MaintenanceStatus {
     /// The workloads that had a pod on the node when it was cordoned or drained. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadStatus>,
-    /// Those of them that are down with a lasting error, as `Kind namespace/name`. Each has been notified.
+    /// The DaemonSets that had a working pod on the node. They are only watched after the run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub daemon_sets: Vec<WorkloadStatus>,
+    /// The workloads that are down with a lasting error, as `Kind namespace/name`. Each has been notified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outages: Vec<String>,
     /// The workloads that a finished run has left down or that have failed on newer software since, and in any phase those

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::records::{self, Record, Suspect};
-use super::{Excuse, Failure, Input, Object, State, machines, text, watch, way_back};
+use super::{Excuse, Failure, Input, Object, State, cause, machines, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
 use crate::facts::{DaemonSet, HarmKind, Node, Pod, RunRecord};
@@ -12,8 +12,8 @@ use crate::gates::bystanders::has_only_standbys;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::host_data::was_moved_by_user;
-use crate::messages::few;
-use crate::working::{Fault, is_stable};
+use crate::text::few;
+use crate::working::{self, Fault, is_stable};
 
 /// How long the record of a finished run counts if the pods cannot be read.
 const UNCHECKED_SECONDS: i64 = 86_400;
@@ -130,18 +130,18 @@ impl<'a> Cluster<'a> {
 
         let (cause, next) = match (state, suspect.entry, &pods) {
             (State::AwayFromData | State::LostAddress, Some(entry), _) => {
-                (text::sentence(&entry.message), entry.next_step())
+                (cause::sentence(&entry.message), entry.next_step())
             }
             (.., Some(pods)) => {
                 let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
                 let way_back = moved.and_then(|(pod, run)| way_back::of(name, pod, run, self.input));
-                let next = way_back.unwrap_or_else(|| text::inspection(pods, pod, now));
-                (text::cause(pods, pod, suspect.run, kind, facts, now), next)
+                let next = way_back.unwrap_or_else(|| cause::inspection(pods, pod, now));
+                (cause::of(pods, pod, suspect.run, kind, facts, now), next)
             }
             (_, Some(entry), None) if entry.unknown => {
-                (text::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))
+                (cause::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))
             }
-            (_, entry, None) => (text::recorded(name, entry, state), text::pods_of_namespace(name)),
+            (_, entry, None) => (cause::recorded(name, entry, state), cause::pods_of_namespace(name)),
         };
 
         // A run or a post-check that waits for the workload has found it worse than any acceptance allows.
@@ -179,6 +179,7 @@ impl<'a> Cluster<'a> {
             since: suspect.since,
             event: event(suspect, pod),
             cause,
+            evidence: pod.map(|pod| format!("{name}: pod {}: {}", pod.metadata.name, working::describe(pod))),
             accept: accept.filter(|_| accepted.is_none()),
             accepted,
             next,

@@ -3,7 +3,7 @@
 use super::Notification;
 use crate::api::v1alpha1::{Content, Remedy, ShortForm};
 use crate::command::{Command, plain};
-use crate::text::{list, redact_urls, sanitize, shorten, uppercase_first};
+use crate::text::{redact_urls, sanitize, shorten, uppercase_first};
 
 /// The characters of the lines and of the advice before each command. With the first line and the last, that makes 400.
 const BODY_CHARACTERS: usize = 250;
@@ -22,14 +22,6 @@ const MAX_FAILURES: usize = 50;
 const REMARK_CHARACTERS: usize = 40;
 /// The characters that a subject may have, beside the default name of the cluster and the mark of a reminder.
 pub(crate) const SUBJECT_CHARACTERS: usize = 58;
-/// The characters of the names in a subject.
-const NAMES_CHARACTERS: usize = 28;
-
-/// As many of the names as fit a subject, and the number of the others.
-pub(crate) fn few<T: std::fmt::Display>(names: &[T]) -> String {
-    let mut lists = (2..=3).rev().map(|limit| list(names, limit));
-    lists.find(|text| text.chars().count() <= NAMES_CHARACTERS).unwrap_or_else(|| list(names, 1))
-}
 
 /// A problem that an alert names beside its subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,6 +164,7 @@ fn without_raw_errors(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::few;
     use crate::{code, command};
 
     #[test]

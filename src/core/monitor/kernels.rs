@@ -8,7 +8,8 @@ use crate::config::Severity;
 use crate::facts::Node;
 use crate::facts::kernels::{Kernels, OLD_KERNEL_DAYS};
 use crate::gates::other_pods::is_small_cluster;
-use crate::messages::{Notification, few};
+use crate::messages::Notification;
+use crate::text::few;
 use crate::text::plural;
 
 /// The most nodes whose kernels a notification names.

@@ -10,9 +10,10 @@ use crate::command;
 use crate::command::Command;
 use crate::config::{Mode, Severity};
 use crate::facts::MaintenanceSummary;
-use crate::failures::blockers;
-use crate::messages::{self, Notification, ProblemKey, few};
+use crate::messages::blockers;
+use crate::messages::{self, Notification, ProblemKey};
 use crate::scheduling::backlog::{self, Overdue};
+use crate::text::few;
 use crate::text::{duration, list, plural, quoted};
 
 /// The most nodes that a notification describes.

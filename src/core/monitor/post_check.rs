@@ -17,9 +17,10 @@ use crate::api::{
 use crate::config::Severity;
 use crate::facts::accepted::Accepted;
 use crate::failures::{Failure, Record};
-use crate::host_data::{self, AwayFromData};
+use crate::host_data::AwayFromData;
 use crate::kured::{Gating, gating};
 use crate::matrix::WORKING_PATHS;
+use crate::messages::host_data;
 use crate::messages::{Calls, Notification, OtherProblem, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, not_checked,

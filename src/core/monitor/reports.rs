@@ -10,7 +10,8 @@ use crate::api::v1alpha1::{
 use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
 use crate::command;
 use crate::config::Severity;
-use crate::failures::{Failure, blockers};
+use crate::failures::Failure;
+use crate::messages::blockers;
 use crate::messages::{self, Notification, OtherProblem};
 
 /// The kinds of report that the monitor writes.

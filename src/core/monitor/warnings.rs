@@ -14,9 +14,10 @@ use crate::api::{Attention, Explanation, Extent, Finding, MessageKind, NextStep,
 use crate::command;
 use crate::config::{Mode, Severity};
 use crate::facts::Facts;
-use crate::failures::blockers;
-use crate::messages::{Calls, Notification, ProblemKey, few};
+use crate::messages::blockers;
+use crate::messages::{Calls, Notification, ProblemKey};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
+use crate::text::few;
 use crate::text::{list, quoted};
 use crate::windows::{Schedule, WindowState};
 

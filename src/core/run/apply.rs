@@ -3,11 +3,12 @@
 use std::ops::ControlFlow::Break;
 
 use super::state::Run;
-use super::steps::{acceptance, host, host_data, other_workloads, regressions, workloads};
+use super::steps::{acceptance, host, other_workloads, regressions, workloads};
 use super::transition::{Flow, Transition};
 use crate::api::v1alpha1::HeldFrom;
 use crate::api::{Lenient, Outcome, Phase, Time, after};
 use crate::config::Severity;
+use crate::messages::host_data;
 use crate::mutant;
 
 impl Run<'_> {
@@ -24,7 +25,7 @@ impl Run<'_> {
             Transition::Commit { why, notifies_go } => {
                 self.commit(why);
                 if notifies_go {
-                    self.notify_go();
+                    self.notify(self.messages().go());
                 }
             }
             Transition::BackOut { outcome, ends_as, why } => self.back_out(outcome, ends_as, why),
@@ -124,7 +125,7 @@ impl Run<'_> {
         }
         self.status.outcome = outcome;
         self.enter_with_findings(phase, why.clone());
-        self.status.message.extend(host_data::headline(&self.status).map(|away| format!("; {away}")));
+        self.status.message.extend(host_data::of_run(&self.status).map(|away| format!("; {away}")));
         let released = acceptance::headline(self);
         self.status.message.extend(released.map(|down| format!("; {down}")));
         self.status.message.push_str(&unrecovered);

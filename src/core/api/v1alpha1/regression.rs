@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{MaintenanceStatus, Software};
+use super::{MaintenanceStatus, Software, WorkloadStatus};
 use crate::api::Reason;
 
 /// A problem at the end of a run that did not exist at its start, or has become worse.
@@ -48,6 +48,11 @@ impl MaintenanceStatus {
     /// The entries of `unrecovered` for the workloads that are away from their data.
     pub fn away_from_data(&self) -> impl Iterator<Item = &Regression> {
         self.unrecovered.iter().filter(|entry| entry.is_away_from_data())
+    }
+
+    /// The workloads whose failure the run reports.
+    pub(crate) fn watched(&self) -> impl Iterator<Item = &WorkloadStatus> {
+        self.workloads.iter()
     }
 
     /// Whether a workload keeps other runs waiting, or has been seen failing and may soon do so.

@@ -6,10 +6,11 @@ use crate::api::{MessageKind, NextStep, Reason, Shutdown, ShutdownFailure};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Observation;
-use crate::messages::{Notification, few};
+use crate::messages::Notification;
 use crate::monitor::Input;
 use crate::monitor::reports::{self, Update};
 use crate::shutdown::{NO_LONGER_SAFE, Remedy, Waiting, release};
+use crate::text::few;
 use crate::text::{duration, list, plural, uppercase_first};
 
 /// How long after the shutdown the user is told that no node has rebooted.

@@ -16,8 +16,8 @@ use crate::api::v1alpha1::{
 use crate::api::{Lenient, MessageKind, Phase, Reason, ReportKind, SelfResolving, Time, Trigger, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
-use crate::messages::few;
 use crate::mutant;
+use crate::text::few;
 use crate::text::plural;
 
 /// The time after a result in which each waiting request is evaluated again.

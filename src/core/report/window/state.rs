@@ -8,8 +8,10 @@ use crate::api::{Attention, Reason};
 use crate::command;
 use crate::facts::Facts;
 use crate::facts::kernels::Kernels;
-use crate::failures::{Failure, Failures, State, blockers};
-use crate::messages::{Notification, few};
+use crate::failures::{Failure, Failures, State};
+use crate::messages::Notification;
+use crate::messages::blockers;
+use crate::text::few;
 use crate::text::{list, plural};
 
 /// The most nodes that a line names.

@@ -152,7 +152,7 @@ pub(super) fn notification(input: &WindowInput<'_>, results: &Results<'_>, repor
     let step = step.into_iter().chain(repair).chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let away = regressions(results).filter(|(_, one)| one.is_away_from_data()).map(|(_, one)| one.object.clone());
-    let away = crate::host_data::headline(away).map_or_else(String::new, |away| format!("; {away}"));
+    let away = crate::messages::host_data::headline(away).map_or_else(String::new, |away| format!("; {away}"));
     let report = Notification::new(MessageKind::Report, severity, headline(results) + &away)
         .lines(lines)
         .downtime(results.downtime().as_ref())

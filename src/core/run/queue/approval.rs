@@ -6,23 +6,20 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, ShortForm, WindowSpan};
-use crate::api::{Finding, GateId, MessageKind, Moment, NextStep, Reason, Status, Strategy, Time, Trigger};
-use crate::command;
-use crate::config::{Mode, Severity};
+use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
+use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Status, Strategy, Time, Trigger};
+use crate::config::Mode;
 use crate::drain::{DrainInput, DrainPlan, DrainView, StayInput};
 use crate::facts::Node;
 use crate::gates;
-use crate::messages::Notification;
+use crate::messages::run::ApprovalPlan;
 use crate::run::input::{ExpectedRun, Turn};
 use crate::run::state::Run;
-use crate::text::{list, quoted};
+use crate::text::list;
 use crate::windows::{self, Occurrence, Schedule, WindowState};
 
-/// The most nodes, pods and warnings in a notification.
+/// The most nodes that a notification names.
 const MAX_NODES: usize = 4;
-const MAX_PODS: usize = 8;
-const MAX_WARNINGS: usize = 6;
 
 impl ExpectedRun {
     fn describe(&self, window: &Occurrence) -> String {
@@ -54,7 +51,7 @@ pub struct NextWindow {
 pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     if run.input.settings.mode != Mode::Approve || run.trigger() == Trigger::Manual {
         if run.status.approval.take().is_some() {
-            resolve(run, "no longer needs an approval", format!("the mode is {}", run.input.settings.mode));
+            resolve(run, false, format!("the mode is {}", run.input.settings.mode));
         }
         return None;
     }
@@ -78,7 +75,7 @@ pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     if let Some(window) = window.filter(|_| approval.valid) {
         if is_new || !before.valid {
             run.note(format!("approved by {by} for window {id}"));
-            resolve(run, "is approved", format!("{by} approved it for {}", describe(window)));
+            resolve(run, true, format!("{by} approved it for {}", describe(window)));
         }
     } else if is_new {
         run.note(format!("ignored the approval by {by}: its time is invalid, or it is for no upcoming window"));
@@ -134,11 +131,9 @@ fn describe(window: &Occurrence) -> String {
 }
 
 /// Ends the open request for an approval, if there is one.
-fn resolve(run: &mut Run<'_>, verdict: &str, line: String) {
-    let headline = format!("{} {verdict}", run.node_name());
-    let resolved = Notification::new(MessageKind::Approval, Severity::Info, headline)
-        .line(line)
-        .resolves(run.open_notifications(MessageKind::Approval));
+fn resolve(run: &mut Run<'_>, is_approved: bool, why: String) {
+    let open = run.open_notifications(MessageKind::Approval);
+    let resolved = run.messages().approval_ended(is_approved, why).resolves(open);
     if !resolved.content.resolves.is_empty() {
         run.notify(resolved);
     }
@@ -158,40 +153,15 @@ pub fn request(run: &mut Run<'_>, next: &NextWindow, findings: &[Finding]) {
     if !is_first && window.can_wait_for_day(now) {
         return;
     }
-    let (spec, node) = (&run.input.maintenance.spec, run.node_name());
-    let (plan, approve) = (plan(run, findings), command!("maint approve {}", quoted(run.name())));
-    // A phone shows only the first lines, so what can go wrong comes before what is routine.
-    let is_risk = |line: &&String| line.starts_with("warning") || line.starts_with("blocked");
-    let short = ShortForm::new(format!("{node} needs your approval"))
-        .clause(format!(" for its {}", spec.scope))
-        .line(describe(window))
-        .lines(
-            Some(plan.iter().filter(is_risk).count())
-                .filter(|risks| *risks > 1)
-                .map(|risks| format!("The plan has {risks} warnings.")),
-        )
-        .lines(plan.iter().filter(is_risk).cloned())
-        .lines(run.expected.map(|expected| expected.describe(window)))
-        .step("The plan", &command!("maint plan {}", quoted(node)))
-        .step("To allow it in this window", &approve);
-
-    let request = Notification::new(MessageKind::Approval, Severity::Warning, format!("{node} needs your approval"))
-        .line(format!("{} with action {}, {}", spec.scope, spec.action, spec.requested()))
-        .line(describe(window))
-        .lines(run.expected.map(|expected| expected.describe(window)))
-        .short(short)
-        .lines(plan)
-        .line(format!("details: {}", command!("maint plan {}", quoted(node))))
-        .reason(Reason::ApprovalRequired.as_str())
-        .next_step(NextStep::required("To allow it in this window", approve))
-        .resolves(run.open_notifications(MessageKind::Approval));
-    run.notify(request);
+    let expected = run.expected.map(|expected| expected.describe(window));
+    let request = run.messages().approval(&describe(window), expected, &plan(run, findings));
+    run.notify(request.resolves(run.open_notifications(MessageKind::Approval)));
     run.asks_for_approval = true;
     run.status.approval.get_or_insert_default().notified_for = id;
 }
 
 /// The strategy, the pods to evict, and what the drain and the gates warn about.
-fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
+fn plan<'a>(run: &Run<'_>, findings: &'a [Finding]) -> ApprovalPlan<'a> {
     let (settings, strategy) = (run.input.settings, run.strategy());
     let mut found: Vec<&Finding> = findings.iter().filter(|finding| finding.status >= Status::Warn).collect();
     found.retain(|finding| !matches!(finding.gate, GateId::Control | GateId::Window));
@@ -199,34 +169,21 @@ fn plan(run: &Run<'_>, findings: &[Finding]) -> Vec<String> {
         found.retain(|finding| finding.reason != named.reason);
     }
     found.sort_by_key(|finding| std::cmp::Reverse(finding.status));
-    let label = |finding: &Finding| if finding.blocks() { "blocked for now" } else { "warning" };
-    let mut warnings: Vec<String> = found
-        .into_iter()
-        .map(|finding| format!("{} ({}): {}", label(finding), finding.reason, finding.message))
-        .collect();
+
     let scope = run.scope();
     let stay = StayInput { scope: Some(&scope), ..StayInput::default() };
     let input =
         DrainInput { action: run.action().ok(), stay, ..DrainInput::new(run.node_name(), settings, run.input.now) };
-    let view = || DrainView::of(run.input.facts, &input);
-    let mut lines = match (strategy == Strategy::Drain).then(view) {
-        None => vec![format!("strategy {strategy}: no pod is evicted")],
-        Some(Err(why)) => vec![format!("strategy {strategy}: the pods to evict are unknown: {why}")],
-        Some(Ok(view)) => {
-            let drain = DrainPlan::of(&view, settings.run.drain_timeout_seconds);
-            // A gate reports some of the drain's warnings too.
-            let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
-            let own = drain.other_warnings().filter(|warning| is_new(&warning.message));
-            warnings.extend(own.map(|evidence| format!("warning: {} {}", evidence.object, evidence.message)));
-            warnings.extend(drain.notes.iter().map(|note| note.line(MAX_PODS)));
-            let pods =
-                drain.waves.iter().flat_map(|wave| &wave.pods).map(|pod| format!("{}/{}", pod.namespace, pod.name));
-            let pods = (drain.planned() > 0).then(|| format!("evicts {}", list(pods, MAX_PODS)));
-            [format!("strategy {strategy}: {}", drain.verdict_line())].into_iter().chain(pods).collect()
-        }
-    };
-    let more = warnings.len().saturating_sub(MAX_WARNINGS);
-    lines.extend(warnings.into_iter().take(MAX_WARNINGS));
-    lines.extend((more > 0).then(|| format!("and {more} more")));
-    lines
+    let view = (strategy == Strategy::Drain).then(|| DrainView::of(run.input.facts, &input));
+    let drain = view.map(|view| view.map(|view| DrainPlan::of(&view, settings.run.drain_timeout_seconds)));
+    let drain = drain.map(|drain| drain.map_err(|why| why.to_string()));
+
+    let mut warnings = Vec::new();
+    if let Some(Ok(drain)) = &drain {
+        // A gate reports some of the drain's warnings too.
+        let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
+        let own = drain.other_warnings().filter(|warning| is_new(&warning.message));
+        warnings.extend(own.map(|warning| format!("{} {}", warning.object, warning.message)));
+    }
+    ApprovalPlan { strategy, drain, findings: found, warnings }
 }

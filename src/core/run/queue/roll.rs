@@ -1,18 +1,12 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
-use crate::api::{MessageKind, NextStep, Outcome, Phase, reboot_command};
-use crate::command;
-use crate::config::Severity;
-use crate::facts::MaintenanceSummary;
-use crate::messages::Notification;
+use crate::api::{Outcome, Phase};
+use crate::messages::run::MAX_NODES;
 use crate::run::state::{self, Run};
 use crate::scheduling::queue::Wait;
 use crate::scheduling::requests::AfterEnd;
 use crate::scheduling::roll::{self, Turn};
-use crate::text::{list, quoted};
-
-/// The most nodes that a notification names.
-const MAX_NODES: usize = 5;
+use crate::text::list;
 
 impl<'a> Run<'a> {
     /// The request's turn in its roll. `None` if it has no roll, and an error if the other requests are unknown.
@@ -46,21 +40,9 @@ impl<'a> Run<'a> {
         if remaining.first().is_some_and(|first| first.metadata.name != self.name()) {
             return;
         }
-        let nodes: Vec<String> = remaining.iter().map(|run| quoted(&run.node_name)).collect();
-        let headline = format!("the rolling reboot stopped before {}", list(&nodes, MAX_NODES));
-        let after_end = |run: &&MaintenanceSummary| self.after_end(&run.metadata.name, false);
-        let step = if nodes.len() > MAX_NODES {
-            NextStep::required("To see the nodes that are left", command!("maint history"))
-        } else {
-            let command = reboot_command(&nodes.join(" "), &self.input.maintenance.spec.scope, None);
-            NextStep::required("To continue, with your other options", command)
-        };
-        let stopped = Notification::new(MessageKind::BackedOut, Severity::Warning, headline)
-            .line(why)
-            .line("its remaining requests have ended, and their nodes were not changed")
-            .lines(remaining.iter().take(MAX_NODES).flat_map(after_end))
-            .next_step(step);
-        self.notify(stopped);
+        let nodes: Vec<&str> = remaining.iter().map(|run| run.node_name.as_str()).collect();
+        let requests = remaining.iter().take(MAX_NODES).flat_map(|run| self.after_end(&run.metadata.name, false));
+        self.notify(self.messages().roll_stopped(why, &nodes, requests.collect()));
     }
 
     /// For a run that ends without a reboot: which requests end with it, continue or return.

@@ -5,17 +5,14 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{
-    FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, ShortForm, open_entries,
-};
-use crate::api::{MessageKind, NextStep, Phase, Time, after};
-use crate::command;
-use crate::config::{Settings, Severity};
+use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, open_entries};
+use crate::api::{Phase, Time, after};
+use crate::config::Settings;
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
+use crate::messages::api_outage::{self, ApiOutage};
 use crate::messages::{self, Notification};
 use crate::mutant;
-use crate::text::duration;
 
 /// Whether the gates predicted at the start that the API goes down with the node.
 pub fn expects_outage(status: &MaintenanceStatus) -> bool {
@@ -101,15 +98,19 @@ impl OutageNotices {
     pub fn while_away(&mut self, outage: &OngoingOutage<'_>, settings: &Settings, now: Timestamp) {
         mutant!(SilentInOutage => return);
         let (since, deadline) = (self.since, self.run.deadline(self.since));
+        let away = ApiOutage { node: &self.run.node, replica: outage.replica, since, settings };
         let due = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
             self.is_late = true;
-            Some(self.late(outage, deadline, settings))
+            // A standby's view can be older than the end of the drain.
+            let may_be_down =
+                matches!(self.run.phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held);
+            Some(away.late(deadline, self.run.phase, self.run.expects_outage && may_be_down))
         } else if let Some(last) = open_entries(&self.outbox).next_back() {
             let first = messages::first_reminder_seconds(last, settings);
             let is_due = messages::is_reminder_due(last, since, first, now);
             Notification::of(last).filter(|_| is_due).map(|again| again.reminder(since, now))
         } else {
-            (outage.has_lost_lease && !self.run.expects_outage).then(|| self.lost(outage, settings))
+            (outage.has_lost_lease && !self.run.expects_outage).then(|| away.lost())
         };
         if let Some(due) = due {
             self.queue(due, now);
@@ -119,13 +120,8 @@ impl OutageNotices {
     /// Queues the end of the outage, if its start was notified.
     pub fn when_back(&mut self, now: Timestamp) {
         if self.is_open() {
-            let RunInFlight { name, node, .. } = &self.run;
-            let headline = format!("{node}: the Kubernetes API is back");
-            let back = Notification::new(MessageKind::Incident, Severity::Info, headline)
-                .line(format!("resolved: it was away for {}", duration(now.duration_since(self.since).as_secs())))
-                .line(format!("this does not verify {node}; the run reports its own result"))
-                .command(command!("maint show {name}"));
-            self.queue(back, now);
+            let seconds = now.duration_since(self.since).as_secs();
+            self.queue(api_outage::back(&self.run.name, &self.run.node, seconds), now);
         }
     }
 
@@ -133,37 +129,4 @@ impl OutageNotices {
         let notification = notification.reason(IncidentKind::ApiOutage.as_str());
         notification.resolves(open_entries(&self.outbox)).queue(&mut self.outbox, &self.owner, now);
     }
-
-    fn lost(&self, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {
-        self.away("maint lost the Kubernetes API during the run", outage, settings).next_step(check_control_plane())
-    }
-
-    fn late(&self, outage: &OngoingOutage<'_>, deadline: Timestamp, settings: &Settings) -> Notification {
-        let RunInFlight { node, phase, expects_outage, .. } = &self.run;
-        let late = self
-            .away("the Kubernetes API is not back in time", outage, settings)
-            .line(format!("it was due by {}; the run was last seen in phase {phase}", settings.local_time(deadline)));
-        // A standby's view can be older than the end of the drain.
-        if !expects_outage || !matches!(phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held) {
-            return late.next_step(check_control_plane());
-        }
-        let step = NextStep::required(format!("Check the console and power of {node}"), command!("kubectl get nodes"));
-        let short = ShortForm::new(format!("{node} has probably not returned"))
-            .line(format!("The Kubernetes API has been down with it since {}.", settings.local_time(self.since)))
-            .step(&step.advice, &step.command);
-        late.line(format!("the API is down while {node} is, so {node} has probably not come back"))
-            .next_step(step)
-            .short(short)
-    }
-
-    fn away(&self, what: &str, outage: &OngoingOutage<'_>, settings: &Settings) -> Notification {
-        let (replica, since) = (outage.replica, settings.local_time(self.since));
-        Notification::new(MessageKind::Incident, Severity::Critical, format!("{}: {what}", self.run.node))
-            .line(format!("every request of replica {replica} for its Lease has failed since {since}"))
-            .line("the run continues when a replica reaches the API again")
-    }
-}
-
-fn check_control_plane() -> NextStep {
-    NextStep::required("Check the control-plane nodes and etcd", command!("kubectl get nodes"))
 }

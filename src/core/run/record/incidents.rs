@@ -8,17 +8,13 @@ use jiff::Timestamp;
 use super::api_outage::{self, RunInFlight};
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{MessageKind, Phase, Time, after};
-use crate::command;
-use crate::config::Severity;
 use crate::drain::is_only_node;
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
-use crate::messages::Notification;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::Flow;
-use crate::text::list;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;
@@ -35,8 +31,8 @@ pub fn record(run: &mut Run<'_>, phase: Phase) {
     if phase.is_committed() {
         record_nodes(run);
         end_server_incidents(run);
-        notify_recovery(run, IncidentKind::NodeNotReady, "Ready");
-        notify_recovery(run, IncidentKind::ApiServerNotReady, "serving the API");
+        notify_recovery(run, IncidentKind::NodeNotReady);
+        notify_recovery(run, IncidentKind::ApiServerNotReady);
     }
 }
 
@@ -94,9 +90,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     }
     run.warn(&text);
     if !is_predicted {
-        let headline = format!("{}: the Kubernetes API is back after an outage", run.node_name());
-        let back = Notification::new(MessageKind::Incident, Severity::Warning, headline).reason(kind.as_str());
-        run.notify(back.line(format!("resolved: {text}")).line("the run continues").command(run.show_command()));
+        run.notify(run.messages().api_is_back(kind, &text));
     }
 }
 
@@ -122,9 +116,7 @@ fn record_nodes(run: &mut Run<'_>) {
         }
     }
     if !failed.is_empty() {
-        let text = format!("{} became NotReady", failed.join(", "));
-        run.warn(format!("{text} during the run"));
-        notify_failure(run, IncidentKind::NodeNotReady, &text);
+        report(run, IncidentKind::NodeNotReady, &format!("{} became NotReady", failed.join(", ")), &failed);
     }
 }
 
@@ -162,9 +154,7 @@ pub fn record_servers(run: &mut Run<'_>) -> Flow {
             started_at: Time::from(run.input.now),
             ..Incident::default()
         });
-        let text = format!("API server {} failed", server.name);
-        run.warn(format!("{text} during the run"));
-        notify_failure(run, IncidentKind::ApiServerNotReady, &text);
+        report(run, IncidentKind::ApiServerNotReady, &format!("API server {} failed", server.name), &[]);
     }
     Continue(())
 }
@@ -193,30 +183,19 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
 }
 
-fn notify_failure(run: &mut Run<'_>, kind: IncidentKind, what: &str) {
-    let node = run.node_name();
-    let failed =
-        Notification::new(MessageKind::Incident, Severity::Critical, format!("{what} during the run on {node}"))
-            .line(format!("the maintenance of {node} cannot be rolled back and continues"))
-            .line("no other run starts until the cluster has recovered")
-            .needs_action(true)
-            .reason(kind.as_str())
-            .command(command!("maint status"));
-    let failed = run.failures().tell(failed, |failure| kind == IncidentKind::NodeNotReady && failure.is_machine());
-    run.notify(failed);
+fn report(run: &mut Run<'_>, kind: IncidentKind, what: &str, nodes: &[&str]) {
+    run.warn(format!("{what} during the run"));
+    run.notify(run.messages().machines_failed(kind, what, nodes, &run.failures()));
 }
 
 /// Resolves the notified failures of one kind once all of them have ended.
-fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind, state: &str) {
+fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind) {
     let open = run.open_for(MessageKind::Incident, kind.as_str());
     let incidents = || run.status.incidents.iter().filter(|incident| incident.kind == kind.as_str());
     if open.is_empty() || incidents().any(|incident| incident.ended_at.is_none()) {
         return;
     }
-    let verb = crate::text::plural(incidents().count(), "is", "are");
-    let headline = format!("{} {verb} {state} again", list(incidents().map(|incident| &incident.node), 3));
-    let recovered = Notification::new(MessageKind::Incident, Severity::Info, headline)
-        .line(format!("resolved: the failure during the maintenance of {}", run.node_name()))
-        .reason(kind.as_str());
+    let names: Vec<&String> = incidents().map(|incident| &incident.node).collect();
+    let recovered = run.messages().machines_recovered(kind, &names);
     run.notify(recovered.resolves(&open));
 }

@@ -3,10 +3,10 @@
 use crate::api::MessageKind;
 use crate::api::v1alpha1::{OutboxEntry, open_entries};
 use crate::command;
-use crate::command::Command;
 use crate::facts::RunRecord;
 use crate::failures::{self, Failures};
 use crate::messages::Notification;
+use crate::messages::run::RunMessages;
 use crate::mutant;
 use crate::run::input::StepInput;
 use crate::run::state::Run;
@@ -20,6 +20,14 @@ impl Run<'_> {
         self.node_name().clone_into(&mut notification.content.node);
         let uid = self.uid().to_owned();
         notification.queue(&mut self.status.outbox, &uid, self.input.now);
+    }
+
+    /// Words the notifications of the run as it is now.
+    pub fn messages(&self) -> RunMessages<'_> {
+        let StepInput { settings, maintenance, now, .. } = *self.input;
+        // The record of a deleted run is gone by the time that a user reads the command.
+        let show = if self.is_deleted() { command!("maint status") } else { command!("maint show {}", self.name()) };
+        RunMessages { run: maintenance, status: &self.status, settings, now, show }
     }
 
     /// What is wrong now, as far as this step has read it.
@@ -46,10 +54,5 @@ impl Run<'_> {
     pub fn open_for(&self, kind: MessageKind, reason: &str) -> Vec<OutboxEntry> {
         let has_reason = |entry: &&OutboxEntry| entry.content.as_ref().is_some_and(|content| content.reason == reason);
         self.open_notifications(kind).filter(has_reason).cloned().collect()
-    }
-
-    /// The command for details. The record of a deleted run is gone by the time that a user reads this.
-    pub fn show_command(&self) -> Command {
-        if self.is_deleted() { command!("maint status") } else { command!("maint show {}", self.name()) }
     }
 }

@@ -1,11 +1,11 @@
 //! Records the faults that a run stops waiting for, so that no later run or post-check asks about them again.
 
-use super::workloads::MAX_IN_HEADLINE;
 use crate::api::v1alpha1::{AcceptedFault, MaintenanceStatus};
 use crate::api::{Author, Finding, GateId, Reason, Status, Time};
 use crate::facts::Node;
 use crate::gates::accepted::{MAX_NAMED, named, working_daemon_pods};
 use crate::gates::recovery::{Shortfall, live_pods};
+use crate::messages::run::MAX_IN_HEADLINE;
 use crate::run::state::Run;
 use crate::text::{list, plural};
 use crate::working::is_stable;

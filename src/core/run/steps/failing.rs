@@ -22,6 +22,7 @@ use crate::api::{Moment, Time, after};
 use crate::facts::{Node, Pod};
 use crate::failures::watch;
 use crate::gates::recovery::{self, Shortfall};
+use crate::messages::run::MAX_NAMED;
 use crate::run::state::Run;
 use crate::text::list;
 use crate::working::{self, Fault};
@@ -116,11 +117,8 @@ pub fn after_run(run: &mut Run<'_>) {
         // The user cannot know of one that fails in this step.
         failing.retain(|one| before.contains(&one.object));
         acceptance::of_workloads(run, Some(&resume.author()), &failing);
-        let why = format!(
-            "{} accepted the state of {}",
-            resume.author(),
-            list(BTreeSet::from_iter(&before), workloads::MAX_NAMED)
-        );
+        let why =
+            format!("{} accepted the state of {}", resume.author(), list(BTreeSet::from_iter(&before), MAX_NAMED));
         return stop_waiting(run, &why);
     }
     host_data::track(run);
@@ -145,8 +143,8 @@ fn objects(entries: &[Regression]) -> Vec<String> {
 }
 
 fn stop_waiting(run: &mut Run<'_>, why: &str) {
-    run.status.unrecovered.clear();
-    alerts::of_acceptance(run, why);
+    let objects = objects(&std::mem::take(&mut run.status.unrecovered));
+    alerts::of_acceptance(run, &objects, why);
 }
 
 /// The workloads that have failed since the end of the run. Also notes since when each lacks a working pod.

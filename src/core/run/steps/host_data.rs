@@ -6,37 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::v1alpha1::{MaintenanceStatus, OutboxEntry, Regression, Remedy, WorkloadStatus};
-use crate::api::{GateId, MessageKind, Moment, Reason, Time, WorkloadName};
-use crate::config::{Settings, Severity};
+use crate::api::{GateId, MessageKind, Reason, Time, WorkloadName};
+use crate::config::Settings;
 use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
-use crate::failures::State;
 use crate::gates::recovery::{self, Workload};
-use crate::host_data::{self, AwayFromData, Comparison, Place};
-use crate::messages::{Notification, ProblemKey};
+use crate::host_data::{AwayFromData, Comparison, Place};
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAwayFromData;
-/// The most pods that a notification describes.
-const MAX_DESCRIBED: usize = 3;
 /// The most paths that are stored for a workload.
 const MAX_PATHS: usize = 20;
 /// The most pods of a workload whose nodes are stored.
 const MAX_PODS: usize = 50;
-
-/// The gates' warnings about such moves, for the notification of the start. A run that is held has no result for hours.
-pub fn expected(run: &Run<'_>) -> Vec<String> {
-    // These findings are from before the overrides, so one that the user has accepted still blocks there.
-    let parts = run.evaluated_at(Moment::Start).into_iter().flatten().flat_map(|finding| &finding.parts);
-    let mut moves = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind);
-    let mut lines: Vec<_> =
-        moves.by_ref().take(MAX_DESCRIBED).map(|part| format!("warning: {}", part.message)).collect();
-
-    if moves.next().is_some() {
-        lines.push("warning: further pods can move away from their host paths too".to_owned());
-    }
-    lines
-}
 
 /// At the cordon: stores where the pods are of each workload that has data or a device on the node.
 pub fn record_nodes(run: &mut Run<'_>) {
@@ -91,14 +73,11 @@ pub fn is_at_risk(status: &MaintenanceStatus) -> bool {
 pub fn track(run: &mut Run<'_>) {
     crate::mutant!(HidesMovedData => return);
     let (facts, followed) = (run.input.facts, followed(run));
-    let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
-    let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
-    if followed.is_empty() || !is_read || facts.nodes.known().is_none() {
+    if followed.is_empty() || facts.nodes.known().is_none() {
         return;
     }
+    let Some(mut all) = recovery::all(facts) else { return };
 
-    let mut all =
-        recovery::group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect());
     let before: Vec<Regression> = run.status.away_from_data().cloned().collect();
     let (mut entries, mut new) = (Vec::new(), Vec::new());
     for recorded in followed {
@@ -211,11 +190,6 @@ fn entry(recorded: &WorkloadStatus, message: String, needs: String) -> Regressio
     Regression { gate, reason, object: recorded.to_string(), message, needs, ..Regression::default() }
 }
 
-/// The part of a headline about the workloads that are away.
-pub fn headline(status: &MaintenanceStatus) -> Option<String> {
-    host_data::headline(status.away_from_data().map(|entry| entry.object.clone()))
-}
-
 /// The open notifications of workloads that are away.
 pub fn open_alerts(run: &Run<'_>) -> Vec<OutboxEntry> {
     run.open_for(MessageKind::Incident, REASON.as_str())
@@ -228,13 +202,7 @@ fn report(run: &mut Run<'_>, new: Vec<String>) {
         run.warn(message);
     }
 
-    let headline = format!("{} on {}", headline(&run.status).unwrap_or_default(), run.node_name());
-    let described = run.status.away_from_data().map(|entry| (entry.message.clone(), entry.next_step()));
-    let alert = host_data::alert(MessageKind::Incident, headline, described.collect())
-        .about(run.status.away_from_data().map(|entry| ProblemKey::new(&entry.reason, &entry.object)));
-    let alert =
-        run.failures().tell(alert, |failure| failure.state == State::AwayFromData && failure.is_of_run(run.name()));
-    run.notify(alert.resolves(&open_alerts(run)));
+    run.notify(run.messages().away_from_data(&run.failures()).resolves(&open_alerts(run)));
 }
 
 fn report_end(run: &mut Run<'_>) {
@@ -243,8 +211,7 @@ fn report_end(run: &mut Run<'_>) {
         return;
     }
 
-    let headline = format!("the workloads that left their data on {} are back or no longer need it", run.node_name());
-    run.note(&headline);
-    let back = Notification::new(MessageKind::Incident, Severity::Info, headline).reason(REASON.as_str());
-    run.notify(back.resolves(&open_alerts(run)));
+    let back = run.messages().back_with_data().resolves(&open_alerts(run));
+    run.note(&back.content.headline);
+    run.notify(back);
 }

@@ -9,6 +9,7 @@ use crate::api::{Moment, Outcome, Phase, Reason, Time, after};
 use crate::facts::Pod;
 use crate::failures::watch;
 use crate::gates::recovery::{self, Shortfall};
+use crate::messages::run::MAX_NAMED;
 use crate::mutant;
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
@@ -16,11 +17,8 @@ use crate::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
 use crate::text::list;
 use crate::working;
 
-/// Maximum number of workloads that get a warning of their own, and that one message names.
+/// Maximum number of workloads that get a warning of their own.
 const MAX_WARNED: usize = 5;
-pub const MAX_NAMED: usize = 10;
-/// Maximum number of workloads that a headline names.
-pub const MAX_IN_HEADLINE: usize = 3;
 
 /// At the cordon: stores the workloads of the node.
 pub fn record(run: &mut Run<'_>, mut workloads: Vec<WorkloadStatus>) {
@@ -93,13 +91,6 @@ pub fn failing_before(status: &MaintenanceStatus) -> Option<String> {
     let failing = broken_before(status);
     let names = list(failing.map(|workload| format!("{}/{}", workload.namespace, workload.name)), MAX_NAMED);
     (!names.is_empty()).then(|| format!("not working before the run, and so not waited for: {names}"))
-}
-
-/// Names the workloads that are left down, if a headline only counts some. A long notification loses their warnings.
-pub fn beyond_headline(status: &MaintenanceStatus) -> Option<String> {
-    let down = status.left_down();
-    let names = list(down.iter().map(|workload| &workload.object), MAX_NAMED);
-    (down.len() > MAX_IN_HEADLINE).then(|| format!("not recovered: {names}"))
 }
 
 /// The workloads that the run has taken pods from and that are not back.

@@ -12,14 +12,12 @@ use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::kured::LockLocations;
-use crate::messages::Notification;
+use crate::messages::run::SLOW_CLOSING;
 use crate::mutant;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 
 /// How long maint must have held the lock before a query counts that did not come from kured's address.
 const FOREIGN_QUERY_DELAY_SECONDS: i64 = 15 * 60;
-/// The reason of the notifications about a withdrawn grant that kured could still act on.
-pub const SLOW_CLOSING: &str = "GrantStillOpen";
 
 impl Run<'_> {
     /// Notifies once if a withdrawn grant is not closed, or not known to be spent, within the hand-over timeout.
@@ -33,9 +31,7 @@ impl Run<'_> {
         if late && !is_notified {
             let waited = crate::text::duration(limit);
             self.warn(format!("kured could still act on its grant {waited} after it was withdrawn"));
-            let headline = format!("{} blocks all runs: kured's grant is still open", self.node_name());
-            let slow = Notification::new(kind, severity, headline).line(what).reason(SLOW_CLOSING);
-            self.notify(slow.needs_action(true).command(self.show_command()));
+            self.notify(self.messages().grant_still_open(kind, severity, what));
         }
     }
 
@@ -43,11 +39,7 @@ impl Run<'_> {
     pub fn notify_lock_released(&mut self) {
         let open = self.open_for(MessageKind::BackedOut, SLOW_CLOSING);
         if !open.is_empty() {
-            let headline = format!("{} no longer blocks other runs", self.node_name());
-            let released = Notification::new(MessageKind::BackedOut, Severity::Info, headline);
-            self.notify(
-                released.line("resolved: the grant is closed, and maint released kured's lock").resolves(&open),
-            );
+            self.notify(self.messages().grant_closed().resolves(&open));
         }
     }
 

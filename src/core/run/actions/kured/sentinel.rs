@@ -8,11 +8,9 @@ use std::ops::ControlFlow::Continue;
 
 use super::request;
 use crate::api::v1alpha1::Sentinel;
-use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
-use crate::config::Severity;
+use crate::api::{Action, Outcome, Phase, Time, Trigger, after};
 use crate::facts::{DaemonSet, Node, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
-use crate::messages::Notification;
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run};
@@ -180,10 +178,8 @@ fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &OwnPod<'_>, 
                      kured will keep requesting a reboot",
                     sentinel.path
                 );
-                run.warn(text.clone());
-                let headline = format!("{node} still has kured's sentinel file");
-                let left = Notification::new(MessageKind::BackedOut, Severity::Warning, headline).line(text);
-                run.notify(left.needs_action(true).command(run.show_command()));
+                run.warn(&text);
+                run.notify(run.messages().sentinel_left(&text));
             }
             let removed_at = Time::from(run.input.now);
             if let Some(sentinel) = run.kured_mut().sentinel.as_mut() {

@@ -3,11 +3,10 @@
 use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::ActionFailure;
-use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Status, Time};
+use crate::api::{Action, Moment, Outcome, Phase, Status, Time};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
-use crate::messages::Notification;
 use crate::run::actions::{failure, pod};
 use crate::run::state::{OwnPod, Run};
 use crate::run::steps::host;
@@ -114,9 +113,5 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     let what = format!("kured failed with {failure} instead of rebooting {node}");
     run.status.message = format!("{what}; see: {logs}");
     run.warn(run.status.message.clone());
-    let headline = format!("{node} did not reboot: kured failed");
-    let next = "maint lets kured try at most twice, and then rolls the run back";
-    run.notify(
-        Notification::new(MessageKind::Incident, Severity::Warning, headline).line(what).line(next).command(logs),
-    );
+    run.notify(run.messages().kured_failed(what, logs));
 }

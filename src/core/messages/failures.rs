@@ -2,20 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
-
-use super::workloads::Pods;
-use super::{Failure, Failures, Object, State};
-use crate::api::v1alpha1::{Difference, Regression, ShortForm};
-use crate::api::{Attention, NextStep, WorkloadName};
-use crate::command;
-use crate::facts::{Facts, HarmKind, Pod, RunRecord};
-use crate::messages::{Notification, OtherProblem};
-use crate::text::{list, quoted};
+use super::{Notification, OtherProblem, ProblemKey, SUBJECT_CHARACTERS};
+use crate::api::v1alpha1::ShortForm;
+use crate::api::{Attention, MessageKind, NextStep, Reason};
+use crate::config::Severity;
+use crate::failures::{Failure, Failures, Object, State};
+use crate::text::list;
 use crate::working::Fault;
 
 /// The most failures that a message names beside the first.
 const MAX_OTHERS: usize = 4;
+/// The most failures whose cause one alert describes.
+const MAX_DESCRIBED: usize = 5;
 /// The most lines of the full text that precede the list.
 const LINES_BEFORE: usize = 8;
 
@@ -88,6 +86,33 @@ impl Failure {
         self.accept.clone().map(|command| NextStep::optional(advice, command))
     }
 
+    fn statement_in_list(&self) -> String {
+        let is_accepted = self.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user);
+        self.subject() + if is_accepted { " (accepted)" } else { "" }
+    }
+
+    const fn reason(&self) -> Reason {
+        match self.object {
+            Object::Node(_) => Reason::NodeNotReady,
+            Object::Volume(_) => Reason::LonghornVolumeFaulted,
+            Object::Workload(_) => Reason::WorkloadNotRecovered,
+        }
+    }
+
+    /// What repairs the fault, where the command only shows it.
+    const fn remedy(&self) -> Option<&'static str> {
+        match self.state {
+            State::Down(Some(Fault::Image)) => Some(
+                "make the image available; or, if a node still has it and the policy is not Always, pin the workload to \
+                 that node with a nodeSelector and delete the pod",
+            ),
+            State::Down(Some(Fault::Configuration)) => {
+                Some("restore the Secret, ConfigMap or setting that the error names")
+            }
+            _ => None,
+        }
+    }
+
     fn short(&self) -> ShortForm {
         let short = ShortForm { clauses: self.clauses(), ..ShortForm::new(self.subject()) };
         let steps = [Some(self.next.clone()), self.way_out()].into_iter().flatten();
@@ -96,12 +121,47 @@ impl Failure {
 }
 
 impl Failures {
-    /// Adds the list to a notification. A node or a volume that has failed leads its short form. Otherwise the first
-    /// failure that `is_subject` does, because the notification is about it, and replaces what the notification had.
+    /// The alert for the failures that `is_subject`. `None` if there is none.
+    pub(crate) fn alert(&self, severity: Severity, is_subject: impl Fn(&Failure) -> bool) -> Option<Notification> {
+        let own: Vec<&Failure> = self.open().filter(|failure| is_subject(failure)).collect();
+        let first = own.first()?;
+
+        let mut alert = Notification::new(MessageKind::Incident, severity, first.headline());
+        for failure in own.iter().take(MAX_DESCRIBED) {
+            alert = alert.line(&failure.cause).lines(failure.evidence.clone());
+        }
+        let remedies: BTreeSet<&str> = own.iter().filter_map(|failure| failure.remedy()).collect();
+        let keys = own.iter().map(|failure| ProblemKey::new(failure.reason().as_str(), &failure.object.to_string()));
+        let alert = alert
+            .lines(remedies.into_iter().map(str::to_owned))
+            .reason(first.reason().as_str())
+            .about(keys)
+            .next_step(first.next.clone());
+        Some(self.tell(alert, is_subject))
+    }
+
+    /// The failure that leads an alert about `subject`, and the one that shares its first line.
+    ///
+    /// A new failure leads its own alert, or the user would take it for one that they know. Only its likely cause precedes
+    /// it. Without a subject, a node or a volume that has failed matters more than what the notification is about.
+    fn leading<'a>(&'a self, subject: Option<&'a Failure>) -> (Option<&'a Failure>, Option<&'a Failure>) {
+        let mut machines = self.open().filter(|failure| failure.is_machine());
+        let Some(subject) = subject else { return (machines.next(), None) };
+
+        let lead = self.open().find(|machine| machine.may_explain(subject)).unwrap_or(subject);
+        let own = Some(subject).filter(|subject| *subject != lead && !subject.is_effect);
+        (Some(lead), machines.find(|machine| *machine != lead).or(own))
+    }
+
+    /// Adds the list to a notification. The first failure that `is_subject` replaces its short form, because the
+    /// notification is about it.
     pub(crate) fn tell(&self, mut notification: Notification, is_subject: impl Fn(&Failure) -> bool) -> Notification {
         let own = notification.take_short();
         let subject = self.open().find(|failure| is_subject(failure));
-        let lead = self.open().find(|failure| failure.is_machine()).or(subject);
+        let (lead, second) = self.leading(subject);
+        let both = lead.zip(second).map(|(lead, second)| format!("{}, and {}", lead.subject(), second.subject()));
+        let both = both.filter(|both| both.chars().count() <= SUBJECT_CHARACTERS);
+        let is_in_title = |failure: &Failure| Some(failure) == lead || (both.is_some() && Some(failure) == second);
 
         // Many checks fail for a node that is down, and would leave no room for the applications.
         let is_listed = |other: &OtherProblem| {
@@ -111,19 +171,19 @@ impl Failures {
             })
         };
         let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !is_listed(other));
-        let listed = self.iter().filter(|one| Some(*one) != lead).map(Failure::statement_in_list);
+        let listed = self.iter().filter(|one| !is_in_title(one)).map(Failure::statement_in_list);
         let mut others: Vec<String> = unlisted.map(|other| other.subject).chain(listed).collect();
 
         let mut short = match lead {
             Some(lead) => {
                 others.splice(..0, subject.is_none().then(|| own.subject.clone()));
                 let mut short = lead.short();
-
-                // The subject keeps its remedy behind a node or a volume.
-                let remedy = subject.filter(|subject| *subject != lead && !subject.is_effect).map(|one| &one.next);
-                if let Some(step) = remedy {
-                    let name = subject.map(Failure::name).unwrap_or_default();
-                    short = short.step(&format!("{} ({name})", step.advice), &step.command);
+                if let Some(both) = both {
+                    // The clauses would seem to be about the second.
+                    (short.subject, short.clauses) = (both, Vec::new());
+                }
+                if let Some(second) = second {
+                    short = short.step(&format!("{} ({})", second.next.advice, second.name()), &second.next.command);
                 }
                 let is_new = |command: &String| short.steps.iter().all(|step| step.command != *command);
                 let last = own.steps.last().filter(|step| short.steps.len() < 2 && is_new(&step.command)).cloned();
@@ -142,8 +202,8 @@ impl Failures {
         short.lines.splice(position..position, also);
         short.failures = self.open().map(Failure::key).collect();
 
-        // One first line has one urgency, whichever notification carries it.
-        if notification.content.needs_action && lead.is_some_and(Failure::is_machine) {
+        // A failed node or volume has one urgency, whichever notification carries it.
+        if notification.content.needs_action && self.open().any(Failure::is_machine) {
             notification = notification.attention(Attention::Now);
         }
 
@@ -155,91 +215,4 @@ impl Failures {
         lines.splice(at..at, described);
         notification.short(short)
     }
-}
-
-impl Failure {
-    fn statement_in_list(&self) -> String {
-        let is_accepted = self.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user);
-        self.subject() + if is_accepted { " (accepted)" } else { "" }
-    }
-}
-
-pub(super) fn sentence(text: &str) -> String {
-    format!("{}.", text.trim_end_matches('.'))
-}
-
-/// What is known of a workload whose pods were not read.
-pub(super) fn recorded(name: &WorkloadName, entry: Option<&Regression>, state: State) -> String {
-    let stored = entry.map_or_else(|| format!("{name} was last seen failing"), |entry| entry.message.clone());
-    sentence(&if state == State::Unchecked { format!("{stored} (not checked again)") } else { stored })
-}
-
-/// Why the workload fails, judging by this pod.
-pub(super) fn cause(
-    pods: &Pods<'_>,
-    pod: Option<&Pod>,
-    run: Option<&RunRecord>,
-    kind: Option<HarmKind>,
-    facts: &Facts,
-    now: Timestamp,
-) -> String {
-    let name = pods.name.full_name();
-    let Some(pod) = pod else {
-        let why = match (pods.is_rejected, pods.lacks_primary) {
-            (true, _) => "cannot create its pods",
-            (false, true) => "has only standbys",
-            (false, false) => "lacks a pod",
-        };
-        return format!("{name} {why}.");
-    };
-    let Some(node) = pod.node_name.as_deref() else { return format!("{name} has a pod that no node takes.") };
-
-    let (host, diagnosis) = (facts.nodes.named(node), pod.diagnosis.as_deref());
-    let exit = diagnosis.and_then(|diagnosis| diagnosis.exit.as_ref());
-    let problem = match (Fault::of(pod, now), exit) {
-        _ if host.is_some_and(crate::facts::Node::is_down) => {
-            return format!("{name} has a pod on {node}, which is not Ready.");
-        }
-        (Some(Fault::Image), _) => format!("cannot get its image on {node}"),
-        (Some(Fault::Configuration), _) => "lacks a Secret, a ConfigMap or a valid setting".to_owned(),
-        (Some(Fault::Crash), Some(exit)) if exit.cause.reason == "OOMKilled" => format!("runs out of memory on {node}"),
-        (Some(Fault::Crash), Some(exit)) => format!("exits with {} on {node}", exit.code),
-        (Some(Fault::Crash), None) => format!("keeps crashing on {node}"),
-        (Some(Fault::Unready), _) => format!("runs on {node}, but its readiness checks do not pass"),
-        (None, _) if pod.is_ready() => format!("has only just restarted on {node}"),
-        (None, _) => format!("is not Ready on {node}"),
-    };
-
-    // Only the workloads of the run's node are known to have worked on its software, which explains no missing image.
-    let may_explain = kind != Some(HarmKind::Bystander) && Fault::of(pod, now) != Some(Fault::Image);
-    let Some((run, host)) = run.zip(host).filter(|_| may_explain) else { return format!("{name} {problem}.") };
-    match host.software().difference_from(&run.software_before) {
-        Some(Difference { part, own, other, is_update }) => {
-            let place = if is_update { other } else { format!("{} with {other}", run.node) };
-            format!("{name} {problem}. {node} has {part} {own}; it worked on {place}.")
-        }
-        None => format!("{name} {problem}."),
-    }
-}
-
-/// The command that shows why the workload fails.
-pub(super) fn inspection(pods: &Pods<'_>, pod: Option<&Pod>, now: Timestamp) -> NextStep {
-    let WorkloadName { namespace, kind, name } = &pods.name;
-    let (namespace, name) = (quoted(namespace), quoted(name));
-
-    let command = match pod {
-        Some(pod) if Fault::of(pod, now) == Some(Fault::Crash) => {
-            // The name of a Deployment outlasts that of its pod.
-            let is_only_pod = kind == "Deployment" && pods.live.len() == 1;
-            let source = if is_only_pod { format!("deploy/{name}") } else { quoted(&pod.metadata.name) };
-            command!("kubectl -n {namespace} logs {source} --previous")
-        }
-        Some(pod) => command!("kubectl -n {namespace} describe pod {}", quoted(&pod.metadata.name)),
-        None => command!("kubectl -n {namespace} get events"),
-    };
-    NextStep::required("See why", command)
-}
-
-pub(super) fn pods_of_namespace(name: &WorkloadName) -> NextStep {
-    NextStep::required("See its pods", command!("kubectl -n {} get pods", quoted(&name.namespace)))
 }
