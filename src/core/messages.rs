@@ -3,15 +3,20 @@
 //! A warning or critical notification is *open* until a later one lists it in `resolves`. A reminder repeats an open
 //! notification under a new ID and replaces it, so an outbox has one open notification for each problem.
 
+pub(crate) mod alerts;
 pub(crate) mod api_outage;
 pub(crate) mod blockers;
 mod calls;
 mod failures;
 pub(crate) mod host_data;
+pub(crate) mod monitor;
+pub(crate) mod post_check;
 pub(crate) mod run;
 mod short;
+pub(crate) mod shutdown;
 #[cfg(test)]
 mod tests;
+pub(crate) mod waiting;
 
 use jiff::Timestamp;
 
@@ -46,12 +51,14 @@ pub(crate) struct Notification {
     pub(crate) content: Content,
     /// Further problems that its short form must name, whichever failure leads it.
     pub(crate) others: Vec<OtherProblem>,
+    /// The message of a report that stores it, if that is not the headline.
+    summary: Option<String>,
 }
 
 impl Notification {
     pub(crate) fn new(kind: MessageKind, severity: Severity, headline: impl Into<String>) -> Self {
         let content = Content { headline: headline.into(), ..Content::default() };
-        Self { kind, severity, content, others: Vec::new() }
+        Self { kind, severity, summary: None, content, others: Vec::new() }
     }
 
     /// Restores a queued notification without the marks of a reminder.
@@ -68,6 +75,16 @@ impl Notification {
         let derived = ShortForm::of(&restored.content).bounded();
         restored.content.short.take_if(|short| **short == derived);
         Some(restored)
+    }
+
+    fn summary(mut self, summary: &str) -> Self {
+        self.summary = Some(summary.to_owned());
+        self
+    }
+
+    /// The message of a report that stores it.
+    pub(crate) fn report_message(&self) -> String {
+        self.summary.as_ref().unwrap_or(&self.content.headline).clone()
     }
 
     pub(crate) fn line(self, line: impl Into<String>) -> Self {

@@ -1,13 +1,14 @@
 //! The leader's checks between runs: automatic post-checks and the periodic sweep of the matrix. This module is pure.
 //!
+//! Each watcher returns what is wrong now, and `reports` opens, repeats and resolves the alerts: `sweep` watches the paths,
+//! `halts` and `breaker` what stops runs, `dns` cluster DNS, `warnings` what will stop a reboot in the next window, `overdue` the
+//! nodes that have waited too long, `kernels` those that get no updates, `kured` a kured that would reboot nodes without a
+//! drain, and `incidents` what fails while another alert is open. The words are in `messages`.
+//!
 //! `causes` detects boots and API server restarts that need a post-check, and `reboots` finds out who caused them.
-//! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `sweep`
-//! reports broken and recovered paths, `halts` announces a halt and its end, `breaker` does so for the circuit breaker,
-//! `dns` checks cluster DNS, `warnings` reports what will stop a reboot in the next window, and `conditions` derives
-//! the node conditions. `working` and `hosts` record the workloads and the disks for a later post-check, and `shutdown`
-//! ends a shutdown. `overdue` reports the nodes that have waited too long.
-//! `accepted` follows the faults that a user has accepted, `incidents` reports what fails while another alert is open, and
-//! `kernels` the nodes that get no updates. `kured` reports a kured that would reboot nodes without a drain.
+//! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `working` and
+//! `hosts` record the workloads and the disks for a later post-check, and `accepted` follows the faults that a user has
+//! accepted. `shutdown` ends a shutdown, and `conditions` derives the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -43,6 +44,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use self::reports::Condition;
 use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
 use crate::config::Settings;
@@ -178,7 +180,8 @@ impl MonitorState {
     /// Evaluates one poll. The returned state is valid only after the step's reports are written.
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let (mut step, mut next) = self.check_cluster(input);
-        let incident = next.incidents.step(&Input { reports: &with_updates(input.reports, &step.reports), ..*input });
+        let updated = Input { reports: &with_updates(input.reports, &step.reports), ..*input };
+        let incident = reports::follow(&updated, ReportKind::Incident, next.incidents.watch(&updated));
         step.reports.extend(reports::changed(input, [incident]));
         let hosts = next.hosts.step(input);
         (next.is_watching, step.reopened) = watch_workloads(input);
@@ -210,18 +213,28 @@ impl MonitorState {
         let accepted_record = accepted::update(&mut accepted, input);
         next.follows_accepted = accepted.workloads().next().is_some() && is_small_cluster(input.facts, input.settings);
 
-        let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|update| &update.status));
-        let (dns, dns_report) = next.dns.step(input).unzip();
+        let (paths, finding) = next.sweeps.watch(input, checked.as_ref());
+        let (dns_faults, dns) = next.dns.watch(input);
+        let (open_breaker, breaker) = breaker::watch(input);
+        let (warning, wants_forecast) = next.warnings.watch(input);
+        let (old_kernels, kernels) = kernels::watch(input);
+        let watched = [
+            (ReportKind::Sweep, paths),
+            (ReportKind::Halt, halts::watch(input)),
+            (ReportKind::Breaker, open_breaker),
+            (ReportKind::Dns, dns_faults),
+            (ReportKind::Forecast, warning),
+            (ReportKind::Overdue, overdue::watch(input)),
+            (ReportKind::Kernel, old_kernels),
+            (ReportKind::Kured, kured::watch(input)),
+        ]
+        .map(|(kind, condition)| reports::follow(input, kind, condition));
+
         let verified_boots = boots::to_annotate(input);
-        let (breaker, breaker_report) = breaker::step(input);
-        let (wants_forecast, resolved) = next.warnings.step(input);
-        let is_checking = checked.as_ref().is_some_and(|reports::Update { report, status }| {
-            acceptance(report)
-                .is_none_or(|accepted| status.check.as_ref().is_some_and(|check| check.round != accepted.round))
+        let is_checking = checked.as_ref().is_some_and(|update| {
+            update.report.acceptance().is_none_or(|accepted| accepted.round != update.check.round)
         });
         let record = next.samples.step(input, is_checking);
-        let (kernels, old_kernels) = kernels::step(input);
-
         let is_pending = next.settling.is_some()
             || (checked.is_some() && accepted_record.is_some())
             || checked.as_ref().is_some_and(|update| !reports::is_failed(&update.status));
@@ -232,21 +245,7 @@ impl MonitorState {
         };
         let seconds = next.sweeps.due_in(input.settings, input.now).map_or(interval, |sweep| sweep.min(interval));
         let step = Step {
-            reports: reports::changed(
-                input,
-                [
-                    checked,
-                    shutdown.report,
-                    swept,
-                    halts::step(input),
-                    breaker_report,
-                    dns_report.flatten(),
-                    resolved,
-                    overdue::step(input),
-                    old_kernels,
-                    kured::step(input),
-                ],
-            ),
+            reports: reports::changed(input, [checked, shutdown.report].into_iter().chain(watched)),
             state: record
                 .iter()
                 .map(|record| (names::STATE_WORKING_KEY, serde_json::json!(record).to_string()))
@@ -272,7 +271,8 @@ impl MonitorState {
         input: &Input<'_>,
         forecast: &Forecast,
     ) -> Option<(MaintenanceReport, MaintenanceReportStatus)> {
-        reports::changed(input, [self.warnings.on_forecast(input, forecast)]).pop()
+        let condition = self.warnings.on_forecast(input, forecast);
+        reports::changed(input, [reports::follow(input, ReportKind::Forecast, condition)]).pop()
     }
 
     /// Keeps the API server outages from `next` when its reports could not be written, so that they are still verified
@@ -344,9 +344,11 @@ fn during_shutdown(input: &Input<'_>, effects: shutdown::Effects) -> Step {
     }
 
     // A pod can wait for its node for weeks, and no node reboots meanwhile.
-    let overdue = input.facts.is_starting(input.settings).then(|| overdue::step(input)).flatten();
+    let overdue = if input.facts.is_starting(input.settings) { overdue::watch(input) } else { Condition::Unknown };
+    let watched = [(ReportKind::Halt, halts::watch(input)), (ReportKind::Overdue, overdue)]
+        .map(|(kind, condition)| reports::follow(input, kind, condition));
     Step {
-        reports: reports::changed(input, [effects.report, halts::step(input), overdue]),
+        reports: reports::changed(input, [effects.report].into_iter().chain(watched)),
         state,
         bindings: effects.bindings,
         lift: effects.lift,

@@ -36,11 +36,10 @@ pub use remaining::{Remaining, Stays};
 pub use spared::{Spared, SparedFor};
 pub use start::{Binding, Start, StartStep};
 pub use unread::Unread;
-pub use waiting::{Remedy, Waiting};
+pub use waiting::Waiting;
 pub use warnings::Warning;
 
-/// What a user must know once pods may start.
-pub const NO_LONGER_SAFE: &str = "it is no longer safe to switch a node off without another shutdown";
+pub use crate::messages::shutdown::NO_LONGER_SAFE;
 
 /// What a user must know of a policy that had to do without its parameter.
 pub const WITHOUT_PARAMETER: &str = "the API server finds no new parameter of a policy until it restarts \

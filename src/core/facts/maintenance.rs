@@ -113,6 +113,13 @@ pub struct Unrecovered {
     pub pod_nodes: BTreeMap<String, String>,
 }
 
+impl Unrecovered {
+    /// Whether it keeps this node from rebooting. A reboot cannot spread software to a node that has it already.
+    pub(crate) fn stops(&self, node: &super::Node) -> bool {
+        self.software.as_ref().is_none_or(|software| software.is_newer_than(&node.software()))
+    }
+}
+
 /// Reads the name and the count of a workload that had several Ready pods.
 fn replicated(workload: &Fields<'_>) -> Option<WorkloadStatus> {
     let text = |key| workload.str(key).ok().map(str::to_owned);

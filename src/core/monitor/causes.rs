@@ -86,7 +86,7 @@ impl Causes<'_> {
         ];
         let parts = parts.iter().filter(|(_, names, _)| !names.is_empty());
         let parts = parts.map(|(before, names, after)| format!("{before}{}{after}", crate::text::list(names, SHOWN)));
-        reboots::headline(check).into_iter().chain(parts).collect::<Vec<_>>().join("; ")
+        crate::messages::post_check::reboots(check).into_iter().chain(parts).collect::<Vec<_>>().join("; ")
     }
 }
 

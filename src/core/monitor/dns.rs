@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Update};
+use super::reports::{self, Condition, Problem};
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Finding, GateId, MessageKind, Moment, Policy, Reason, ReportKind, SourceId, Status, Verdict, after};
-use crate::config::{Settings, Severity};
+use crate::api::{Finding, GateId, Moment, Policy, Reason, ReportKind, SourceId, Status, after};
+use crate::config::Settings;
 use crate::facts::Observation;
 use crate::gates::{DnsSnapshot, NO_NODE, spec_of};
-use crate::messages::Notification;
+use crate::messages::monitor::{dns_fault, healthy_dns};
 use crate::post_check::evaluate_at_settle;
 
 /// The gates, and the reasons that count as a fault of each.
@@ -80,63 +80,34 @@ impl DnsChecks {
             .collect()
     }
 
-    /// Checks DNS if that is due. Returns the result, and the update of the report.
-    pub(super) fn step(&mut self, input: &Input<'_>) -> Option<(DnsHealth, Option<Update>)> {
+    /// Checks DNS if that is due. Also returns the result for the metrics.
+    pub(super) fn watch(&mut self, input: &Input<'_>) -> (Condition, Option<DnsHealth>) {
         // The check may have become due while the facts were read.
         let was_read = !matches!(input.facts.horizontal_pod_autoscalers, Observation::NotQueried);
         if !was_read || self.sources(input.settings, input.now).is_empty() {
-            return None;
+            return (Condition::Unknown, None);
         }
         self.checked_at = Some(input.now);
         let health = DnsHealth::of(input);
-        let is_reported = reports::open(input.reports, ReportKind::Dns).is_some();
         let is_busy = !input.in_flight().is_empty() || reports::open(input.reports, ReportKind::PostCheck).is_some();
         let found = health.faults.iter().map(|fault| fault.reason).filter(|_| !is_busy).collect();
         let before = std::mem::replace(&mut self.suspected, found);
-        let update = if health.faults.is_empty() {
-            (is_reported && health.is_complete).then(|| recovered(input))
+        let condition = if health.faults.is_empty() && health.is_complete {
+            Condition::Fine(healthy_dns(&input.stored(ReportKind::Dns).findings))
+        } else if !self.suspected.is_empty() && self.suspected == before {
+            Condition::Wrong(problem(input, &health.faults))
         } else {
-            (!is_busy && self.suspected == before).then(|| failed(input, &health.faults))
+            Condition::Unknown
         };
-        Some((health, update))
+        (condition, Some(health))
     }
 }
 
-fn failed(input: &Input<'_>, faults: &[Finding]) -> Update {
-    let mut update = reports::open_or_new(input, ReportKind::Dns);
-    let mut check = update.status.check.take().unwrap_or_default();
+fn problem(input: &Input<'_>, faults: &[Finding]) -> Problem {
     let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
-    let is_new = findings.iter().any(|finding| !check.told.contains(&finding.reason.to_string()));
-    let headline = match faults.first().map(|fault| fault.gate) {
-        Some(GateId::CorednsHpa) => "the DNS autoscaler is inactive",
-        _ => "cluster DNS has too few ready replicas",
-    };
-    update.status.verdict = Verdict::Blocked.to_string();
-    update.status.message = headline.to_owned();
-    let notification = Notification::new(MessageKind::Dns, Severity::Warning, headline).needs_action(true);
     let snapshot = DnsSnapshot::of(input.facts, input.settings, input.now);
     let is_down = faults.iter().any(|fault| fault.gate == GateId::CorednsReplicas)
         && snapshot.is_none_or(|dns| dns.ready_with(dns.slices.iter()) == 0);
-    let notification = if is_down { notification.attention(crate::api::Attention::Now) } else { notification };
-    let notification = reports::with_failures(notification, &update, &findings.iter().collect::<Vec<_>>());
-    reports::notify_failure(&mut update, notification, is_new, input);
-    check.told = findings.iter().map(|finding| finding.reason.to_string()).collect();
-    if !reports::same_findings(&check.findings, &findings) {
-        check.findings = findings;
-    }
-    update.status.check = Some(check);
-    update
-}
-
-fn recovered(input: &Input<'_>) -> Update {
-    let mut update = reports::open_or_new(input, ReportKind::Dns);
-    let headline = "cluster DNS is healthy again";
-    let cause = std::mem::replace(&mut update.status.message, headline.to_owned());
-    update.status.verdict = Verdict::Clear.to_string();
-    update.status.check.get_or_insert_default().findings.clear();
-    if !update.status.outbox.is_empty() {
-        let notification = Notification::new(MessageKind::Dns, Severity::Info, headline);
-        reports::queue(&mut update, notification.line(format!("resolved: {cause}")), input);
-    }
-    update
+    let alert = dns_fault(&input.report_name(ReportKind::Dns), &findings, is_down);
+    Problem { findings, ..Problem::new(alert, faults.iter().map(|fault| fault.reason.to_string()).collect()) }
 }

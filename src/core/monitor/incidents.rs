@@ -1,21 +1,20 @@
 //! Calls at once for a failure that is new or worse, while the user has another call open. Each of the other alerts is sent
 //! for its own problem, and would mention this one only in its next reminder.
-//!
-//! A report of kind `incident` stores what was told, so that no leader repeats it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Update};
+use super::reports::{self, Condition, Problem};
 use crate::api::v1alpha1::{MaintenanceReport, OpenCalls};
-use crate::api::{MessageKind, Phase, Reason, ReportKind, SourceId, Verdict, WorkloadName, after};
+use crate::api::{Phase, ReportKind, SourceId, after};
 use crate::config::Severity;
-use crate::facts::{HarmKind, Observation};
+use crate::facts::{HarmKind, Node, Observation};
 use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 use crate::gates::other_pods::is_small_cluster;
-use crate::messages::{Notification, ProblemKey};
+use crate::messages::alerts::Repeat;
+use crate::messages::monitor::ended_incidents;
 use crate::working::is_stable;
 
 /// How long a node must be down. A reboot takes less, and Kubernetes waits as long before it moves the pods.
@@ -57,11 +56,11 @@ impl Incidents {
         MACHINE_SOURCES.into_iter().chain(workloads).filter(|_| is_needed).collect()
     }
 
-    /// The update of the report. `input` has the reports as this poll leaves them.
-    pub(super) fn step(&mut self, input: &Input<'_>) -> Option<Update> {
+    /// `input` has the reports as this poll leaves them.
+    pub(super) fn watch(&mut self, input: &Input<'_>) -> Condition {
         let Input { facts, settings, now, .. } = *input;
         if !settings.monitor.is_enabled() || !facts.nodes.is_complete() || facts.maintenances.known().is_none() {
-            return None;
+            return Condition::Unknown;
         }
 
         let of_runs = facts.maintenances.valid().filter_map(|run| Some((run, run.record.as_deref()?)));
@@ -76,15 +75,14 @@ impl Incidents {
             && (!self.reads_workloads || !matches!(facts.replica_sets, Observation::NotQueried));
         if !self.is_watching || !is_read || facts.are_applications_stopped(settings) {
             self.seen.clear();
-            return None;
+            return Condition::Unknown;
         }
 
         let failures = input.failures();
         let since = |failure: &Failure| self.seen.get(&failure.object).map_or(now, |at| now.min(*at));
         self.seen = failures.open().map(|failure| (failure.object.clone(), since(failure))).collect();
 
-        let mut update = reports::open_or_new(input, ReportKind::Incident);
-        let earlier = update.status.check.as_ref().map(|check| check.told.clone()).unwrap_or_default();
+        let earlier = &input.stored(ReportKind::Incident).told;
         let mut named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).collect();
         self.follow_recoveries(&named, input);
         named.retain(|key| Object::of_key(key).is_none_or(|object| !self.recovered.contains(&object)));
@@ -96,28 +94,21 @@ impl Incidents {
                 && !facts.longhorn_volumes.is_complete_or_absent();
             is_unknown || failures.open().any(|failure| failure.has_object_of(key))
         };
-        let mut told: Vec<String> = earlier.iter().filter(lasts).cloned().collect();
-        told.extend(new.iter().map(|failure| failure.key()));
-        told.truncate(MAX_TOLD);
-        if told.is_empty() {
-            return reports::open(input.reports, ReportKind::Incident).map(|_| closed(update, &earlier, input));
+        let mut keys: Vec<String> = earlier.iter().filter(lasts).cloned().collect();
+        keys.extend(new.iter().map(|failure| failure.key()));
+        keys.truncate(MAX_TOLD);
+        if keys.is_empty() {
+            let objects = earlier.iter().filter_map(|key| Object::of_key(key));
+            return Condition::Fine(ended_incidents(objects, |object| works(object, input)));
         }
 
-        let is_told = |failure: &Failure| told.iter().any(|key| failure.has_object_of(key));
-        if let Some(first) = new.first().copied().or_else(|| failures.open().find(|failure| is_told(failure))) {
-            (update.status.verdict, update.status.message) = (Verdict::Blocked.to_string(), first.headline());
-            if !new.is_empty() || !has_other_reminders(input) {
-                reports::notify_about(
-                    &mut update,
-                    alert(first),
-                    |failure| failure.object == first.object,
-                    !new.is_empty(),
-                    input,
-                );
-            }
-        }
-        update.status.check.get_or_insert_default().told = told;
-        Some(update)
+        let is_told = |failure: &&Failure| keys.iter().any(|key| failure.has_object_of(key));
+        let first = new.iter().copied().chain(failures.open()).find(is_told);
+        let Some(alert) = failures.alert(Severity::Critical, |failure| Some(failure) == first) else {
+            return Condition::Unsettled(keys);
+        };
+        let repeat = (new.is_empty() && has_other_reminders(input)).then_some(Repeat::Never);
+        Condition::Wrong(Problem { repeat, ..Problem::new(alert, keys) })
     }
 
     fn follow_recoveries(&mut self, named: &[String], input: &Input<'_>) {
@@ -171,43 +162,14 @@ fn has_other_reminders(input: &Input<'_>) -> bool {
         || has_call(ReportKind::Shutdown)
 }
 
-fn alert(first: &Failure) -> Notification {
-    let reason = match first.object {
-        Object::Node(_) => Reason::NodeNotReady,
-        Object::Volume(_) => Reason::LonghornVolumeFaulted,
-        Object::Workload(_) => Reason::WorkloadNotRecovered,
-    };
-    Notification::new(MessageKind::Incident, Severity::Critical, first.headline())
-        .line(&first.cause)
-        .reason(reason.as_str())
-        .about([ProblemKey::new(reason.as_str(), &first.object.to_string())])
-        .next_step(first.next.clone())
-}
-
-fn works(workload: &WorkloadName, input: &Input<'_>) -> bool {
-    let all = input.facts.workload_pods.valid();
-    let mut pods = all.filter(|pod| pod.is_live() && pod.belongs_to(workload)).peekable();
-    pods.peek().is_some() && pods.all(|pod| is_stable(pod, input.now))
-}
-
-fn closed(mut update: Update, told: &[String], input: &Input<'_>) -> Update {
-    let describe = |object: Object| match object {
-        Object::Node(name) if input.facts.nodes.named(&name).is_some_and(crate::facts::Node::is_ready) => {
-            format!("{name} is Ready again")
+fn works(object: &Object, input: &Input<'_>) -> bool {
+    match object {
+        Object::Node(name) => input.facts.nodes.named(name).is_some_and(Node::is_ready),
+        Object::Volume(_) => true,
+        Object::Workload(workload) => {
+            let all = input.facts.workload_pods.valid();
+            let mut pods = all.filter(|pod| pod.is_live() && pod.belongs_to(workload)).peekable();
+            pods.peek().is_some() && pods.all(|pod| is_stable(pod, input.now))
         }
-        Object::Node(name) => format!("maint no longer waits for {name}"),
-        Object::Volume(name) => format!("volume {name} is no longer faulted"),
-        Object::Workload(workload) if works(&workload, input) => format!("{} works again", workload.name),
-        Object::Workload(workload) => format!("maint no longer waits for {}", workload.full_name()),
-    };
-    let ends: BTreeSet<String> = told.iter().filter_map(|key| Object::of_key(key)).map(describe).collect();
-    let message = Vec::from_iter(ends).join("; ");
-
-    update.status.check.get_or_insert_default();
-    (update.status.verdict, update.status.message) = (Verdict::Clear.to_string(), message.clone());
-    if !update.status.outbox.is_empty() {
-        let resolved = Notification::new(MessageKind::Incident, Severity::Info, format!("resolved: {message}"));
-        reports::queue(&mut update, resolved, input);
     }
-    update
 }

@@ -7,28 +7,21 @@ use jiff::Timestamp;
 
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
-use super::reports::{self, Update, acceptance, is_failed};
+use super::reports::{self, Problem, Update, is_failed};
 use super::{Input, accepted, reboots, sweep};
-use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OutboxEntry, RemediationStatus, ShortForm, open_entries};
-use crate::api::{
-    Attention, CheckStatus, FindingPart, GateId, MessageKind, NextStep, Policy, Reason, ReportKind, SelfResolving,
-    Status, Time, Verdict, after,
-};
-use crate::config::Severity;
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OpenCalls, RemediationStatus};
+use crate::api::{CheckStatus, FindingPart, GateId, Policy, ReportKind, SelfResolving, Status, Time, Verdict, after};
 use crate::facts::accepted::Accepted;
 use crate::failures::{Failure, Record};
 use crate::host_data::AwayFromData;
 use crate::kured::{Gating, gating};
-use crate::matrix::WORKING_PATHS;
-use crate::messages::host_data;
-use crate::messages::{Calls, Notification, OtherProblem, ProblemKey};
+use crate::messages::alerts::Repeat;
+use crate::messages::post_check::{self as text, Fail, Loss, Pass};
+use crate::messages::{Calls, Notification, ProblemKey};
 use crate::post_check::{
-    CheckEntry, Damage, PODS, PostCheck, PostCheckInput, SHOWN, broken_workloads, examine, not_checked,
-    pods_away_from_data,
+    CheckEntry, Damage, PODS, PostCheck, PostCheckInput, broken_workloads, examine, not_checked, pods_away_from_data,
 };
-use crate::text::{list, plural};
 use crate::working::Fault;
-use crate::{code, command};
 
 /// Maximum evidence entries that a report stores per finding.
 const MAX_EVIDENCE: usize = 5;
@@ -48,48 +41,45 @@ pub(super) fn step(
     if !is_open && !causes.has_restart() && causes.new.is_empty() {
         return None;
     }
-    let mut update = reports::open_or_new(input, ReportKind::PostCheck);
-    let check = match update.status.check.take() {
-        // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding
-        // nodes.
-        Some(mut check) if !causes.has_restart() => {
-            *settling = evaluate(input, &mut update, &mut check, healthy_since, accepted);
-            check
-        }
-        before => start(input, causes, &mut update, before),
-    };
-    update.status.check = Some(check);
-    notify_acceptance(input, &mut update);
+    let mut update = Update::of(input, ReportKind::PostCheck, None);
+    // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding nodes.
+    if update.is_first() || causes.has_restart() {
+        start(input, causes, &mut update);
+    } else {
+        *settling = evaluate(input, &mut update, healthy_since, accepted);
+    }
+
+    // A new round is not covered, although the report as read still has the accepted one.
+    if let Some(acceptance) = update.report.acceptance().filter(|acceptance| acceptance.round == update.check.round)
+        && OpenCalls::of(&update.status.outbox).is_open
+    {
+        update.announce(text::accepted(acceptance), input);
+    }
     Some(update)
 }
 
-/// Resolves the failure of a post-check that a user has accepted.
-fn notify_acceptance(input: &Input<'_>, update: &mut Update) {
-    let needs_action = |entry: &OutboxEntry| entry.content.as_ref().is_some_and(|content| content.needs_action);
-    // A new round is not covered, although the report as read still has the accepted one.
-    let round = update.status.check.as_ref().map(|check| check.round);
-    if let Some(accepted) = acceptance(&update.report).filter(|accepted| Some(accepted.round) == round)
-        && open_entries(&update.status.outbox).any(needs_action)
-    {
-        let accepted = Notification::new(MessageKind::PostCheck, Severity::Info, "post-check was accepted")
-            .line(format!("accepted by {}: {}", accepted.author(), accepted.reason))
-            .line("it has not passed, but it no longer blocks runs");
-        reports::queue(update, accepted, input);
+impl Update {
+    fn describe(&mut self, state: &str) {
+        self.status.message = format!("post-check ({}): {state}", self.check.cause);
+    }
+
+    fn for_text(&self, found: &PostCheck) -> text::Report<'_> {
+        let loss = found.damage.headline().map(|description| Loss { subject: found.damage.subject(), description });
+        text::Report { name: self.report.metadata.name.as_deref().unwrap_or_default(), check: &self.check, loss }
     }
 }
 
 /// Records the boots to verify. Only later polls are evaluated, so that all their observations are newer than those
 /// boots.
-fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckStatus>) -> CheckStatus {
-    let Update { report, status } = update;
-    let mut check = before.unwrap_or_default();
+fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update) {
+    let Update { report, status, check } = update;
     let was_routine = check.routine;
-    reboots::record(&mut check, &causes.outside);
+    reboots::record(check, &causes.outside);
     if causes.after_shutdown {
         // The time that an earlier round had left ran out while the cluster was off.
         (check.after_shutdown, check.deadline) = (true, None);
     }
-    let cause = Some(causes.describe(&check)).filter(|sentence| !sentence.is_empty());
+    let cause = Some(causes.describe(check)).filter(|sentence| !sentence.is_empty());
     // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
     let is_first = report.metadata.uid.is_none() && causes.is_only_installation(input);
@@ -106,22 +96,16 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
         check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
     }
     // Notify again, because the report now blocks runs.
-    if acceptance(report).is_some() || was_routine {
+    if report.acceptance().is_some() || was_routine {
         check.told.clear();
     }
     check.findings.clear();
     status.verdict.clear();
-    status.message = format!("post-check ({}): started", check.cause);
-    check
+    update.describe("started");
 }
 
-fn evaluate(
-    input: &Input<'_>,
-    update: &mut Update,
-    check: &mut CheckStatus,
-    healthy_since: Settling,
-    accepted: &mut Accepted,
-) -> Settling {
+fn evaluate(input: &Input<'_>, update: &mut Update, healthy_since: Settling, accepted: &mut Accepted) -> Settling {
+    let check = &mut update.check;
     // Ignored nodes are not checked, so they must not be marked as verified.
     let ignored: Vec<String> =
         input.facts.nodes.valid().filter(|node| node.is_ignored(input.settings)).map(digest).collect();
@@ -135,116 +119,66 @@ fn evaluate(
     let found = run_checks(input, check);
     let found = PostCheck { damage: found.damage.added_to(check), ..found };
     let findings: Vec<FindingStatus> = found.lines.iter().map(to_finding_status).collect();
-    if !reports::same_findings(&check.findings, &findings) {
-        check.findings.clone_from(&findings);
-    }
+    update.set_findings(&findings);
 
     accepted::add(accepted, &update.report, &found, input);
     if accepted::has_only_new_faults(&update.report, &found, input) && !input.is_run_active() {
-        end_acceptance(input, update, check);
+        end_acceptance(input, update);
         return None;
     }
     if found.verdict != Verdict::Clear {
-        handle_failure(input, update, check, &found, &findings);
+        handle_failure(input, update, &found, findings);
         return None;
     }
-    let (since, settle) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
-    let (matrix, except) = (input.facts.matrix.known(), exceptions(accepted, &found));
-    let skipped = not_checked(&found.lines);
-    let all = if skipped.is_empty() { "all checks" } else { "the checks that ran" };
-    if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.reuses_results_from(since)) {
-        let period = crate::text::duration(settle);
-        update.status.message =
-            format!("post-check ({}): {all} passed and must keep passing for {period}{except}{skipped}", check.cause);
+
+    let (since, seconds) = (healthy_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
+    let matrix = input.facts.matrix.known();
+    let pass = Pass { accepted: exceptions(accepted, &found), not_checked: not_checked(&found.lines), seconds, matrix };
+    let has_lasted = input.now >= after(since, seconds) && !matrix.is_some_and(|all| all.reuses_results_from(since));
+    update.describe(&pass.describe(has_lasted));
+    if !has_lasted {
         return Some(since);
     }
-    let paths = matrix.map(|matrix| format!("{WORKING_PATHS}: {}", matrix.summary()));
-    update.status.verdict = Verdict::Clear.to_string();
-    let period = crate::text::duration(settle);
-    update.status.message = format!("post-check ({}): {all} passed for {period}{except}{skipped}", check.cause);
-    update.status.message.extend(paths.iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
-    (check.findings, check.deadline) = (findings, None);
-    if !check.routine || !update.status.outbox.is_empty() {
-        let has_recovered = !update.status.outbox.is_empty() && except.is_empty();
-        let headline = headline(&format!("post-check passed{except}"), check, &found);
-        let passed = match found.damage.headline() {
-            Some(_) => Notification::new(MessageKind::PostCheck, Severity::Warning, headline)
-                .needs_action(true)
-                .attention(Attention::Tomorrow)
-                .short(short_of_damage(&found, update))
-                .about(damage(check, &found))
-                .following(&Calls::default().and(&update.status.outbox), input.now),
-            None => Notification::new(MessageKind::PostCheck, Severity::Info, headline),
-        };
-        let passed = passed
-            .lines(has_recovered.then(|| "resolved: what the post-check had reported".to_owned()))
-            .line(format!("trigger: {}", check.cause))
-            .line(format!("{all} passed for {period}{except}{skipped}"))
-            .lines(paths)
-            .lines(found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned))
-            .lines(found.possible_losses().map(|line| format!("warning: {}", line.message)));
-        reports::queue(update, advise_gating(passed, check, input), input);
-    }
+    (update.check.findings, update.check.deadline) = (findings, None);
+    handle_success(input, update, &found, &pass);
     None
 }
 
-/// Starts another round, which blocks runs again. The accepted workloads stay accepted.
-fn end_acceptance(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus) {
-    check.round += 1;
-    check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
-    check.told.clear();
-    update.status.verdict.clear();
-    update.status.message = format!("post-check ({}): found a fault that was not accepted", check.cause);
+fn handle_success(input: &Input<'_>, update: &mut Update, found: &PostCheck, pass: &Pass<'_>) {
+    update.status.verdict = Verdict::Clear.to_string();
+    update.status.message.extend(pass.paths().iter().chain(&found.damage.headline()).map(|part| format!("; {part}")));
+    let Update { check, status, .. } = &*update;
+    if check.routine && status.outbox.is_empty() {
+        return;
+    }
+
+    let hosts = found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned);
+    let notes =
+        hosts.into_iter().chain(found.possible_losses().map(|line| format!("warning: {}", line.message))).collect();
+    let is_kured_ungated =
+        !check.rebooted_by_kured.is_empty() && gating(input.facts, input.settings, input.now).0 == Gating::NotGated;
+    let passed = update.for_text(found).passed(pass, !status.outbox.is_empty(), notes, is_kured_ungated);
+    update.announce(passed.following(&Calls::default().and(&status.outbox), input.now), input);
 }
 
-/// Names the accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
-fn exceptions(accepted: &Accepted, found: &PostCheck) -> String {
+/// Starts another round, which blocks runs again. The accepted workloads stay accepted.
+fn end_acceptance(input: &Input<'_>, update: &mut Update) {
+    update.check.round += 1;
+    update.check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
+    update.check.told.clear();
+    update.status.verdict.clear();
+    update.describe("found a fault that was not accepted");
+}
+
+/// The accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
+fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a String> {
     let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.evidence.as_ref());
     let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
     let is_found = |object: &String| evidence().any(|evidence| evidence.object == *object);
-    let objects: BTreeSet<&String> = faults
+    faults
         .filter(|fault| fault.is_of_workload() || (fault.is_of_host() && is_found(&fault.object)))
         .map(|fault| &fault.object)
-        .collect();
-    if objects.is_empty() { String::new() } else { format!(", except for {} (accepted)", list(objects, SHOWN)) }
-}
-
-/// The result, followed by what an unclean stop has done and by the cause of the boots.
-fn headline(result: &str, check: &CheckStatus, found: &PostCheck) -> String {
-    let started = check.after_shutdown.then(|| "applications were started after the shutdown".to_owned());
-    let parts = [Some(result.to_owned()), found.damage.headline(), started, reboots::headline(check)];
-    parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
-}
-
-fn short_of_damage(found: &PostCheck, update: &Update) -> ShortForm {
-    let name = update.report.metadata.name.as_deref().unwrap_or_default();
-    ShortForm::new(found.damage.subject())
-        .clause(" after an unclean stop")
-        .lines(found.damage.headline())
-        .line("The cluster is healthy again. Check the latest data of the applications.")
-        .step("Details", &command!("maint report {name}"))
-}
-
-/// Whether the post-check has recorded the failure.
-fn is_own(failure: &Failure) -> bool {
-    failure.record == Some(Record::PostCheck)
-}
-
-/// What an unclean stop has done, as one problem that changes with each affected volume or database.
-fn damage(check: &CheckStatus, found: &PostCheck) -> Option<ProblemKey> {
-    let objects = list(check.faulted.iter().chain(&check.failed_over), SHOWN);
-    Some(ProblemKey::new(&found.damage.headline()?, &objects))
-}
-
-/// Adds the remedy if kured rebooted a node and can do so again.
-fn advise_gating(notification: Notification, check: &CheckStatus, input: &Input<'_>) -> Notification {
-    if check.rebooted_by_kured.is_empty() || gating(input.facts, input.settings, input.now).0 != Gating::NotGated {
-        return notification;
-    }
-    notification.next_step(NextStep::optional(
-        "kured does not ask maint before it reboots a node; see",
-        command!("maint doctor"),
-    ))
+        .collect()
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
@@ -258,139 +192,84 @@ fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
     examine(&PostCheckInput { settings: &settings, ..input.post_check_input() })
 }
 
-fn handle_failure(
-    input: &Input<'_>,
-    update: &mut Update,
-    check: &mut CheckStatus,
-    found: &PostCheck,
-    all: &[FindingStatus],
-) {
-    let verdict = found.verdict;
-    let failures: Vec<&FindingStatus> = all.iter().filter(|finding| finding.blocks()).collect();
-    let worst = failures.first().map_or_else(String::new, |failure| format!("{} ({})", failure.gate, failure.reason));
-
-    let has_failed_pods = failures.iter().any(|failure| failure.gate == PODS);
-    let away = if has_failed_pods { pods_away_from_data(input.facts, input.settings) } else { Vec::new() };
-    notify_of_moved_pods(input, update, check, &away);
+fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut findings: Vec<FindingStatus>) {
+    let Input { facts, settings, now, .. } = *input;
+    findings.retain(FindingStatus::blocks);
+    let worst = findings.first().map_or_else(String::new, |worst| format!("{} ({})", worst.gate, worst.reason));
+    let has_failed_pods = findings.iter().any(|finding| finding.gate == PODS);
+    let away = if has_failed_pods { pods_away_from_data(facts, settings) } else { Vec::new() };
+    let is_accepted = update.report.acceptance().is_some();
+    if !is_accepted {
+        notify_of_moved_pods(input, update, &away);
+    }
 
     let was_failed = is_failed(&update.status);
-    let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
+    let is_late = update.check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| now >= deadline);
     if !was_failed && (!is_late || input.is_run_active()) {
-        update.status.message = format!("post-check ({}): waiting for {worst}", check.cause);
-        return notify_of_broken_workloads(input, update, check, &failures);
+        update.describe(&format!("waiting for {worst}"));
+        if has_failed_pods && !is_accepted && !update.check.routine && !input.is_run_active() {
+            notify_of_broken_workloads(input, update, findings.len() == 1);
+        }
+        return;
     }
     // The first check of an installation lets runs start only until it fails.
-    check.routine &= !check.all_nodes;
-    let how = if verdict == Verdict::Blocked { "failed" } else { "inconclusive" };
-    let blocks_runs = acceptance(&update.report).is_none() && !check.routine && input.settings.monitor.post_check;
-    let meanwhile = if blocks_runs { ", and no run will start" } else { "" };
-    update.status.verdict = verdict.to_string();
-    update.status.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
-    let is_new = !was_failed && failures.iter().any(|failure| !check.told.contains(&failure.reason.to_string()));
-    if is_new {
-        check.told.retain(|told| told.starts_with(CheckStatus::TOLD_AWAY));
-        check.told.extend(failures.iter().map(|failure| failure.reason.to_string()));
-        check.told.extend(sweep::broken_paths(input));
-    }
-    let severity = if blocks_runs && verdict == Verdict::Blocked { Severity::Critical } else { Severity::Warning };
-    let gate = failures.first().map_or("", |failure| failure.gate.as_str());
-    let cause = away_headline(&away).unwrap_or_else(|| gate.to_owned());
-    let failed = Notification::new(
-        MessageKind::PostCheck,
-        severity,
-        headline(&format!("post-check {how}: {cause}"), check, found),
-    )
-    .line(format!("trigger: {}", check.cause))
-    .line(format!("maint restarted nothing{meanwhile}"))
-    .needs_action(acceptance(&update.report).is_none());
-    let way_out = format!("to let runs start despite this: {}", code!("maint report post-check --accept WHY"));
-    // The alert is written from the report.
-    update.status.check = Some(check.clone());
-    let mut failed = reports::with_failures(failed.lines(blocks_runs.then_some(way_out)), update, &failures);
+    update.check.routine &= !update.check.all_nodes;
+    let blocks_runs = !is_accepted && !update.check.routine && settings.monitor.post_check;
+    let fail = Fail { verdict: found.verdict, findings: &findings, away: &away, blocks_runs };
+    update.status.verdict = found.verdict.to_string();
+    update.describe(&format!("{}: {worst}. Nothing was restarted{}", fail.result(), fail.effect()));
 
+    // Only the poll at which a round fails can bring news. Reminders and incidents tell the later changes.
+    let (mut keys, mut known) = (Vec::new(), update.check.told.clone());
+    let reasons = || findings.iter().map(|finding| finding.reason.to_string());
+    if !was_failed && reasons().any(|reason| !known.contains(&reason)) {
+        keys.extend(reasons());
+        known.retain(|key| key.starts_with(CheckStatus::TOLD_AWAY));
+        known.extend(sweep::broken_paths(input));
+    }
+
+    let report = update.for_text(found);
     let blocking = found.lines.iter().filter(|line| line.status >= Status::Unknown);
     let problems = ProblemKey::of_parts(blocking.map(|line| &line.parts[..]));
     let are_all_named = !problems.is_empty();
-    failed = failed.about(problems.into_iter().chain(damage(check, found)));
-    if is_new && are_all_named {
-        failed = failed.following(&Calls::default().and(&update.status.outbox), input.now);
+    let mut alert = report.failed(&fail, facts, settings, now).needs_action(!is_accepted);
+    alert = alert.about(problems.into_iter().chain(report.lost()));
+    if !keys.is_empty() && are_all_named {
+        alert = alert.following(&Calls::default().and(&update.status.outbox), now);
     }
 
-    // A pod that is away from its data has its own command. No alert may seem to be only about a crash meanwhile.
-    if let Some(first) = away.first() {
-        failed = failed.short(first.short(input.facts, input.settings, input.now));
-    }
-    let damaged = found.damage.headline().map(|_| found.damage.subject());
-    failed.others.splice(..0, damaged.map(|subject| OtherProblem { object: String::new(), subject }));
-
-    let mut short = failed.take_short();
-    if blocks_runs {
-        short = short.step("To let runs start despite this", &command!("maint report post-check --accept WHY"));
-    }
-    let of_worst: Vec<&str> = failures.first().map(|worst| worst.failing_workloads().collect()).unwrap_or_default();
-    let is_subject = |failure: &Failure| {
+    let of_worst: Vec<String> =
+        findings.iter().take(1).flat_map(FindingStatus::failing_workloads).map(str::to_owned).collect();
+    let is_subject = move |failure: &Failure| {
         away.is_empty() && (failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object)))
     };
-    reports::notify_about(update, failed.short(short), is_subject, is_new, input);
+    update.alert(Problem { known, is_subject: Box::new(is_subject), ..Problem::new(alert, keys) }, input);
 }
 
-fn away_headline(away: &[AwayFromData]) -> Option<String> {
-    host_data::headline(away.iter().map(|one| one.workload.to_string()))
+/// An alert before the deadline. It has no reminders, because the failure of the post-check follows.
+fn early(alert: Notification, keys: Vec<String>, update: &Update) -> Problem {
+    Problem { known: update.check.told.clone(), repeat: Some(Repeat::Never), ..Problem::new(alert, keys) }
 }
 
 /// Tells the user at once of each workload that is away from its data, because no wait brings it back.
-fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, check: &mut CheckStatus, away: &[AwayFromData]) {
-    let subjects = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload));
-    let new: Vec<String> = subjects.filter(|subject| !check.told.contains(subject)).collect();
-    if new.is_empty() || acceptance(&update.report).is_some() {
-        return;
+fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, away: &[AwayFromData]) {
+    if let Some(alert) = text::moved(away, input.facts, input.settings, input.now) {
+        let keys = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload)).collect();
+        update.alert(early(alert, keys, update), input);
     }
-    check.told.extend(new);
-
-    let headline = format!("{} since the shutdown", away_headline(away).unwrap_or_default());
-    let described = away.iter().map(|one| (one.to_string(), one.remedy(input.facts, input.settings, input.now)));
-    let mut alert = host_data::alert(MessageKind::PostCheck, headline, described.collect());
-    if let Some(first) = away.first() {
-        let others = away_headline(&away[1..]).map(|others| format!("Also: {others}."));
-        alert = alert.short(first.short(input.facts, input.settings, input.now).lines(others));
-    }
-    reports::queue(update, alert, input);
 }
 
 /// Tells the user of a workload whose error will not pass, as early as a run does. The post-check goes on until its deadline.
-fn notify_of_broken_workloads(
-    input: &Input<'_>,
-    update: &mut Update,
-    check: &mut CheckStatus,
-    failures: &[&FindingStatus],
-) {
+fn notify_of_broken_workloads(input: &Input<'_>, update: &mut Update, is_only_failure: bool) {
     let Input { facts, settings, now, .. } = *input;
     let left = Fault::LASTING_SECONDS - settings.monitor.post_check_timeout_seconds;
-    let has_lasted = check.deadline.as_ref().and_then(Time::instant).is_some_and(|end| now >= after(end, left));
-    let is_open = !check.routine
-        && acceptance(&update.report).is_none()
-        && !check.told.iter().any(|told| told == CheckStatus::TOLD_BROKEN);
-    if !has_lasted || !is_open || input.is_run_active() || failures.iter().all(|failure| failure.gate != PODS) {
-        return;
+    let has_lasted = update.check.deadline.as_ref().and_then(Time::instant).is_some_and(|end| now >= after(end, left));
+    let broken = if has_lasted { broken_workloads(facts, settings, is_only_failure, now) } else { Vec::new() };
+    if !broken.is_empty() {
+        let problem = early(text::broken(&update.check, &broken), vec![CheckStatus::TOLD_BROKEN.to_owned()], update);
+        let is_subject = Box::new(|failure: &Failure| failure.record == Some(Record::PostCheck));
+        update.alert(Problem { is_subject, ..problem }, input);
     }
-
-    let broken = broken_workloads(facts, settings, failures.len() == 1, now);
-    if broken.is_empty() {
-        return;
-    }
-    let names = list(broken.iter().map(|(workload, _)| workload), SHOWN);
-    let since = if check.after_shutdown { "the shutdown" } else { "the boot" };
-    let headline = format!("{names} {} down since {since}", plural(broken.len(), "is", "are"));
-    let down = Notification::new(MessageKind::PostCheck, Severity::Critical, headline)
-        .lines(broken.iter().take(SHOWN).map(|(workload, cause)| format!("{workload}: {cause}")))
-        .line(format!("trigger: {}", check.cause))
-        .reason(Reason::WorkloadNotRecovered.as_str())
-        .about(broken.iter().map(|(workload, _)| ProblemKey::new(Reason::WorkloadNotRecovered.as_str(), workload)))
-        .needs_action(true)
-        .next_step(NextStep::required("To see what fails", command!("maint post-check --timeout 0s")));
-    check.told.push(CheckStatus::TOLD_BROKEN.to_owned());
-    update.status.check = Some(check.clone());
-    reports::queue_about(update, down, is_own, input);
 }
 
 fn to_finding_status(line: &CheckEntry) -> FindingStatus {

@@ -8,11 +8,6 @@ use super::Input;
 use crate::api::CheckStatus;
 use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::NodeLocks;
-use crate::post_check::SHOWN;
-use crate::text::list;
-
-/// Maximum number of nodes that a report names.
-const MAX_NAMES: usize = 100;
 
 /// When kured took its lock, by node. kured releases it soon after the reboot, so the previous poll counts too.
 #[derive(Debug, Clone, Default)]
@@ -67,25 +62,11 @@ pub(super) fn outside_maint<'a>(
 pub(super) fn record(check: &mut CheckStatus, reboots: &[Reboot<'_>]) {
     let has = |names: &[String], node: &str| names.iter().any(|name| name == node);
     for &Reboot { node, by_kured } in reboots {
-        if !has(&check.rebooted, node) && check.rebooted.len() < MAX_NAMES {
+        if !has(&check.rebooted, node) && check.rebooted.len() < CheckStatus::MAX_REBOOTED {
             check.rebooted.push(node.to_owned());
         }
         if by_kured && has(&check.rebooted, node) && !has(&check.rebooted_by_kured, node) {
             check.rebooted_by_kured.push(node.to_owned());
         }
     }
-}
-
-/// `worker2 rebooted outside maint`, if any node did.
-pub(super) fn headline(check: &CheckStatus) -> Option<String> {
-    let nodes = match check.rebooted.len() {
-        0 => return None,
-        MAX_NAMES.. => format!("at least {MAX_NAMES} nodes"),
-        _ => list(&check.rebooted, SHOWN),
-    };
-    Some(match check.rebooted_by_kured.len() {
-        0 => format!("{nodes} rebooted outside maint"),
-        all if all == check.rebooted.len() => format!("kured rebooted {nodes} outside maint"),
-        _ => format!("{nodes} rebooted outside maint, {} by kured", list(&check.rebooted_by_kured, SHOWN)),
-    })
 }

@@ -1,18 +1,22 @@
-//! The lifecycle of the monitor's reports: creation, notification, clearing and expiry.
+//! The one life cycle of the monitor's reports: creation, notification, clearing and expiry.
+//!
+//! A watcher only returns the [`Condition`] that it finds now, and [`follow`] compares that with the open report of its kind.
+//! Each problem has a key, and `status.check.told` has the keys of those that the user knows and that have not ended. A key
+//! that it lacks is news. Keys are a stored format: after a change, the next leader would repeat every open alert.
+
+use std::sync::LazyLock;
 
 use jiff::Timestamp;
 
 use super::Input;
 use crate::api::v1alpha1::{
     FindingStatus, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
-    open_entries,
 };
-use crate::api::{Acceptance, NextStep, ReportKind, Time, Verdict, after};
-use crate::command;
+use crate::api::{Acceptance, CheckStatus, ReportKind, Time, Verdict, after};
 use crate::config::Severity;
 use crate::failures::Failure;
-use crate::messages::blockers;
-use crate::messages::{self, Notification, OtherProblem};
+use crate::messages::Notification;
+use crate::messages::alerts::{Alert, Repeat};
 
 /// The kinds of report that the monitor writes.
 const KINDS: [ReportKind; 11] = [
@@ -30,18 +34,63 @@ const KINDS: [ReportKind; 11] = [
 ];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
-/// Maximum failure notifications per report. Reminders and the recovery notification are always sent.
-const MAX_FAILURE_NOTIFICATIONS: usize = 20;
-/// Maximum failures listed in one notification.
-const MAX_LINES: usize = 3;
+
+/// What a watcher finds now.
+pub(super) enum Condition {
+    /// It cannot tell, or it is not its turn. Nothing opens, and nothing is resolved.
+    Unknown,
+    Wrong(Problem),
+    /// It finds nothing wrong, but has not seen the end of the problems with these keys.
+    Unsettled(Vec<String>),
+    /// Nothing is wrong. The notification is sent if an alert is open.
+    Fine(Notification),
+}
+
+/// What is wrong, and its alert.
+pub(super) struct Problem {
+    pub alert: Notification,
+    /// The keys of what the alert is about. A problem without any key is news when its verdict changes.
+    pub keys: Vec<String>,
+    /// Further keys to store, which are no news.
+    pub known: Vec<String>,
+    /// `None` for the usual reminders, which count from the creation of the report.
+    pub repeat: Option<Repeat>,
+    /// Whether the alert is about this failure, which then leads it.
+    pub is_subject: Box<dyn Fn(&Failure) -> bool>,
+    pub verdict: Verdict,
+    /// When it began, if that is stored elsewhere.
+    pub started: Option<Timestamp>,
+    /// The next fields are those of the report's status.
+    pub findings: Vec<FindingStatus>,
+    pub cause: String,
+    pub deadline: Option<Time>,
+}
+
+impl Problem {
+    pub(super) fn new(alert: Notification, keys: Vec<String>) -> Self {
+        Self {
+            alert,
+            keys,
+            known: Vec::new(),
+            repeat: None,
+            is_subject: Box::new(|_| false),
+            verdict: Verdict::Blocked,
+            started: None,
+            findings: Vec::new(),
+            cause: String::new(),
+            deadline: None,
+        }
+    }
+}
 
 /// A change of a report.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Update {
     /// The report as read.
     pub report: MaintenanceReport,
-    /// Its desired status.
+    /// Its desired status, without `check`.
     pub status: MaintenanceReportStatus,
+    pub check: CheckStatus,
 }
 
 /// Whether the monitor writes this kind of report.
@@ -73,27 +122,128 @@ pub(super) fn is_failed(status: &MaintenanceReportStatus) -> bool {
     !status.verdict.is_empty() && status.verdict != Verdict::Clear.as_str()
 }
 
-pub(super) fn name(kind: ReportKind, at: Timestamp) -> String {
+fn name(kind: ReportKind, at: Timestamp) -> String {
     format!("{kind}-{}", at.strftime("%Y%m%d-%H%M%S"))
 }
 
-/// The open report of a kind, or a new one.
-pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
-    let report = open(input.reports, kind).cloned().unwrap_or_else(|| {
-        MaintenanceReport::new(
-            &name(kind, input.now),
-            MaintenanceReportSpec { kind: kind.to_string(), ..Default::default() },
-        )
-    });
-    let status = report.status.clone().unwrap_or_default();
-    Update { report, status }
+impl<'a> Input<'a> {
+    /// What the open report of this kind has stored, or else nothing.
+    pub(super) fn stored(&self, kind: ReportKind) -> &'a CheckStatus {
+        static EMPTY: LazyLock<CheckStatus> = LazyLock::new(CheckStatus::default);
+        open(self.reports, kind).and_then(|report| report.status.as_ref()?.check.as_ref()).unwrap_or(&EMPTY)
+    }
+
+    /// The name of the open report of this kind, or of a new one.
+    pub(super) fn report_name(&self, kind: ReportKind) -> String {
+        open(self.reports, kind).and_then(|report| report.metadata.name.clone()).unwrap_or_else(|| name(kind, self.now))
+    }
 }
 
-/// Names a new report after the start of its subject, so that a delayed request cannot create a second report.
-pub(super) fn name_after(Update { report, .. }: &mut Update, kind: ReportKind, since: Timestamp, input: &Input<'_>) {
-    let name = Some(name(kind, since));
-    if report.metadata.uid.is_none() && input.reports.iter().all(|report| report.metadata.name != name) {
-        report.metadata.name = name;
+/// Opens, changes or closes the report of this kind.
+pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) -> Option<Update> {
+    let stored = || open(input.reports, kind).map(|_| Update::of(input, kind, None));
+    match condition {
+        Condition::Unknown => None,
+        Condition::Unsettled(keys) => {
+            let mut update = stored()?;
+            update.check.told = keys;
+            Some(update)
+        }
+        Condition::Fine(end) => {
+            let mut update = stored()?;
+            (update.status.verdict, update.status.message) = (Verdict::Clear.to_string(), end.report_message());
+            update.check.findings.clear();
+            update.send(Alert::Ended(end), |_| false, input);
+            Some(update)
+        }
+        Condition::Wrong(mut problem) => {
+            let mut update = Update::of(input, kind, problem.started);
+            let Update { status, check, .. } = &mut update;
+            let is_changed = if problem.keys.is_empty() && problem.known.is_empty() {
+                status.verdict != problem.verdict.as_str()
+            } else {
+                check.cause != problem.cause || check.deadline != problem.deadline
+            };
+            (status.verdict, status.message) = (problem.verdict.to_string(), problem.alert.report_message());
+            (check.cause, check.deadline) = (std::mem::take(&mut problem.cause), problem.deadline.take());
+            update.set_findings(&problem.findings);
+            update.alert_if(is_changed, problem, input);
+            Some(update)
+        }
+    }
+}
+
+impl Update {
+    /// The open report of a kind, or a new one. That is named after the start of its subject, if known, so that a delayed
+    /// request cannot create a second report.
+    pub(super) fn of(input: &Input<'_>, kind: ReportKind, started: Option<Timestamp>) -> Self {
+        let report = open(input.reports, kind).cloned().unwrap_or_else(|| {
+            let is_free = |name: &String| input.reports.iter().all(|other| other.metadata.name.as_ref() != Some(name));
+            let name = started.map(|at| name(kind, at)).filter(is_free).unwrap_or_else(|| name(kind, input.now));
+            MaintenanceReport::new(&name, MaintenanceReportSpec { kind: kind.to_string(), ..Default::default() })
+        });
+        let mut status = report.status.clone().unwrap_or_default();
+        Self { check: status.check.take().unwrap_or_default(), report, status }
+    }
+
+    /// Whether no leader has stored a status in the report.
+    pub(super) fn is_first(&self) -> bool {
+        self.report.status.as_ref().is_none_or(|status| status.check.is_none())
+    }
+
+    fn desired(&self) -> MaintenanceReportStatus {
+        MaintenanceReportStatus { check: Some(self.check.clone()), ..self.status.clone() }
+    }
+
+    pub(super) fn set_findings(&mut self, findings: &[FindingStatus]) {
+        if !same_findings(&self.check.findings, findings) {
+            self.check.findings = findings.to_vec();
+        }
+    }
+
+    /// Stores the keys of a problem, and queues its alert if one of them is new or a reminder is due. The post-check and
+    /// the shutdown call this themselves, because their reports outlast their alerts.
+    pub(super) fn alert(&mut self, problem: Problem, input: &Input<'_>) {
+        self.alert_if(false, problem, input);
+    }
+
+    fn alert_if(&mut self, is_changed: bool, problem: Problem, input: &Input<'_>) {
+        let Problem { alert, keys, known, repeat, is_subject, .. } = problem;
+        let told = &mut self.check.told;
+        let new: Vec<String> = keys.iter().filter(|key| !told.contains(key)).cloned().collect();
+        let is_new = is_changed || !new.is_empty();
+        // The latest come first. The order of the others stays, so that a poll without news writes nothing.
+        let earlier = std::mem::take(told).into_iter().filter(|key| keys.contains(key) || known.contains(key));
+        for key in new.into_iter().chain(earlier).chain(known.iter().cloned()) {
+            if !told.contains(&key) {
+                told.push(key);
+            }
+        }
+
+        let created = self.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
+        let repeat = repeat.unwrap_or(Repeat::Since(created));
+        self.send(if is_new { Alert::New(alert, repeat) } else { Alert::Known(alert, repeat) }, is_subject, input);
+    }
+
+    /// Queues a notification that is never repeated. Like any other, it replaces the report's earlier ones.
+    pub(super) fn announce(&mut self, news: Notification, input: &Input<'_>) {
+        self.send(Alert::New(news, Repeat::Never), |_| false, input);
+    }
+
+    /// Queues what is due in the same write as the status. An alert also says what else is wrong now.
+    fn send(&mut self, alert: Alert, is_subject: impl Fn(&Failure) -> bool, input: &Input<'_>) {
+        let with_failures = |due: Notification| {
+            let has_them = due.content.short.as_ref().is_some_and(|short| !short.failures.is_empty());
+            if has_them || (!due.content.needs_action && due.severity != Severity::Critical) {
+                return due;
+            }
+            let reports = super::with_updates(input.reports, &[(self.report.clone(), self.desired())]);
+            Input { reports: &reports, ..*input }.failures().tell(due, is_subject)
+        };
+        let owner = self.report.metadata.uid.as_deref().or(self.report.metadata.name.as_deref()).unwrap_or_default();
+        let mut outbox = self.status.outbox.clone();
+        alert.update(&mut outbox, owner, with_failures, input.settings, input.now);
+        self.status.outbox = outbox;
     }
 }
 
@@ -102,18 +252,20 @@ pub(super) fn changed(
     input: &Input<'_>,
     updates: impl IntoIterator<Item = Option<Update>>,
 ) -> Vec<(MaintenanceReport, MaintenanceReportStatus)> {
-    let changed =
-        updates.into_iter().flatten().filter(|Update { report, status }| report.status.as_ref() != Some(status));
-    changed.map(|Update { report, status }| (report, stamp_status(status, input))).collect()
-}
-
-fn stamp_status(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {
-    MaintenanceReportStatus { term: input.term, made_at: Time::from(input.now), ..status }
+    let mut changed = Vec::new();
+    for update in updates.into_iter().flatten() {
+        let status = update.desired();
+        if update.report.status.as_ref() != Some(&status) {
+            let made_at = Time::from(input.now);
+            changed.push((update.report, MaintenanceReportStatus { term: input.term, made_at, ..status }));
+        }
+    }
+    changed
 }
 
 /// Whether two polls produced the same findings. Messages are ignored, because they contain ages and would cause a
 /// write on every poll.
-pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> bool {
+fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> bool {
     fn key(finding: &FindingStatus) -> (&str, &str, &str, Vec<(&String, &String)>) {
         (
             &finding.gate,
@@ -123,81 +275,6 @@ pub(super) fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> boo
         )
     }
     old.iter().map(key).eq(new.iter().map(key))
-}
-
-/// Queues a notification in the same write as the status change. It replaces the report's earlier notifications.
-pub(super) fn queue(update: &mut Update, new: Notification, input: &Input<'_>) {
-    queue_about(update, new, |_| false, input);
-}
-
-/// Like [`queue`]. An alert also says what is wrong now, and is about the first failure that `is_subject`, if any.
-pub(super) fn queue_about(
-    update: &mut Update,
-    mut new: Notification,
-    is_subject: impl Fn(&Failure) -> bool,
-    input: &Input<'_>,
-) {
-    if new.content.needs_action || new.severity == Severity::Critical {
-        let reports = super::with_updates(input.reports, &[(update.report.clone(), update.status.clone())]);
-        new = Input { reports: &reports, ..*input }.failures().tell(new, is_subject);
-    }
-
-    let Update { report, status } = update;
-    let owner = report.metadata.uid.as_deref().or(report.metadata.name.as_deref()).unwrap_or_default();
-    new.resolves(open_entries(&status.outbox)).queue(&mut status.outbox, owner, input.now);
-}
-
-/// Adds the most severe failures and the command for the details.
-pub(super) fn with_failures(mut new: Notification, update: &Update, failures: &[&FindingStatus]) -> Notification {
-    let name = update.report.metadata.name.as_deref().unwrap_or_default();
-    let Some((worst, others)) = failures.split_first() else {
-        return new.next_step(NextStep::optional("Details", command!("maint report {name}")));
-    };
-    let line = |failure: &&FindingStatus| format!("also {}: {}", failure.reason, failure.cause());
-    // A host's finding does not name its node in the evidence.
-    let rebooted = update.status.check.as_ref().map(|check| check.rebooted.as_slice());
-    let node = if let Some([only]) = rebooted { only.as_str() } else { "" };
-    let short = blockers::of_finding(worst, node).step("Details", &command!("maint report {name}"));
-
-    let other = |finding: &&FindingStatus| {
-        let object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
-        OtherProblem { object, subject: blockers::of_finding(finding, node).subject }
-    };
-    new.others.extend(others.iter().map(other));
-
-    new.short(short)
-        .explained(worst.explain())
-        .lines(others.iter().take(MAX_LINES - 1).map(line))
-        .lines((failures.len() > MAX_LINES).then(|| format!("and {} more", failures.len() - MAX_LINES)))
-        .reason(worst.reason.as_str())
-        .next_step(NextStep::optional(format!("Details ({})", worst.reason), command!("maint report {name}")))
-}
-
-/// Queues `failure` if it is new, or as a reminder if it needs the user and one is due.
-pub(super) fn notify_failure(update: &mut Update, failure: Notification, is_new: bool, input: &Input<'_>) {
-    notify_about(update, failure, |_| false, is_new, input);
-}
-
-/// Like [`notify_failure`], with the subject of [`queue_about`].
-pub(super) fn notify_about(
-    update: &mut Update,
-    failure: Notification,
-    is_subject: impl Fn(&Failure) -> bool,
-    is_new: bool,
-    input: &Input<'_>,
-) {
-    let outbox = &update.status.outbox;
-    if is_new && outbox.iter().filter(|entry| !messages::is_reminder(entry)).count() < MAX_FAILURE_NOTIFICATIONS {
-        return queue_about(update, failure, is_subject, input);
-    }
-    let created = update.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
-    let is_due = open_entries(outbox).next_back().is_some_and(|last| {
-        let first = messages::first_reminder_seconds(last, input.settings);
-        messages::is_reminder_due(last, created, first, input.now)
-    });
-    if is_due && failure.content.needs_action {
-        queue_about(update, failure.reminder(created, input.now), is_subject, input);
-    }
 }
 
 /// The oldest clear report beyond the retention limit, unless one of its notifications may still be delivered.

@@ -9,12 +9,12 @@ mod watch;
 
 use jiff::Timestamp;
 
-use self::notices::{MAX_NAMES, Subject, alert};
-use self::watch::Watch;
+use self::watch::{RELEASE_SECONDS, Watch};
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::{CheckStatus, ReportKind, Shutdown, Time, Verdict, after};
 use crate::facts::{Observation, Restriction, ShutdownPolicy};
+use crate::messages::shutdown::{MAX_NAMES, Stopped, waited_for};
 use crate::shutdown::{Binding, Start, StartStep, release};
 use crate::text::list;
 
@@ -95,11 +95,11 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
     match stored {
         Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, memory),
         Restriction::Unreadable { error, .. } => {
-            let mut update = reports::open_or_new(input, ReportKind::Shutdown);
+            let mut update = Update::of(input, ReportKind::Shutdown, None);
             update.status.verdict = Verdict::Unknown.to_string();
             update.status.message = format!("the shutdown {error}");
             let cause = update.status.message.clone();
-            alert(input, &mut update, Subject::UnreadableRecord, "the cluster may be shut down", cause);
+            notices::of_stop(input, Stopped::UnreadableRecord(&cause), &mut update);
             Effects { report: Some(update), ..Effects::default() }
         }
         ended => {
@@ -126,10 +126,8 @@ fn phase(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory, check: &mu
 
 fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effects {
     let Input { facts, settings, .. } = *input;
-    let mut update = reports::open_or_new(input, ReportKind::Shutdown);
-    reports::name_after(&mut update, ReportKind::Shutdown, shutdown.since, input);
-    let is_new = update.status.check.is_none();
-    let check = update.status.check.get_or_insert_default();
+    let mut update = Update::of(input, ReportKind::Shutdown, Some(shutdown.since));
+    let check = &mut update.check;
     let phase = phase(input, shutdown, memory, check);
     let failure = memory.watch.failure(shutdown, check);
     let deadline = check.deadline.as_ref().and_then(Time::instant);
@@ -145,17 +143,13 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
     match phase {
         Phase::AwaitingPowerOff { seconds } => match failure {
             Some(failure) => notices::of_failure(input, shutdown, &failure, &mut update),
-            None => notices::while_stopped(input, shutdown, seconds, is_new, &mut update),
+            None => notices::while_stopped(input, shutdown, seconds, &mut update),
         },
         Phase::AwaitingOtherNodes { is_long } => {
             let nodes = list(release::nodes_in_old_boot(shutdown, facts, settings), MAX_NAMES);
             update.status.message = format!("{}; waiting for a new boot of {nodes}", shutdown.describe());
             if is_long {
-                let cause = format!(
-                    "applications start when all nodes were switched off and on, and {nodes} never went off \
-                     after the latest shutdown"
-                );
-                notices::remind(input, shutdown, cause, &mut update);
+                notices::of_stop(input, Stopped::StillRunning(shutdown, &nodes), &mut update);
             } else if let Some(failure) = failure {
                 // The node of a run can reboot while the command runs.
                 notices::of_failure(input, shutdown, &failure, &mut update);
@@ -201,19 +195,12 @@ fn start(
                 (Some((facts.since_of_policy(shutdown.since), waiting.pattern())), false);
         }
         StartStep::Unreadable(source) => {
-            alert(
-                input,
-                &mut update,
-                Subject::CannotStart,
-                "applications cannot start",
-                format!("the service cannot read {source}"),
-            );
+            notices::of_stop(input, Stopped::Unreadable(&source), &mut update);
             effects.has_booted = false;
         }
         StartStep::Lift => {
             if now >= after(*starting.lifting_since.get_or_insert(now), LIFT_SECONDS) {
-                let cause = "the service cannot remove the policy; check its permissions".to_owned();
-                alert(input, &mut update, Subject::CannotStart, "applications cannot start", cause);
+                notices::of_stop(input, Stopped::PolicyRemains, &mut update);
             }
             // A later shutdown may have taken the policy over since the facts were read.
             effects.lift = facts.shutdown_policy.known().filter(|policy| policy.since <= Some(shutdown.since)).cloned();
@@ -225,14 +212,17 @@ fn start(
 }
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
-    let mut update = reports::open_or_new(input, ReportKind::Shutdown);
-    let check = update.status.check.get_or_insert_default();
+    let mut update = Update::of(input, ReportKind::Shutdown, None);
+    let check = &mut update.check;
     let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
     (check.deadline, check.waited_seconds, check.boots) = (None, 0, Vec::new());
 
     update.status.verdict = Verdict::Clear.to_string();
     update.status.message = "the shutdown has ended, and applications may start".to_owned();
-    update.status.message.extend(without.as_deref().map(|awaited| format!("; {}", notices::waited_for(awaited))));
+    update
+        .status
+        .message
+        .extend(without.as_deref().map(|awaited| format!("; {}", waited_for(awaited, RELEASE_SECONDS))));
     notices::of_end(input, shutdown, without.as_deref(), &mut update);
     update
 }

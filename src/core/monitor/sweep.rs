@@ -9,16 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Update};
-use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, MaintenanceReportStatus};
-use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdict, after};
-use crate::config::{Settings, Severity};
+use super::reports::{Condition, Problem, Update};
+use crate::api::v1alpha1::{EvidenceStatus, FindingStatus};
+use crate::api::{Finding, GateId, Policy, ReportKind, Status, after};
+use crate::config::Settings;
 use crate::facts::Observation;
 use crate::gates::NO_NODE;
-use crate::matrix::diagnosis::{Context, Problem, diagnose};
+use crate::matrix::diagnosis::{self, Context, diagnose};
 use crate::matrix::{Matrix, PathResult, PathVerdict};
-use crate::messages::Notification;
-use crate::post_check::{SHOWN, evaluate_at_settle};
+use crate::messages::monitor as text;
+use crate::post_check::evaluate_at_settle;
 
 /// Maximum number of paths that a report tracks. Further broken paths cause no notification.
 const MAX_PATHS: usize = 100;
@@ -55,14 +55,10 @@ impl Sweeps {
         self.recovered.clear();
     }
 
-    /// Evaluates a sweep if one is due. Returns the report update and the gate's finding.
-    pub(super) fn step(
-        &mut self,
-        input: &Input<'_>,
-        post_check: Option<&MaintenanceReportStatus>,
-    ) -> (Option<Update>, Option<Finding>) {
+    /// Evaluates a sweep if one is due. Also returns the gate's finding.
+    pub(super) fn watch(&mut self, input: &Input<'_>, post_check: Option<&Update>) -> (Condition, Option<Finding>) {
         if self.due_in(input.settings, input.now) != Some(0) || matches!(input.facts.matrix, Observation::NotQueried) {
-            return (None, None);
+            return (Condition::Unknown, None);
         }
         let slow = input.settings.monitor.sweep_seconds.max(input.node_count());
         let is_read = input.facts.nodes.known().is_some() && input.facts.maintenances.known().is_some();
@@ -70,9 +66,9 @@ impl Sweeps {
             input.facts.matrix.known().filter(|all| is_read && !all.paths.is_empty() && !input.is_run_active())
         else {
             *self = Self { last: Some((input.now, slow)), ..Self::default() };
-            return (None, None);
+            return (Condition::Unknown, None);
         };
-        let update = self.count(input, matrix, post_check);
+        let condition = self.count(input, matrix, post_check);
         let in_doubt = |count: &i64| (1..input.settings.run.sweeps).contains(count);
         let soon = self.broken.values().chain(self.recovered.values()).any(in_doubt);
         let pause =
@@ -80,34 +76,38 @@ impl Sweeps {
         // Within its period, a probe only repeats its previous result.
         let period = i64::try_from(input.settings.matrix.period().as_secs()).unwrap_or(i64::MAX);
         self.last = Some((input.now, if pause > period { pause } else { period.saturating_add(1) }));
-        (update, evaluate_at_settle(&input.post_check_input(), GateId::KubeletReachability, NO_NODE))
+        (condition, evaluate_at_settle(&input.post_check_input(), GateId::KubeletReachability, NO_NODE))
     }
 
-    fn count(&mut self, input: &Input<'_>, matrix: &Matrix, check: Option<&MaintenanceReportStatus>) -> Option<Update> {
+    fn count(&mut self, input: &Input<'_>, matrix: &Matrix, post_check: Option<&Update>) -> Condition {
         let (paths, needed) = (evaluated_paths(input, matrix), input.settings.run.sweeps);
         self.broken = extend_streaks(
             &self.broken,
             paths.iter().filter(|result| is_failed(result)).map(|result| path_name(result)),
         );
-        let open = reports::open(input.reports, ReportKind::Sweep);
-        let (reported, unhealthy) =
-            (reported_paths(open.and_then(|report| report.status.as_ref())), unhealthy_paths(input, matrix));
+        let (reported, unhealthy) = (&input.stored(ReportKind::Sweep).told, unhealthy_paths(input, matrix));
         self.recovered =
             extend_streaks(&self.recovered, reported.iter().filter(|path| !unhealthy.contains(*path)).cloned());
         let is_left = |path: &&String| self.recovered.get(*path).is_none_or(|count| *count < needed);
         let left: Vec<String> = reported.iter().filter(is_left).cloned().collect();
         // A running post-check will report the paths that stay broken, and a failed one already has.
-        let will_report = check.is_some_and(|status| {
-            status.verdict.is_empty() && status.check.iter().all(|check| check.all_nodes || !check.routine)
-        });
-        let is_new = |path: &String| !will_report && !reported.contains(path) && !reported_paths(check).contains(path);
-        let new_paths = self.broken.iter().filter(|(path, count)| **count >= needed && is_new(path));
-        let new_paths: Vec<String> =
-            new_paths.map(|(path, _)| path.clone()).take(MAX_PATHS.saturating_sub(left.len())).collect();
-        if left.is_empty() && new_paths.is_empty() {
-            return open.map(|_| recovered_update(input, reported));
+        let is_of_post_check = |path: &String| {
+            post_check.is_some_and(|Update { status, check, .. }| {
+                (status.verdict.is_empty() && (check.all_nodes || !check.routine)) || check.told.contains(path)
+            })
+        };
+        let is_new = |path: &String| !reported.contains(path) && !is_of_post_check(path);
+        let new = self.broken.iter().filter(|(path, count)| **count >= needed && is_new(path));
+        let mut keys: Vec<String> =
+            new.map(|(path, _)| path.clone()).take(MAX_PATHS.saturating_sub(left.len())).collect();
+        keys.extend(left);
+        if keys.is_empty() {
+            return Condition::Fine(text::recovered_paths(reported));
         }
-        Some(broken_update(input, &paths, left, &new_paths))
+
+        let findings = findings(&paths);
+        let alert = text::broken_paths(&keys, &input.report_name(ReportKind::Sweep), &findings);
+        Condition::Wrong(Problem { findings, ..Problem::new(alert, keys) })
     }
 }
 
@@ -117,10 +117,6 @@ fn extend_streaks(before: &Streaks, paths: impl Iterator<Item = String>) -> Stre
         .map(|path| (before.get(&path).map_or(1, |count| count + 1), path))
         .map(|(count, path)| (path, count))
         .collect()
-}
-
-fn reported_paths(status: Option<&MaintenanceReportStatus>) -> &[String] {
-    status.and_then(|status| status.check.as_ref()).map_or(&[], |check| &check.told)
 }
 
 const fn is_failed(path: &PathResult) -> bool {
@@ -145,10 +141,6 @@ fn unhealthy_paths(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
         .collect()
 }
 
-fn format_paths(paths: &[String]) -> String {
-    crate::text::list(paths.iter(), SHOWN)
-}
-
 fn path_name(path: &PathResult) -> String {
     format!("{} -> {}", path.server, path.node)
 }
@@ -164,45 +156,15 @@ fn evaluated_paths<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a PathRes
     matrix.paths.iter().filter(counts).collect()
 }
 
-fn broken_update(input: &Input<'_>, paths: &[&PathResult], left: Vec<String>, new_paths: &[String]) -> Update {
+fn findings(paths: &[&PathResult]) -> Vec<FindingStatus> {
     let context =
         Context { ready: paths.iter().map(|path| (path.node.as_str(), true)).collect(), ..Context::default() };
     let problems = diagnose(paths.iter().copied(), &context).problems;
     let problems = problems.iter().filter(|problem| problem.is_broken()).take(MAX_LISTED);
-    let findings: Vec<FindingStatus> = problems.map(|problem| finding_status(problem, paths)).collect();
-    let mut update = reports::open_or_new(input, ReportKind::Sweep);
-    let mut check = update.status.check.take().unwrap_or_default();
-    update.status.verdict = Verdict::Blocked.to_string();
-    check.told = new_paths.iter().cloned().chain(left).collect();
-    update.status.message =
-        format!("paths from API server to kubelet broke while the nodes were Ready: {}", format_paths(&check.told));
-    let headline = format!("{} to a kubelet broke", crate::text::count(check.told.len(), "path"));
-    let broken =
-        Notification::new(MessageKind::Matrix, Severity::Warning, headline).line(update.status.message.clone());
-    let broken = reports::with_failures(broken.needs_action(true), &update, &findings.iter().collect::<Vec<_>>());
-    reports::notify_failure(&mut update, broken, !new_paths.is_empty(), input);
-    if !reports::same_findings(&check.findings, &findings) {
-        check.findings = findings;
-    }
-    update.status.check = Some(check);
-    update
+    problems.map(|problem| finding_status(problem, paths)).collect()
 }
 
-fn recovered_update(input: &Input<'_>, reported: &[String]) -> Update {
-    let mut update = reports::open_or_new(input, ReportKind::Sweep);
-    update.status.verdict = Verdict::Clear.to_string();
-    update.status.check.get_or_insert_default().findings.clear();
-    update.status.message = "paths from API server to kubelet recovered".to_owned();
-    if !reported.is_empty() {
-        update.status.message = format!("{}: {}", update.status.message, format_paths(reported));
-        let recovered = Notification::new(MessageKind::Matrix, Severity::Info, "the paths to the kubelets recovered")
-            .line(format!("resolved: {}", update.status.message));
-        reports::queue(&mut update, recovered, input);
-    }
-    update
-}
-
-fn finding_status(problem: &Problem, paths: &[&PathResult]) -> FindingStatus {
+fn finding_status(problem: &diagnosis::Problem, paths: &[&PathResult]) -> FindingStatus {
     let listed = problem.pairs.iter().take(MAX_LISTED);
     let listed =
         listed.filter_map(|path| paths.iter().find(|result| result.server == path.server && result.node == path.node));

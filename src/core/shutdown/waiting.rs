@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::pod_names::{of_successor, one_of};
 use crate::api::StoppedPod;
+use crate::messages::shutdown::Remedy;
 use crate::text::list;
 
 /// The most pods or mounts that a line names.
@@ -96,19 +97,6 @@ impl Obstacle {
     }
 }
 
-/// What the user can do for the waiting pods. The first that applies is notified.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Remedy {
-    /// Return them with an administrator's rights.
-    Bind,
-    /// Mount a disk.
-    MountDisk,
-    /// Bring a node back.
-    ReturnNode,
-    /// Remove another obstacle.
-    Other,
-}
-
 /// The stopped pods that only a user may leave to the scheduler.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Waiting(pub(super) Vec<(StoppedPod, Obstacle)>);
@@ -134,7 +122,7 @@ impl Waiting {
     }
 
     /// What the user should do first.
-    pub fn remedy(&self) -> Remedy {
+    pub(crate) fn remedy(&self) -> Remedy {
         let remedies = self.0.iter().map(|(_, obstacle)| match obstacle {
             Obstacle::Refused => Remedy::Bind,
             Obstacle::MissingDisk { .. } => Remedy::MountDisk,

@@ -85,6 +85,8 @@ pub struct CheckStatus {
 }
 
 impl CheckStatus {
+    /// The most nodes in `rebooted`.
+    pub const MAX_REBOOTED: usize = 100;
     /// The entry in `told` for the notification of the workloads that a boot has broken.
     pub const TOLD_BROKEN: &'static str = "broken workloads";
     /// The start of the entry in `told` for a workload that is away from its data.

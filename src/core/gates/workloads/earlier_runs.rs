@@ -13,9 +13,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         // The pods may need this node, and the user may need another run before the uncordon.
         let continues_work = run.node_name == input.target && target.is_some_and(|node| node.unschedulable);
         for entry in &run.unrecovered {
-            // A reboot cannot spread the software to a node that has it already.
-            let software = entry.software.as_ref().zip(target);
-            let is_harmless = software.is_some_and(|(software, node)| !software.is_newer_than(&node.software()));
+            let is_harmless = target.is_some_and(|node| !entry.stops(node));
             let status = if continues_work || is_harmless { Status::Warn } else { Status::Block };
             draft.push(problem(status, run, entry));
         }

@@ -59,3 +59,18 @@ fn an_overdue_node_is_reported_across_leaders_and_requests_until_it_reboots() {
     leader.boots("worker2");
     assert_eq!(news(&mut leader, 2 * DAY + 90, &[&first]), "resolved: no node is overdue for its reboot");
 }
+
+#[test]
+fn a_workload_that_failed_after_its_run_is_the_cause_only_for_a_node_without_that_software() {
+    for (kernel, cause) in [("99.0.0", true), ("1.0.0", false)] {
+        let (mut leader, waiting, mut ended) = (Leader::new(), request("worker2", 8), request("worker3", 0));
+        leader.node("worker2")["status"]["nodeInfo"]["kernelVersion"] = json!("6.1.0");
+        let failing = json!({"object": "Deployment shop/web", "message": "it crashes", "software": {"kernel": kernel}});
+        ended["status"] = json!({"phase": "Succeeded", "unrecovered": [failing]});
+        news(&mut leader, 0, &[&waiting, &ended]);
+
+        let text = leader.notifications().concat();
+        assert!(text.contains("worker2 is overdue") && !text.contains("stops all others"), "{text}");
+        assert_eq!(text.contains("Deployment shop/web fails on newer software"), cause, "{text}");
+    }
+}
