@@ -157,7 +157,7 @@ impl Simulation {
             () = sleep(self.timing.limit) => false,
         };
         self.stopped();
-        self.finish(baseline, finished, end)
+        self.finish(baseline, finished, Vec::new(), end)
     }
 
     /// Enables the plan's request faults and records the baseline.
@@ -198,16 +198,19 @@ impl Simulation {
         self.check(rules, baseline, finished, end)
     }
 
-    /// Like [`Self::finish`], with rules that do not follow from the settings alone.
+    /// Like [`Self::finish`], with rules that do not follow from the settings alone. `in_chat` has the ID and the text of
+    /// each delivery that only another receiver has got.
     pub(super) fn check<E>(
         &self,
         rules: Rules,
         baseline: Baseline,
         finished: bool,
+        in_chat: Vec<(String, String)>,
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
         let steps = self.cluster.lock().trace.take();
-        let history = history(self, baseline.objects, steps);
+        let mut history = history(self, baseline.objects, steps);
+        history.notifications.extend(in_chat);
         let end = end(&history);
         let violations = violations(self, rules, &history);
         let inner = self.cluster.lock();

@@ -319,7 +319,7 @@ impl Year {
         let baseline = std::mem::replace(&mut self.baseline, self.sim.baseline());
         let (since, was_open) = (baseline.at, self.rules.breaker.opened);
         self.rules.needs_approval = self.sim.current_settings().mode == Mode::Approve;
-        let piece = self.sim.check(self.rules.clone(), baseline, true, |_| ());
+        let piece = self.sim.check(self.rules.clone(), baseline, true, self.home.nights(), |_| ());
         piece.history.steps.iter().for_each(|step| self.rules.breaker.observe(step));
         self.record_runs(&piece.history);
         if let Some(opened) = self.rules.breaker.opened.filter(|opened| Some(*opened) != was_open) {

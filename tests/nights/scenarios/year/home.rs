@@ -101,6 +101,11 @@ impl Home {
         home
     }
 
+    /// The messages of good nights, which only the chat gets.
+    pub(super) fn nights(&self) -> Vec<(String, String)> {
+        self.chat.nights()
+    }
+
     fn unrepaired(&self) -> Option<Case> {
         self.case.filter(|case| !case.is_repaired)
     }

@@ -180,8 +180,17 @@ impl Year {
         if reports != windows {
             self.result.problems.push(format!("the webhook has {reports} reports of {windows} windows"));
         }
-        if let Some(id) = self.home.chat.ids().difference(&self.home.webhook.ids()).next() {
+
+        // A night's message only repeats results that the webhook has got one by one.
+        let mut expected = self.home.chat.ids();
+        for (id, _) in self.home.chat.nights() {
+            expected.remove(&id);
+        }
+        if let Some(id) = expected.difference(&self.home.webhook.ids()).next() {
             self.result.problems.push(format!("the webhook lacks notification {id}"));
+        }
+        if let Some((id, _)) = self.home.webhook.nights().first() {
+            self.result.problems.push(format!("the webhook has got {id}, which is for chats"));
         }
     }
 }

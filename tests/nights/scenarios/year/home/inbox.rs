@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
+use maint_core::api::MessageKind;
 use maint_core::api::v1alpha1::OutboxEntry;
 use maint_core::config::{ReceiverKind, Settings, Severity};
 use maint_core::report::delivery::{Attempt, Origin, Subscription, is_resolved};
@@ -26,6 +27,8 @@ struct Messages {
     ids: BTreeSet<String>,
     new: Vec<OutboxEntry>,
     texts: Vec<Message>,
+    /// The ID and the text of each delivery of kind `night`.
+    nights: Vec<(String, String)>,
 }
 
 impl Inbox {
@@ -41,6 +44,10 @@ impl Inbox {
     /// The events that the webhook has got since the last call.
     pub(super) fn take(&self) -> Vec<OutboxEntry> {
         std::mem::take(&mut self.lock().new)
+    }
+
+    pub(super) fn nights(&self) -> Vec<(String, String)> {
+        self.lock().nights.clone()
     }
 
     /// The IDs of all messages.
@@ -70,6 +77,9 @@ impl NotificationSender for Inbox {
         Box::pin(async move {
             let mut messages = self.lock();
             let Notification { entry, outbox, .. } = notification;
+            if entry.kind == MessageKind::Night.as_str() {
+                messages.nights.push((entry.id.clone(), entry.text.clone()));
+            }
             if messages.ids.insert(entry.id.clone()) {
                 match &self.origin {
                     Some(origin) => messages.texts.push(Message::of(entry, is_resolved(outbox, entry), origin)),
