@@ -98,8 +98,8 @@ pub(crate) struct Failure {
     pub event: Option<String>,
     /// The likely cause, in sentences.
     pub cause: String,
-    /// The pod that fails, with the error that the kubelet reports.
-    pub evidence: Option<String>,
+    /// For the full text of an alert: the error that the kubelet reports, and what repairs it.
+    pub details: Vec<String>,
     /// Why maint does not wait for it, if so.
     pub accepted: Option<Excuse>,
     /// The command that shows the cause, or repairs it.

@@ -100,7 +100,7 @@ impl RunRecord {
             has_rebooted: boots.is_some_and(|(before, after)| !after.is_empty() && after != before),
             has_drained: status.drain.is_some(),
             software_before: status.software_before(),
-            workloads: status.workloads.iter().filter(is_kept).cloned().collect(),
+            workloads: status.watched().filter(is_kept).cloned().collect(),
             harmed: harmed(status),
             failing_before: failing_before(status),
             accepted_by: accepted_by.or_else(|| status.result_accepted_by.clone()),
@@ -165,7 +165,7 @@ fn harmed(status: &MaintenanceStatus) -> Vec<Harmed> {
         let unnamed = || WorkloadName { namespace: String::new(), kind: String::new(), name: "a workload".to_owned() };
         let keeps_waiting = matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered);
         let workload = WorkloadName::parse(object).or_else(|| keeps_waiting.then(unnamed))?;
-        let recorded = status.workloads.iter().find(|recorded| recorded.to_string() == object);
+        let recorded = status.watched().find(|recorded| recorded.to_string() == object);
         let since = recorded.and_then(|recorded| recorded.down_since.as_ref()?.instant());
         Some(Harmed { kind, workload, entry: entry.cloned(), since })
     };

@@ -9,7 +9,7 @@ use crate::api::{NextStep, WorkloadName};
 use crate::command;
 use crate::facts::{Facts, HarmKind, Pod, RunRecord};
 use crate::text::quoted;
-use crate::working::Fault;
+use crate::working::{self, Fault};
 
 pub(super) fn sentence(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))
@@ -67,6 +67,22 @@ pub(super) fn of(
         }
         None => format!("{name} {problem}."),
     }
+}
+
+/// The pod's error, and its remedy unless the [`inspection`] is all there is to do.
+pub(super) fn details(name: &WorkloadName, pod: &Pod, run: Option<&RunRecord>, now: Timestamp) -> Vec<String> {
+    let mut lines = vec![format!("{name}: pod {}: {}", pod.metadata.name, working::describe(pod))];
+    match (Fault::of(pod, now), run) {
+        (Some(Fault::Image), Some(RunRecord { node, .. })) => lines.push(format!(
+            "make the image available; or, if {node} still has it and the policy is not Always, pin the workload to \
+             {node} with a nodeSelector and delete the pod"
+        )),
+        (Some(Fault::Configuration), _) => {
+            lines.push("restore the Secret, ConfigMap or setting that the error names".to_owned());
+        }
+        _ => {}
+    }
+    lines
 }
 
 /// The command that shows why the workload fails.

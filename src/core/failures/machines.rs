@@ -65,7 +65,7 @@ const fn machine(object: Object, state: State, cause: String, next: NextStep) ->
         since: None,
         event: None,
         cause,
-        evidence: None,
+        details: Vec::new(),
         accepted: None,
         next,
         accept: None,

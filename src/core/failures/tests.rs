@@ -166,7 +166,7 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
 }
 
 #[test]
-fn a_node_leads_an_alert_and_hides_nothing() {
+fn a_new_failure_leads_its_alert_and_hides_nothing() {
     let others = [
         ("", "volume data may lack its last writes"),
         ("", "API server worker3 does not respond"),
@@ -174,7 +174,15 @@ fn a_node_leads_an_alert_and_hides_nothing() {
     ];
     let lines = told(|world| world.switch_off_worker("worker3"), &others);
 
-    assert_eq!(lines[0], "worker3 is down, so reboots wait");
-    assert_eq!(lines[2], "Also: volume data may lack its last writes, web has crashed.");
-    assert_eq!(lines[4], "See why (web): kubectl -n shop logs deploy/web --previous");
+    assert_eq!(lines[0], "web has crashed, and worker3 is down");
+    assert_eq!(lines[2], "Also: volume data may lack its last writes.");
+    assert_eq!(lines[3], "See why: kubectl -n shop logs deploy/web --previous");
+    assert_eq!(lines[5], "See more (worker3): kubectl describe node worker3");
+}
+
+#[test]
+fn the_node_that_explains_a_failure_leads_its_alert() {
+    let lines = told(|world| world.switch_off_worker("worker2"), &[]);
+    assert_eq!(lines[0], "worker2 is down, so reboots wait");
+    assert_eq!(lines[2], "Also: web has crashed.");
 }

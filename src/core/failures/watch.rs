@@ -11,7 +11,7 @@ use super::Input;
 use crate::api::v1alpha1::{Software, WorkloadStatus};
 use crate::api::{WorkloadName, after};
 use crate::facts::accepted::boot_accepted_at;
-use crate::facts::{Facts, Node, Pod, RunRecord};
+use crate::facts::{DaemonSet, Facts, Node, Pod, RunRecord};
 use crate::gates::accepted::covering;
 use crate::gates::recovery::{Key, Workload, live_pods};
 use crate::text::hash;
@@ -86,9 +86,22 @@ pub(crate) fn suspect<'a>(
     let is_watched = covers(run, &node.software(), input)
         && live_pods(workload, facts).iter().all(|pod| images(pod) == workload.images)
         && covering(&name, None, facts, settings, now).is_none();
-    let is_explained = node.is_down() || awaits_verification(node, input) || facts.shutdown(settings).is_set();
+    let is_explained = node.is_down()
+        || awaits_verification(node, input)
+        || facts.shutdown(settings).is_set()
+        || is_daemon_set_failing_on_old_software(workload, run, input);
     let has_other_run = input.runs.iter().any(|other| other.name != run.name && takes_over(other, run, &name));
     (is_watched && !is_explained && !has_other_run).then_some((pod, node))
+}
+
+/// A DaemonSet runs on both versions at once, and so can show that the update is not to blame.
+fn is_daemon_set_failing_on_old_software(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'_>) -> bool {
+    let is_on_old_software = |pod: &Pod| {
+        let node = pod.node_name.as_deref().and_then(|name| input.facts.nodes.named(name));
+        node.is_some_and(|node| node.is_ready() && !node.software().is_newer_than(&run.software_before))
+    };
+    workload.kind == "DaemonSet"
+        && live_pods(workload, input.facts).iter().any(|pod| is_on_old_software(pod) && !is_working(pod, input.now))
 }
 
 /// Whether a workload that has failed works again, or needs no pod. Neither a new image nor the end of the watch is enough.
@@ -98,6 +111,15 @@ pub(crate) fn has_recovered(
     run: &RunRecord,
     input: &Input<'_>,
 ) -> bool {
+    if workload.kind == "DaemonSet" {
+        // Its other pods work all along, so the deletion of the failing one must not count as a recovery.
+        let proven: i64 = live_pods(workload, input.facts).iter().map(|pod| i64::from(is_proven(pod, input.now))).sum();
+        let is_it =
+            |set: &&DaemonSet| set.metadata.namespace == workload.namespace && set.metadata.name == workload.name;
+        let sets = &input.facts.daemon_sets;
+        return sets.valid().find(is_it).map_or(sets.is_complete(), |set| proven >= set.desired);
+    }
+
     let absent = Workload::default();
     let current = all.iter().find(|(key, _)| **key == workload.key()).map_or(&absent, |(_, current)| current);
     let works = current.count(|pod| is_proven(pod, input.now)) > 0 && failing_pod(workload, run, input).is_none();

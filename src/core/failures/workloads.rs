@@ -13,7 +13,7 @@ use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::host_data::was_moved_by_user;
 use crate::text::few;
-use crate::working::{self, Fault, is_stable};
+use crate::working::{Fault, is_stable};
 
 /// How long the record of a finished run counts if the pods cannot be read.
 const UNCHECKED_SECONDS: i64 = 86_400;
@@ -179,7 +179,7 @@ impl<'a> Cluster<'a> {
             since: suspect.since,
             event: event(suspect, pod),
             cause,
-            evidence: pod.map(|pod| format!("{name}: pod {}: {}", pod.metadata.name, working::describe(pod))),
+            details: pod.map(|pod| cause::details(name, pod, suspect.run, now)).unwrap_or_default(),
             accept: accept.filter(|_| accepted.is_none()),
             accepted,
             next,
@@ -266,7 +266,7 @@ fn name_of((namespace, kind, name): Key<'_>) -> WorkloadName {
 /// What happened before the failure.
 fn event(suspect: &Suspect<'_>, pod: Option<&Pod>) -> Option<String> {
     match (&suspect.record, suspect.run, suspect.check) {
-        (Record::Run { kind, .. }, Some(run), _) => Some(event_of_run(run, *kind, pod)),
+        (Record::Run { kind, .. }, Some(run), _) => Some(event_of_run(run, *kind, &suspect.workload, pod)),
         (Record::PostCheck, _, Some(check)) if check.after_shutdown => Some("the shutdown".to_owned()),
         (Record::PostCheck, _, Some(check)) if !check.rebooted.is_empty() => {
             Some(format!("{} rebooted", few(&check.rebooted)))
@@ -276,9 +276,10 @@ fn event(suspect: &Suspect<'_>, pod: Option<&Pod>) -> Option<String> {
     }
 }
 
-fn event_of_run(run: &RunRecord, kind: HarmKind, pod: Option<&Pod>) -> String {
+fn event_of_run(run: &RunRecord, kind: HarmKind, workload: &WorkloadName, pod: Option<&Pod>) -> String {
     let has_moved = match kind {
         HarmKind::Bystander => false,
+        _ if workload.kind == "DaemonSet" => false,
         _ => pod.is_none_or(|pod| pod.node_name.as_deref() != Some(run.node.as_str())),
     };
 

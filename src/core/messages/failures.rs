@@ -13,7 +13,7 @@ use crate::working::Fault;
 /// The most failures that a message names beside the first.
 const MAX_OTHERS: usize = 4;
 /// The most failures whose cause one alert describes.
-const MAX_DESCRIBED: usize = 5;
+const MAX_DESCRIBED: usize = 3;
 /// The most lines of the full text that precede the list.
 const LINES_BEFORE: usize = 8;
 
@@ -99,20 +99,6 @@ impl Failure {
         }
     }
 
-    /// What repairs the fault, where the command only shows it.
-    const fn remedy(&self) -> Option<&'static str> {
-        match self.state {
-            State::Down(Some(Fault::Image)) => Some(
-                "make the image available; or, if a node still has it and the policy is not Always, pin the workload to \
-                 that node with a nodeSelector and delete the pod",
-            ),
-            State::Down(Some(Fault::Configuration)) => {
-                Some("restore the Secret, ConfigMap or setting that the error names")
-            }
-            _ => None,
-        }
-    }
-
     fn short(&self) -> ShortForm {
         let short = ShortForm { clauses: self.clauses(), ..ShortForm::new(self.subject()) };
         let steps = [Some(self.next.clone()), self.way_out()].into_iter().flatten();
@@ -128,15 +114,10 @@ impl Failures {
 
         let mut alert = Notification::new(MessageKind::Incident, severity, first.headline());
         for failure in own.iter().take(MAX_DESCRIBED) {
-            alert = alert.line(&failure.cause).lines(failure.evidence.clone());
+            alert = alert.line(&failure.cause).lines(failure.details.clone());
         }
-        let remedies: BTreeSet<&str> = own.iter().filter_map(|failure| failure.remedy()).collect();
         let keys = own.iter().map(|failure| ProblemKey::new(failure.reason().as_str(), &failure.object.to_string()));
-        let alert = alert
-            .lines(remedies.into_iter().map(str::to_owned))
-            .reason(first.reason().as_str())
-            .about(keys)
-            .next_step(first.next.clone());
+        let alert = alert.reason(first.reason().as_str()).about(keys).next_step(first.next.clone());
         Some(self.tell(alert, is_subject))
     }
 
@@ -178,9 +159,9 @@ impl Failures {
             Some(lead) => {
                 others.splice(..0, subject.is_none().then(|| own.subject.clone()));
                 let mut short = lead.short();
-                if let Some(both) = both {
+                if let Some(both) = &both {
                     // The clauses would seem to be about the second.
-                    (short.subject, short.clauses) = (both, Vec::new());
+                    (short.subject, short.clauses) = (both.clone(), Vec::new());
                 }
                 if let Some(second) = second {
                     short = short.step(&format!("{} ({})", second.next.advice, second.name()), &second.next.command);
@@ -193,7 +174,8 @@ impl Failures {
             None => own,
         };
 
-        let mut said = BTreeSet::from([short.subject.clone()]);
+        let mut said: BTreeSet<String> = self.iter().filter(|one| is_in_title(one)).map(Failure::subject).collect();
+        said.insert(short.subject.clone());
         others.retain(|other| said.insert(other.clone()));
 
         // What else is wrong matters more than the details of the cause.

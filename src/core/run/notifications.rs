@@ -198,8 +198,7 @@ impl Run<'_> {
             _ => None,
         };
         let Some(last) = last else { return };
-        let down_since =
-            self.status.workloads.iter().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
+        let down_since = self.status.watched().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
         let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
         let since = down_since.filter(|_| waits_for_workloads).map_or(since, |down| down.max(since));
         let first = messages::first_reminder_seconds(&last, self.input.settings);

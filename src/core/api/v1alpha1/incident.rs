@@ -11,7 +11,7 @@ crate::api::names! {
         ApiOutage = "APIOutage",
         /// No replica renewed the Lease: the API or maint itself was down.
         NoLeader = "NoLeader",
-        /// Another node stopped being Ready.
+        /// Another node stopped being Ready, or the run's own did after its return.
         NodeNotReady = "NodeNotReady",
         /// Another API server was down or not ready when the target was verified.
         ApiServerNotReady = "APIServerNotReady",

@@ -52,12 +52,16 @@ impl MaintenanceStatus {
 
     /// The workloads whose failure the run reports.
     pub(crate) fn watched(&self) -> impl Iterator<Item = &WorkloadStatus> {
-        self.workloads.iter()
+        self.workloads.iter().chain(&self.daemon_sets)
+    }
+
+    pub(crate) fn watched_mut(&mut self) -> impl Iterator<Item = &mut WorkloadStatus> {
+        self.workloads.iter_mut().chain(&mut self.daemon_sets)
     }
 
     /// Whether a workload keeps other runs waiting, or has been seen failing and may soon do so.
     pub fn has_failing_workloads(&self) -> bool {
-        !self.unrecovered.is_empty() || self.workloads.iter().any(|workload| workload.down_since.is_some())
+        !self.unrecovered.is_empty() || self.watched().any(|workload| workload.down_since.is_some())
     }
 
     /// The other entries of `unrecovered`.

@@ -45,7 +45,8 @@ impl RunMessages<'_> {
         failures: &Failures,
     ) -> Notification {
         let node = self.node();
-        let failed = incident(Severity::Critical, format!("{what} during the run on {node}"))
+        let run = if nodes == [node] { "its run".to_owned() } else { format!("the run on {node}") };
+        let failed = incident(Severity::Critical, format!("{what} during {run}"))
             .line(format!("the maintenance of {node} cannot be rolled back and continues"))
             .line("no other run starts until the cluster has recovered")
             .needs_action(true)

@@ -207,11 +207,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         let is_due = matches!(phase, Phase::Settling | Phase::BackingOut)
             || (phase == Phase::Held && maintenance.spec.cancel.is_some())
             || status.has_failing_workloads()
-            || (phase.is_terminal() && status.workloads.iter().any(|workload| !workload.images.is_empty()))
+            || (phase.is_terminal() && status.watched().any(|workload| !workload.images.is_empty()))
             || (phase.is_in_flight() && (!status.outages.is_empty() || host_data::is_at_risk(status)))
             || unsettled
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
-        is_due && (!status.workloads.is_empty() || status.other_workloads.is_some())
+        is_due && (status.watched().next().is_some() || status.other_workloads.is_some())
     });
     if phase == Phase::Cordoning {
         // Shows the claims that are host paths.
@@ -225,7 +225,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     }
     if phase.is_terminal() && maintenance.status.as_ref().is_some_and(MaintenanceStatus::has_failing_workloads) {
         // A faulted volume leads the alert about its workload.
-        sources.insert(SourceId::LonghornVolumes);
+        sources.extend([SourceId::LonghornVolumes, SourceId::DaemonSets]);
     }
     if phase == Phase::Cordoning || checks_recovery {
         sources.extend(gates::recovery::READS);

@@ -20,6 +20,8 @@ use crate::run::transition::Flow;
 const MAX_INCIDENTS: usize = 10;
 /// How long the kubelet gets to report after an outage. Until it has, its Node shows the state from before the reboot.
 const REPORT_SECONDS: i64 = 60;
+/// How long the run's node must be down again. Kubernetes has taken up to 50 seconds to notice, and a restart takes less.
+const DOWN_AGAIN_SECONDS: i64 = 60;
 /// How long another API server must keep failing to become an incident.
 const CONFIRM_SECONDS: i64 = 5;
 
@@ -170,17 +172,30 @@ fn end_server_incidents(run: &mut Run<'_>) {
     }
 }
 
-/// Whether another node is down unexpectedly: it was not down at the start, and is not joining, leaving or under maintenance.
+/// Whether a node is down unexpectedly. Another node is if it was not down at the start, and is not joining, leaving or
+/// under maintenance.
 fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     let name = &node.metadata.name;
-    let Some((_, _, now)) = nodes::not_ready(node) else { return false };
+    let Some((_, since, now)) = nodes::not_ready(node) else { return false };
+    if name == run.node_name() {
+        return since.is_some_and(|since| is_down_again(run, since));
+    }
+
     let mut baseline = run.status.baseline.iter().flat_map(|finding| &finding.evidence);
     let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
     let is_joining =
         node.metadata.created.zip(run.status.started_at()).is_some_and(|(created, started)| created > started);
     let is_leaving = node.metadata.deletion_timestamp.is_some() || node.deletion_taint().is_some();
-    let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
+    let is_maintained = node.unschedulable && node.owner().is_some();
     !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))
+}
+
+/// Whether the run's node has returned, and then gone down for longer than a restart. A hold has called the user already.
+fn is_down_again(run: &Run<'_>, since: Timestamp) -> bool {
+    let returned = run.status.returned_at.as_ref().and_then(Time::instant);
+    run.status.phase != Phase::Held
+        && returned.is_some_and(|returned| since >= returned)
+        && run.input.now >= after(since, DOWN_AGAIN_SECONDS)
 }
 
 fn report(run: &mut Run<'_>, kind: IncidentKind, what: &str, nodes: &[&str]) {

@@ -64,10 +64,7 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
         all.boots.insert(node.metadata.name.clone(), node.boot_id.clone());
     }
     for fault in faults {
-        // The watch after the run would ask about it again.
-        for workload in run.status.workloads.iter_mut().filter(|workload| workload.to_string() == fault.object) {
-            workload.images.clear();
-        }
+        end_watch(run, &fault.object);
         if !all.covers(&fault) && all.faults.len() < MAX_NAMED {
             all.faults.push(fault);
         }
@@ -81,6 +78,13 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
             all.by = by;
         }
         run.status.accepted_faults = Some(all);
+    }
+}
+
+/// The watch after the run would ask about the workload again.
+fn end_watch(run: &mut Run<'_>, object: &str) {
+    for workload in run.status.watched_mut().filter(|workload| workload.to_string() == object) {
+        workload.images.clear();
     }
 }
 
@@ -107,7 +111,9 @@ pub fn warn_of_daemon_sets(run: &mut Run<'_>) {
             && finding.reason == Reason::DaemonSetPodNotReady
             && finding.status == Status::Warn
     });
-    if let Some(message) = excused.map(|finding| finding.message.clone()) {
-        run.warn(message);
+    let Some(excused) = excused.cloned() else { return };
+    run.warn(excused.message);
+    for evidence in excused.evidence {
+        end_watch(run, &evidence.object);
     }
 }

@@ -161,7 +161,8 @@ fn watched(run: &mut Run<'_>) -> Vec<Shortfall> {
             .collect();
     };
 
-    let (mut all, mut failing) = (run.status.workloads.clone(), Vec::new());
+    let mut all: Vec<WorkloadStatus> = run.status.watched().cloned().collect();
+    let mut failing = Vec::new();
     run.with_records(|own, input| {
         for workload in &mut all {
             match run.status.unrecovered.iter().find(|known| known.object == workload.to_string()) {
@@ -176,6 +177,7 @@ fn watched(run: &mut Run<'_>) -> Vec<Shortfall> {
             }
         }
     });
+    run.status.daemon_sets = all.split_off(run.status.workloads.len());
     run.status.workloads = all;
     failing
 }

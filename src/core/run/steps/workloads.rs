@@ -8,6 +8,7 @@ use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
 use crate::api::{Moment, Outcome, Phase, Reason, Time, after};
 use crate::facts::Pod;
 use crate::failures::watch;
+use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Shortfall};
 use crate::messages::run::MAX_NAMED;
 use crate::mutant;
@@ -28,6 +29,28 @@ pub fn record(run: &mut Run<'_>, mut workloads: Vec<WorkloadStatus>) {
         watch::begin(workload, &pods, facts, run.input.now);
     }
     run.status.workloads = workloads;
+    run.status.daemon_sets = watched_daemon_sets(run);
+}
+
+/// The DaemonSets whose pods the reboot restarts. A large cluster has too many of those pods to read them for days.
+fn watched_daemon_sets(run: &Run<'_>) -> Vec<WorkloadStatus> {
+    let (facts, now) = (run.input.facts, run.input.now);
+    if !run.status.reboots || !is_small_cluster(facts, run.input.settings) {
+        return Vec::new();
+    }
+
+    let mut sets = Vec::new();
+    for full_name in run.status.node.iter().flat_map(|node| &node.daemon_sets) {
+        let Some((namespace, name)) = full_name.split_once('/') else { continue };
+        let (kind, namespace, name) = ("DaemonSet".to_owned(), namespace.to_owned(), name.to_owned());
+        let mut set = WorkloadStatus { kind, namespace, name, ready: 1, ..WorkloadStatus::default() };
+
+        let pods = facts.target_pods.valid().filter(|pod| pod.is_live() && recovery::belongs_to(pod, &set, facts));
+        let pods: Vec<&Pod> = pods.collect();
+        watch::begin(&mut set, &pods, facts, now);
+        sets.push(set);
+    }
+    sets
 }
 
 /// Adds the working pods that this step takes down to what must recover, unless they were counted at the cordon.

@@ -1,11 +1,12 @@
 //! API outages and failures of other nodes during a run.
 
+use super::recovery::{advance_for, headlines};
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::later;
-use crate::api::Phase::{Returning, Settling};
-use crate::api::SourceId;
+use crate::api::Phase::{Returning, Settling, Verifying};
 use crate::api::v1alpha1::{IncidentKind, open_entries};
+use crate::api::{MessageKind, SourceId};
 use crate::election::Outage;
 use crate::run::{OngoingOutage, OutageNotices, RunInFlight};
 
@@ -184,5 +185,30 @@ fn one_failed_probe_of_another_api_server_is_no_incident() {
         sim.scene.cluster.server_down = lasts;
         sim.run_until(Uncordoning, 0);
         assert_eq!(sim.status().incidents.len(), usize::from(lasts), "{}", sim.describe());
+    }
+}
+
+#[test]
+fn a_node_that_dies_again_during_its_run_is_reported_unless_it_only_restarts() {
+    fn set_ready(sim: &mut Simulation, status: &str) {
+        let ready = serde_json::json!({"type": "Ready", "status": status, "lastTransitionTime": sim.scene.now});
+        sim.scene.find("worker2").unwrap()["status"]["conditions"][0] = ready;
+    }
+
+    for (seconds, is_reported) in [(45, false), (70, true)] {
+        let mut sim = Simulation::new(reboot());
+        sim.scene.settings.run.verify_timeout_seconds = 900;
+        sim.run_until(Verifying, 0);
+        set_ready(&mut sim, "Unknown");
+        advance_for(&mut sim, seconds);
+
+        let calls: Vec<_> = sim.status().outbox.into_iter().filter_map(|entry| entry.content?.short).collect();
+        let subjects: Vec<&str> = calls.iter().map(|short| short.subject.as_str()).collect();
+        assert_eq!(subjects, Vec::from_iter(is_reported.then_some("worker2 is down")), "{}", sim.describe());
+
+        set_ready(&mut sim, "True");
+        sim.run();
+        let expected = ["worker2 became NotReady during its run", "worker2 is Ready again"];
+        assert_eq!(headlines(&sim, MessageKind::Incident), if is_reported { &expected[..] } else { &[] });
     }
 }

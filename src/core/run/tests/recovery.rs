@@ -172,7 +172,8 @@ fn a_lasting_error_of_a_replacement_is_reported_while_the_node_is_down() {
         advance_for(&mut sim, 60);
         assert_eq!(headlines(&sim, MessageKind::Incident), [""; 0], "{reason}");
         advance_for(&mut sim, 120);
-        let expected = Vec::from_iter(is_reported.then_some("shop/web is down since the drain of worker2"));
+        let state = if reason == "ImagePullBackOff" { "lacks its image" } else { "has crashed" };
+        let expected = Vec::from_iter(is_reported.then(|| format!("web {state} since worker2 was drained")));
         assert_eq!(headlines(&sim, MessageKind::Incident), expected, "{reason}");
         assert_eq!(sim.phase(), Phase::Returning);
 
@@ -433,7 +434,7 @@ fn an_accepted_hold_names_the_other_workloads_and_its_cause_stays_current() {
     unready["status"]["phase"] = json!("Running");
     set_pods(&mut sim, &[unready, client(false, old)]);
     sim.run_until(Held, 0);
-    assert_eq!(headlines(&sim, MessageKind::Incident), ["shop/web is down since the drain of worker2"]);
+    assert_eq!(headlines(&sim, MessageKind::Incident), ["web is down since worker2 was drained"]);
 
     set_pods(&mut sim, &[pods, vec![client(false, old)]].concat());
     advance_for(&mut sim, 20);

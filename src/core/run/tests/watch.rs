@@ -14,7 +14,7 @@ use crate::failures::{self, watch};
 use crate::run::is_complete;
 
 const DAY: i64 = 86_400;
-const ALERT: &str = "shop/web is failing since the run of worker2";
+const ALERT: &str = "web has crashed since worker2 was drained, so reboots wait";
 
 fn update(sim: &mut Simulation, node: &str) {
     sim.scene.find(node).unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!("6.1.1");
@@ -110,7 +110,9 @@ fn a_late_crash_fails_only_if_an_update_may_have_caused_it() {
 
         skip(&mut sim, 100);
         sim.advance();
-        assert_eq!(headlines(&sim, MessageKind::Incident), Vec::from_iter(fails.then_some(ALERT)), "{row}");
+        let alert =
+            if row == "all nodes have the kernel" { "web has crashed since worker2 was drained" } else { ALERT };
+        assert_eq!(headlines(&sim, MessageKind::Incident), Vec::from_iter(fails.then_some(alert)), "{row}");
         assert_eq!(sim.status().unrecovered.len(), usize::from(fails), "{row}");
     }
 }
@@ -209,7 +211,7 @@ fn only_an_acceptance_after_the_failure_ends_it() {
     let now = sim.scene.now;
     sim.edit_spec(|spec| spec.resume.as_mut().unwrap().at = now.into());
     advance_for(&mut sim, 1_500);
-    assert_eq!(headlines(&sim, MessageKind::Incident), [ALERT, "maint no longer waits for the workloads of worker2"]);
+    assert_eq!(headlines(&sim, MessageKind::Incident), [ALERT, "maint no longer waits for ReplicaSet shop/web"]);
     assert!(sim.done && !is_noticed(&mut sim), "{}", sim.describe());
 }
 
@@ -227,8 +229,11 @@ fn a_relapse_in_a_held_run_is_not_already_reported() {
 
     set_pods(&mut sim, &broken);
     advance_for(&mut sim, 40);
-    let alert = "shop/web is down since the drain of worker2";
-    assert_eq!(headlines(&sim, MessageKind::Incident), [alert, "web works again", alert]);
+    let alert = "web lacks its image since worker2 was drained";
+    assert_eq!(
+        headlines(&sim, MessageKind::Incident),
+        [alert, "web works again", &format!("{alert}, so reboots wait")]
+    );
     assert!(!sim.status().outbox.pop().unwrap().is_known_to("chat"));
 }
 
@@ -249,4 +254,51 @@ fn a_rollback_reminds_of_its_workload_until_that_works_again() {
     advance_for(&mut sim, 120);
     let message = sim.status().message;
     assert!(message.ends_with("; web works again") && !message.contains("not recovered"), "{message}");
+}
+
+/// The pod of the DaemonSet that the reboot has restarted, on each node.
+fn agents(sim: &mut Simulation) -> Vec<Value> {
+    let mut set = crate::testing::daemon_set("agent");
+    set["metadata"]["namespace"] = json!("kube-system");
+    sim.scene.world.of(SourceId::DaemonSets).push(set);
+
+    sim.scene.world.set(SourceId::TargetPods, &[]);
+    let pod = super::world::daemon_pod();
+    let on = |node: &str| {
+        let mut pod = pod.clone();
+        let owner = json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "uid-agent", "controller": true});
+        let metadata = json!({"name": format!("agent-{node}"), "uid": node, "ownerReferences": [owner]});
+        json_patch::merge(&mut pod, &json!({"metadata": metadata, "spec": {"nodeName": node}}));
+        pod
+    };
+    vec![on("worker1"), on("worker2"), on("worker3")]
+}
+
+#[test]
+fn a_daemon_set_is_watched_unless_it_also_fails_without_the_update() {
+    let verified = verified_after(|scene| {
+        let pods = scene.world.of(SourceId::TargetPods).iter_mut();
+        for pod in pods.filter(|pod| pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet") {
+            pod["metadata"]["ownerReferences"][0]["name"] = json!("agent");
+        }
+    });
+    for (crashes, fails) in [(2, true), (3, false)] {
+        let (mut sim, web) = verified.clone();
+        let agents = agents(&mut sim);
+        let failing = [crashing(&sim, &agents[..crashes]), agents[crashes..].to_vec(), web.clone()].concat();
+        set_pods(&mut sim, &failing);
+        assert_eq!(is_noticed(&mut sim), fails);
+        advance_for(&mut sim, 700);
+        assert_eq!(sim.status().unrecovered.len(), usize::from(fails), "{}", sim.describe());
+
+        // The deletion of the crashing pods is no recovery.
+        set_pods(&mut sim, &[&agents[2..], &web].concat());
+        advance_for(&mut sim, 120);
+        assert_eq!(sim.status().unrecovered.len(), usize::from(fails));
+
+        set_pods(&mut sim, &[agents, web].concat());
+        advance_for(&mut sim, 120);
+        let expected = ["agent has only 1 of 3 pods since worker2 rebooted, so reboots wait", "agent works again"];
+        assert_eq!(headlines(&sim, MessageKind::Incident), if fails { &expected[..] } else { &[] });
+    }
 }

@@ -405,7 +405,7 @@ pub(super) fn pod(namespace: &str, name: &str) -> Value {
     })
 }
 
-fn daemon_pod() -> Value {
+pub(super) fn daemon_pod() -> Value {
     let mut pod = pod("kube-system", "agent");
     pod["metadata"]["ownerReferences"][0]["kind"] = json!("DaemonSet");
     pod
