@@ -1,6 +1,7 @@
 //! Succeeded, Failed and Cancelled: the cleanup after a run.
 
 use crate::kured::backoff::Backoff;
+use crate::messages::run::SLOW_CLOSING;
 use crate::mutant;
 use crate::run::actions::kured::{closing, sentinel};
 use crate::run::effect::{Effect, PodRole};
@@ -37,7 +38,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if !closing::may_end(run, node) || !sentinel::ensure_removed(run, node) || !run.finish_lock_release() {
         return stay();
     }
-    run.notify_lock_released();
+    run.notify_end(run.messages().grant_closed(), SLOW_CLOSING);
     if !canary::is_gone(run) || !preflight::clean_up(run) {
         return run.wait(FAST_POLL_SECONDS);
     }

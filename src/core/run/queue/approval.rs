@@ -132,11 +132,7 @@ fn describe(window: &Occurrence) -> String {
 
 /// Ends the open request for an approval, if there is one.
 fn resolve(run: &mut Run<'_>, is_approved: bool, why: String) {
-    let open = run.open_notifications(MessageKind::Approval);
-    let resolved = run.messages().approval_ended(is_approved, why).resolves(open);
-    if !resolved.content.resolves.is_empty() {
-        run.notify(resolved);
-    }
+    run.notify_end(run.messages().approval_ended(is_approved, why), Reason::ApprovalRequired.as_str());
 }
 
 /// Asks for an approval, once per window. The first time is when the request appears. After a window that the request

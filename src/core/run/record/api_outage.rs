@@ -10,8 +10,9 @@ use crate::api::{Phase, Time, after};
 use crate::config::Settings;
 use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
+use crate::messages::Notification;
+use crate::messages::alerts::{Alert, Repeat};
 use crate::messages::api_outage::{self, ApiOutage};
-use crate::messages::{self, Notification};
 use crate::mutant;
 
 /// Whether the gates predicted at the start that the API goes down with the node.
@@ -99,20 +100,20 @@ impl OutageNotices {
         mutant!(SilentInOutage => return);
         let (since, deadline) = (self.since, self.run.deadline(self.since));
         let away = ApiOutage { node: &self.run.node, replica: outage.replica, since, settings };
-        let due = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
+        let alert = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
             self.is_late = true;
             // A standby's view can be older than the end of the drain.
             let may_be_down =
                 matches!(self.run.phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held);
-            Some(away.late(deadline, self.run.phase, self.run.expects_outage && may_be_down))
-        } else if let Some(last) = open_entries(&self.outbox).next_back() {
-            let first = messages::first_reminder_seconds(last, settings);
-            let is_due = messages::is_reminder_due(last, since, first, now);
-            Notification::of(last).filter(|_| is_due).map(|again| again.reminder(since, now))
+            Alert::New(away.late(deadline, self.run.phase, self.run.expects_outage && may_be_down), Repeat::Never)
+        } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::of) {
+            Alert::Known(last, Repeat::Since(since))
+        } else if outage.has_lost_lease && !self.run.expects_outage {
+            Alert::New(away.lost(), Repeat::Never)
         } else {
-            (outage.has_lost_lease && !self.run.expects_outage).then(|| away.lost())
+            return;
         };
-        if let Some(due) = due {
+        if let Some(due) = alert.due(&self.outbox, |_| true, settings, now) {
             self.queue(due, now);
         }
     }
@@ -121,12 +122,12 @@ impl OutageNotices {
     pub fn when_back(&mut self, now: Timestamp) {
         if self.is_open() {
             let seconds = now.duration_since(self.since).as_secs();
-            self.queue(api_outage::back(&self.run.name, &self.run.node, seconds), now);
+            let back = api_outage::back(&self.run.name, &self.run.node, seconds);
+            self.queue(back.resolves(open_entries(&self.outbox)), now);
         }
     }
 
     fn queue(&mut self, notification: Notification, now: Timestamp) {
-        let notification = notification.reason(IncidentKind::ApiOutage.as_str());
-        notification.resolves(open_entries(&self.outbox)).queue(&mut self.outbox, &self.owner, now);
+        notification.reason(IncidentKind::ApiOutage.as_str()).queue(&mut self.outbox, &self.owner, now);
     }
 }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::api_outage::{self, RunInFlight};
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
-use crate::api::{MessageKind, Phase, Time, after};
+use crate::api::{Phase, Time, after};
 use crate::drain::is_only_node;
 use crate::election::Outage;
 use crate::facts::Node;
@@ -205,12 +205,9 @@ fn report(run: &mut Run<'_>, kind: IncidentKind, what: &str, nodes: &[&str]) {
 
 /// Resolves the notified failures of one kind once all of them have ended.
 fn notify_recovery(run: &mut Run<'_>, kind: IncidentKind) {
-    let open = run.open_for(MessageKind::Incident, kind.as_str());
     let incidents = || run.status.incidents.iter().filter(|incident| incident.kind == kind.as_str());
-    if open.is_empty() || incidents().any(|incident| incident.ended_at.is_none()) {
-        return;
-    }
     let names: Vec<&String> = incidents().map(|incident| &incident.node).collect();
-    let recovered = run.messages().machines_recovered(kind, &names);
-    run.notify(recovered.resolves(&open));
+    if !names.is_empty() && incidents().all(|incident| incident.ended_at.is_some()) {
+        run.notify_end(run.messages().machines_recovered(kind, &names), kind.as_str());
+    }
 }

@@ -6,6 +6,7 @@ use crate::command;
 use crate::facts::RunRecord;
 use crate::failures::{self, Failures};
 use crate::messages::Notification;
+use crate::messages::alerts::Alert;
 use crate::messages::run::RunMessages;
 use crate::mutant;
 use crate::run::input::StepInput;
@@ -20,6 +21,15 @@ impl Run<'_> {
         self.node_name().clone_into(&mut notification.content.node);
         let uid = self.uid().to_owned();
         notification.queue(&mut self.status.outbox, &uid, self.input.now);
+    }
+
+    /// Reports the end of a problem if the user was told of it, by a notification of the same kind and this reason.
+    pub fn notify_end(&mut self, end: Notification, reason: &str) {
+        let kind = end.kind;
+        let is_about = |entry: &OutboxEntry| entry.kind == kind.as_str() && has_reason(entry, reason);
+        if let Some(end) = Alert::Ended(end).due(&self.status.outbox, is_about, self.input.settings, self.input.now) {
+            self.notify(end);
+        }
     }
 
     /// Words the notifications of the run as it is now.
@@ -52,7 +62,10 @@ impl Run<'_> {
 
     /// The open notifications of one kind that have this reason.
     pub fn open_for(&self, kind: MessageKind, reason: &str) -> Vec<OutboxEntry> {
-        let has_reason = |entry: &&OutboxEntry| entry.content.as_ref().is_some_and(|content| content.reason == reason);
-        self.open_notifications(kind).filter(has_reason).cloned().collect()
+        self.open_notifications(kind).filter(|entry| has_reason(entry, reason)).cloned().collect()
     }
+}
+
+fn has_reason(entry: &OutboxEntry, reason: &str) -> bool {
+    entry.content.as_ref().is_some_and(|content| content.reason == reason)
 }

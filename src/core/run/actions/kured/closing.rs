@@ -35,14 +35,6 @@ impl Run<'_> {
         }
     }
 
-    /// Resolves the notification that a finished run still held kured's lock.
-    pub fn notify_lock_released(&mut self) {
-        let open = self.open_for(MessageKind::BackedOut, SLOW_CLOSING);
-        if !open.is_empty() {
-            self.notify(self.messages().grant_closed().resolves(&open));
-        }
-    }
-
     /// Whether kured can no longer act on a withdrawn grant.
     pub fn is_spent(&self, closing: &WithdrawnGrant, node: Option<&Node>) -> bool {
         let Some(node) = node else { return true };
