@@ -157,7 +157,7 @@ impl Simulation {
             () = sleep(self.timing.limit) => false,
         };
         self.stopped();
-        self.finish(baseline, finished, Vec::new(), end)
+        self.finish(baseline, finished, end)
     }
 
     /// Enables the plan's request faults and records the baseline.
@@ -195,7 +195,7 @@ impl Simulation {
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
         let rules = Rules::of(&self.settings, baseline.at);
-        self.check(rules, baseline, finished, end)
+        self.check(rules, baseline, finished, Vec::new(), end)
     }
 
     /// Like [`Self::finish`], with rules that do not follow from the settings alone. `in_chat` has the ID and the text of
