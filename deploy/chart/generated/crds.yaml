@@ -835,6 +835,77 @@ spec:
                   that it was removed or had never been set.
                 nullable: true
                 type: string
+              daemonSets:
+                description: >-
+                  The DaemonSets that had a working pod on the node. They are only watched after
+                  the run.
+                items:
+                  description: A controller and its Ready pods before the drain.
+                  properties:
+                    crashedAt:
+                      description: >-
+                        When it last crashed, if that was in the day before the cordon, RFC 3339 UTC.
+                        It is then not watched.
+                      nullable: true
+                      type: string
+                    crashedBeforeCommit:
+                      description: Whether a replacement crashed before the commit, and no pod has worked since.
+                      type: boolean
+                    dataIsShared:
+                      description: Whether its host paths were all on a network share at the cordon.
+                      type: boolean
+                    downSince:
+                      description: Since when its pods have been seen failing, RFC 3339 UTC. Absent while it works.
+                      nullable: true
+                      type: string
+                    hostPaths:
+                      additionalProperties:
+                        type: string
+                      description: >-
+                        The host paths behind the claims of its pods on the node, by the claim's name.
+                        The map can be truncated.
+                      type: object
+                    images:
+                      description: >-
+                        A digest of its images at the cordon. Set if it is watched after the run, for
+                        as long as it has these images.
+                      type: string
+                    kind:
+                      description: The controller's kind, such as Deployment.
+                      type: string
+                    name:
+                      description: The controller's name.
+                      type: string
+                    namespace:
+                      description: The controller's namespace.
+                      type: string
+                    onNode:
+                      description: The number of its pods on the node at the cordon, if known.
+                      format: int64
+                      type: integer
+                    podNodes:
+                      additionalProperties:
+                        type: string
+                      description: "If it has data in a host path: the node with the data of each of its pods, by the pod's name."
+                      type: object
+                    ready:
+                      description: >-
+                        The number of Ready pods across all nodes, including those on the node that
+                        were only briefly unready.
+                      format: int64
+                      type: integer
+                    unready:
+                      description: The UIDs of the pods that `ready` does not count. The list can be truncated.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - kind
+                  - name
+                  - namespace
+                  - ready
+                  type: object
+                type: array
               dataLeftAt:
                 description: >-
                   When a pod was last found to have left its data on the node. It stays set after
@@ -2142,7 +2213,7 @@ spec:
                 type: object
               outages:
                 description: >-
-                  Those of them that are down with a lasting error, as `Kind namespace/name`.
+                  The workloads that are down with a lasting error, as `Kind namespace/name`.
                   Each has been notified.
                 items:
                   type: string
