@@ -45,7 +45,7 @@ use commands::{
 };
 pub use exit::{Exit, Failure};
 
-/// Safe unattended reboots of Kubernetes nodes: checks gates before a reboot and verifies the node afterward
+/// Makes unattended reboots of Kubernetes nodes safe
 #[derive(Debug, Parser)]
 #[command(name = "maint", version, max_term_width = 120)]
 struct Cli {
@@ -256,7 +256,7 @@ enum Command {
 /// Parses this process's arguments and runs the subcommand.
 pub async fn run() -> Exit {
     terminal::init(Color::Auto, false);
-    let parsed = help::command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let parsed = help::matches().and_then(|matches| Cli::from_arg_matches(&matches));
     let cli = match parsed.and_then(Cli::checked) {
         Ok(cli) => cli,
         Err(error) => return help::report(&error),

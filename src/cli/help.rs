@@ -1,18 +1,20 @@
 //! The help: subcommands in groups, examples, and suggestions for a subcommand that does not exist.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, Command, CommandFactory as _};
+use clap::{Arg, ArgMatches, Command, CommandFactory as _};
 use maint_core::api::UnknownName;
 
-use super::subcommands::{GROUPS, is_subcommand};
+use super::subcommands::{EVERYDAY, GROUPS, is_subcommand};
 use super::terminal::{self, Stream};
 use super::{Cli, Exit, exit};
 
 const FIRST_STEPS: &str = "\
 Examples:
   maint demo  watch a simulated night
+  maint init --values  prepare the installation
   maint check worker2 --manual  check whether a node can be rebooted now
   maint reboot worker2  drain, reboot and verify a node
   maint help reboot  show the options and examples of a subcommand";
@@ -56,13 +58,32 @@ const EXAMPLES: &[&str] = &[
 ];
 
 /// Stands for the common options in the help of a subcommand.
-const COMMON_OPTIONS: &str = "`maint --help` lists the common options, such as --context, -o and -v.";
+const COMMON_OPTIONS: &str = "`maint help --all` lists the common options, such as --context, -o and -v.";
+/// Ends `maint --help`.
+const MORE: &str = "`maint help --all` lists all subcommands, the common options and the exit codes.";
 
 /// The error for `--force`, which clap would advise to pass as a value.
 const NO_FORCE: &str = "\
 error: unexpected argument '--force' found
   hint: --override GATE=WHY passes one gate, and --yes skips the question
 ";
+
+/// A subcommand that is easily taken for another, the mistake that shows it, and what the user may have meant.
+const MIX_UPS: &[(&str, ErrorKind, &str)] = &[
+    (
+        "resume",
+        ErrorKind::MissingRequiredArgument,
+        "`maint unhalt` ends a halt; `maint release NODE` ends a hold or a skip",
+    ),
+    (
+        "release",
+        ErrorKind::MissingRequiredArgument,
+        "`maint unhalt` ends a halt; `maint lock release` frees kured's lock",
+    ),
+    ("halt", ErrorKind::UnknownArgument, "`maint hold NODE` keeps maint away from one node"),
+    ("unhalt", ErrorKind::UnknownArgument, "`maint release NODE` ends the hold of one node"),
+    ("shutdown", ErrorKind::UnknownArgument, "`maint reboot NODE --scope power-off` prepares one node for a power-off"),
+];
 
 /// Words from other tools, and what they are called here.
 const SYNONYMS: &[(&[&str], &str)] = &[
@@ -88,16 +109,33 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     (&["dump"], "`maint snapshot` saves a cluster for --from"),
 ];
 
-/// The command line with its help. The text around the options is part of the template, where clap does not wrap it.
+/// The command line with the help that fits one screen.
 pub fn command() -> Command {
-    let command = Cli::command().bin_name("maint");
-    let template = format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}\n\n{}\n{{options}}\n\n{}",
-        groups(&command),
-        layout(FIRST_STEPS),
-        heading("Options:"),
-        layout(exit::HELP),
-    );
+    let command = Cli::command();
+    let body = format!("{}{}\n\n{MORE}", groups(&command, EVERYDAY), layout(FIRST_STEPS));
+    with_help(command, &body)
+}
+
+/// The command line with the help that lists everything.
+fn complete() -> Command {
+    let command = Cli::command();
+    let body = format!("{}{}\n{{options}}\n\n{}", groups(&command, GROUPS), heading("Options:"), layout(exit::HELP));
+    with_help(command, &body)
+}
+
+/// Parses this process's arguments. Like any other help, that of `maint help --all` is returned as an error.
+pub fn matches() -> Result<ArgMatches, clap::Error> {
+    let words: Vec<OsString> = std::env::args_os().skip(1).collect();
+    if words == ["help", "--all"] || words == ["--help", "--all"] {
+        return complete().try_get_matches_from(["maint", "--help"]);
+    }
+    command().try_get_matches()
+}
+
+/// The text around the options is part of the template, where clap does not wrap it.
+fn with_help(command: Command, body: &str) -> Command {
+    let command = command.bin_name("maint");
+    let template = format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{body}");
 
     let common: Vec<Arg> = command.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
     command.help_template(template).mut_subcommands(|subcommand| with_hidden(with_examples(subcommand), &common))
@@ -115,12 +153,10 @@ fn heading(text: &str) -> String {
     format!("{style}{text}{style:#}")
 }
 
-fn groups(command: &Command) -> String {
-    let names = || command.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
-    let width = names().map(str::len).max().unwrap_or_default();
-    let others: Vec<&str> = names().filter(|name| !is_subcommand(name)).collect();
+fn groups(command: &Command, groups: &[(&str, &[&str])]) -> String {
+    let width = groups.iter().flat_map(|(_, names)| *names).map(|name| name.len()).max().unwrap_or_default();
     let mut text = String::new();
-    for (title, names) in GROUPS.iter().copied().chain((!others.is_empty()).then_some(("Other", others.as_slice()))) {
+    for (title, names) in groups {
         let _ = writeln!(text, "{}", heading(&format!("{title}:")));
         for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
             let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
@@ -181,12 +217,15 @@ pub fn report(error: &clap::Error) -> Exit {
     let (stream, exit) =
         if error.use_stderr() { (Stream::Stderr, Exit::Usage) } else { (Stream::Stdout, Exit::Success) };
     // A mistake below a subcommand, as in `maint lock shw`, is left to clap.
-    let is_nested = std::env::args_os().skip(1).any(|word| word.to_str().is_some_and(is_subcommand));
-    let text = match error.get(ContextKind::InvalidSubcommand) {
-        Some(word) if error.kind() == ErrorKind::InvalidSubcommand && !is_nested => unknown(&word.to_string()),
-        _ if is_forced_run(error) => NO_FORCE.to_owned(),
-        _ if stream.has_color() => error.render().ansi().to_string(),
-        _ => error.render().to_string(),
+    let subcommand =
+        std::env::args_os().skip(1).filter_map(|word| word.into_string().ok()).find(|word| is_subcommand(word));
+    let text = match (error.get(ContextKind::InvalidSubcommand), subcommand) {
+        (Some(word), None) if error.kind() == ErrorKind::InvalidSubcommand => unknown(&word.to_string()),
+        (_, Some(subcommand)) if is_forced_run(error, &subcommand) => NO_FORCE.to_owned(),
+        (_, subcommand) => {
+            let text = if stream.has_color() { error.render().ansi().to_string() } else { error.render().to_string() };
+            text + &mix_up(error, &subcommand.unwrap_or_default()).unwrap_or_default()
+        }
     };
     match terminal::rendered(stream, &text) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Exit::Error,
@@ -195,11 +234,17 @@ pub fn report(error: &clap::Error) -> Exit {
 }
 
 /// Whether the mistake is `--force` on a subcommand that requests a run.
-fn is_forced_run(error: &clap::Error) -> bool {
-    let subcommand = std::env::args_os().skip(1).find(|word| word.to_str().is_some_and(is_subcommand));
+fn is_forced_run(error: &clap::Error, subcommand: &str) -> bool {
     error.kind() == ErrorKind::UnknownArgument
         && error.get(ContextKind::InvalidArg).is_some_and(|argument| argument.to_string() == "--force")
-        && subcommand.is_some_and(|name| name == "reboot" || name == "run")
+        && matches!(subcommand, "reboot" | "run")
+}
+
+/// The hint for a node that a subcommand needs or does not take. A misspelled option is another mistake.
+fn mix_up(error: &clap::Error, subcommand: &str) -> Option<String> {
+    let (.., hint) = MIX_UPS.iter().find(|(name, kind, _)| *name == subcommand && *kind == error.kind())?;
+    let is_option = error.get(ContextKind::InvalidArg).is_some_and(|argument| argument.to_string().starts_with('-'));
+    (!is_option).then(|| format!("hint: {hint}\n"))
 }
 
 fn unknown(word: &str) -> String {
@@ -209,7 +254,7 @@ fn unknown(word: &str) -> String {
     let hint = match (synonym, UnknownName::new("subcommand", &lower, known).nearest) {
         (Some((_, hint)), _) => (*hint).to_owned(),
         (None, Some(name)) => format!("did you mean `maint {name}`?"),
-        (None, None) => "`maint --help` lists the subcommands".to_owned(),
+        (None, None) => "`maint help --all` lists the subcommands".to_owned(),
     };
     format!("error: unrecognized subcommand '{}'\n  hint: {hint}\n", terminal::one_line(word))
 }
@@ -257,13 +302,43 @@ mod tests {
         let parse = |line: &str| command().try_get_matches_from(line.split(' '));
         let help = |line| parse(line).expect_err("the help").to_string();
 
-        assert!(help("maint --help").contains("--kubeconfig"));
+        assert!(complete().render_long_help().to_string().contains("--kubeconfig"));
         for line in ["maint start --help", "maint help start", "maint lock show -h"] {
             let text = help(line);
             assert!(!text.contains("--kubeconfig") && text.matches("Examples:").count() <= 1, "{text}");
         }
         for line in ["maint --context a lock show", "maint lock --context a show", "maint lock show --context a"] {
             assert_eq!(parse(line).expect("valid").get_one::<String>("context").expect("a context"), "a");
+        }
+    }
+
+    #[test]
+    fn the_first_help_fits_one_screen_and_leads_to_the_rest() {
+        let help = command().term_width(80).render_long_help().to_string();
+        let rows: usize = plain(&help).lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
+        assert!(rows <= 45 && help.contains("maint help --all"), "{rows} rows: {help}");
+
+        for name in EVERYDAY.iter().flat_map(|(_, names)| *names) {
+            assert!(help.contains(&format!("\n  {name} ")), "{name}: {help}");
+        }
+    }
+
+    #[test]
+    fn a_subcommand_that_is_taken_for_another_names_it() {
+        let rows = [
+            ("resume", Some("`maint unhalt`")),
+            ("release", Some("`maint unhalt`")),
+            ("halt n1", Some("`maint hold NODE`")),
+            ("unhalt n1", Some("`maint release NODE`")),
+            ("shutdown n1", Some("--scope power-off")),
+            ("halt --raeson disk", None),
+        ];
+        for (line, expected) in rows {
+            let words: Vec<&str> = line.split(' ').collect();
+            let error = command().try_get_matches_from([&["maint"], words.as_slice()].concat()).expect_err("a mistake");
+            let hint = mix_up(&error, words[0]);
+            assert_eq!(hint.is_some(), expected.is_some(), "{line}");
+            assert!(hint.unwrap_or_default().contains(expected.unwrap_or_default()), "{line}");
         }
     }
 
@@ -278,7 +353,7 @@ mod tests {
             ("stauts", "`maint status`?"),
             ("Reboot", "`maint reboot`?"),
             ("postcheck", "`maint post-check`?"),
-            ("frobnicate", "`maint --help`"),
+            ("frobnicate", "`maint help --all`"),
         ];
         for (word, expected) in rows {
             assert!(unknown(word).contains(expected), "{}", unknown(word));

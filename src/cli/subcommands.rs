@@ -1,6 +1,14 @@
 //! The names of the subcommands.
 
-/// Every subcommand, in the order of the help.
+/// The subcommands of `maint --help`.
+pub const EVERYDAY: &[(&str, &[&str])] = &[
+    ("See what is happening", &["status", "history", "explain"]),
+    ("Check a cluster (read-only)", &["check", "post-check", "doctor"]),
+    ("Maintain nodes", &["reboot", "resume", "cancel", "shutdown"]),
+    ("Pause", &["halt", "unhalt"]),
+];
+
+/// Every subcommand, in the order of `maint help --all`.
 pub const GROUPS: &[(&str, &[&str])] = &[
     ("See what is happening", &["status", "show", "history", "report", "windows"]),
     ("Check a cluster (read-only)", &["check", "plan", "doctor", "matrix", "post-check", "explain", "snapshot"]),

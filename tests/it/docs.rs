@@ -163,7 +163,7 @@ fn the_guide_shows_the_real_output() {
     for gate in GATES {
         gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
     }
-    let help = maint(&["--help"]).stdout;
+    let help = maint(&["help", "--all"]).stdout;
     let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
     let blocks = [("gates", "gates", gates), ("checking", "exit codes", codes)];
