@@ -231,7 +231,7 @@ fn describe_steps(steps: &[Step], is_installed: bool, is_released: bool) -> Stri
     };
     for (number, step) in (1..).zip(steps) {
         let _ = writeln!(text, "\n{number}. {}", step.text);
-        for line in &step.lines {
+        for line in &step.shown {
             let _ = writeln!(text, "     {line}");
         }
     }

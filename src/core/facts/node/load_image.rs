@@ -1,5 +1,7 @@
 //! The command that loads maint's image on a node. Every hint about it comes from here.
 
+use std::collections::BTreeMap;
+
 use super::{DataDirectory, Distribution, Node, patch_version};
 use crate::command::Command;
 use crate::facts::ImageName;
@@ -20,11 +22,32 @@ impl Node {
 
     /// Copies the default output of `deploy/image/archive` to this node, and loads it. `None` for Talos, which cannot.
     pub fn load_command(&self, image: &str) -> Option<Command> {
-        let (node, ImageName { repository, tag, .. }) = (&self.metadata.name, ImageName::of(image));
+        self.load_on(&quoted(&self.metadata.name), image).map(Command::verbatim)
+    }
+
+    /// The same for several nodes: one loop for all that load the image alike. It stops at the first failure.
+    pub fn load_loops(nodes: &[&Self], image: &str) -> Vec<Command> {
+        let mut alike: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for node in nodes {
+            if let Some(body) = node.load_on("\"$node\"", image) {
+                alike.entry(body).or_default().push(quoted(&node.metadata.name));
+            }
+        }
+
+        let mut loops = Vec::new();
+        for (body, names) in alike {
+            loops.push(Command::verbatim(format!("(for node in {}; do {body} || exit; done)", names.join(" "))));
+        }
+        loops
+    }
+
+    /// `host` is a word of the shell.
+    fn load_on(&self, host: &str, image: &str) -> Option<String> {
+        let ImageName { repository, tag, .. } = ImageName::of(image);
         // The remote shell parses the words again.
         let word = |text: &str| quoted(&quoted(&sanitize(text)));
         let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));
-        let (file, ssh) = (word(&copy), format!("ssh -t {} sudo", quoted(node)));
+        let (file, ssh) = (word(&copy), format!("ssh -t {host} sudo"));
         let install = |directory: &str| format!("{ssh} install -Dm644 {file} {}", word(&format!("{directory}/{copy}")));
         let in_data_directory = |default: &str| {
             install(&format!("{}/agent/images", self.data_directory.as_deref().map_or(default, DataDirectory::path)))
@@ -40,6 +63,6 @@ impl Node {
             ),
             Distribution::Talos => return None,
         };
-        Some(Command::verbatim(format!("scp target/maint-image.tar {} && {load}", quoted(&format!("{node}:{copy}")))))
+        Some(format!("scp target/maint-image.tar {host}:{} && {load}", quoted(&copy)))
     }
 }

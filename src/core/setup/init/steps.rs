@@ -22,11 +22,15 @@ pub struct Step {
     pub text: String,
     /// The commands to run beside the values, or the text to add to a file.
     pub lines: Vec<Command>,
+    /// The same in fewer commands, for a person. A script reads `lines`.
+    #[serde(skip)]
+    pub shown: Vec<Command>,
 }
 
 impl Step {
     pub(super) fn new(words: &str, lines: impl IntoIterator<Item = Command>) -> Self {
-        Self { text: text::sanitize(words), lines: lines.into_iter().collect() }
+        let lines: Vec<Command> = lines.into_iter().collect();
+        Self { text: text::sanitize(words), shown: lines.clone(), lines }
     }
 }
 
@@ -88,11 +92,6 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
                      describes, and run this command again with --image NAME.";
         return Some(Step::new(words, []));
     }
-    if gitops::uses_flux(input) {
-        let words = "Build the image and push it to your registry, as deploy/image/README.md describes. Then run this command \
-                     again with --image NAME.";
-        return Some(Step::new(words, []));
-    }
     let Some(name) = image.map(Image::to_string) else {
         let words = "Build the image, and run this command again with --image NAME.";
         return Some(Step::new(words, [Command::verbatim("deploy/image/archive")]));
@@ -112,7 +111,7 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
     }
 
     let which = if lacking.len() == nodes().count() { "every node" } else { "each node that lacks it" };
-    let mut words = format!("Load the image on {which}. These commands use its name as its SSH host.");
+    let mut words = format!("Load the image on {which}. This uses its name as its SSH host.");
     let old: Vec<&String> =
         lacking.iter().filter(|node| node.imports_only_at_start()).map(|node| &node.metadata.name).collect();
     if !old.is_empty() {
@@ -122,7 +121,8 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
             text::list(old, MAX_NODES)
         );
     }
-    Some(Step::new(&words, lacking.iter().filter_map(|node| node.load_command(&name))))
+    let each = lacking.iter().filter_map(|node| node.load_command(&name));
+    Some(Step { shown: Node::load_loops(&lacking, &name), ..Step::new(&words, each) })
 }
 
 /// Installs maint, or applies what an existing installation lacks.
