@@ -15,23 +15,35 @@ fn the_readme_shows_the_story() {
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
     // No line wraps, so a terminal shows the same.
     assert!(run.stdout.lines().count() <= 25 && run.stdout.lines().all(|line| line.len() <= 80), "{run}");
-    for part in ["for kernel 6.12.4", "wait", "HELD", "notification", "kernel 6.12.0 -> 6.12.4", "n2 waits"] {
+    for part in ["for kernel 6.12.4", "wait", "kernel 6.12.0 -> 6.12.4", "n1, n2 and n3 are rebooted"] {
         assert!(run.stdout.contains(part), "{part}: {run}");
     }
+    assert!(!run.stdout.contains("  you "), "nobody is woken: {run}");
     let path = root().join("README.md");
     assert_or_bless(&path, &crate::docs::fill(&read_text(&path), "demo", &format!("```\n{}```\n", run.stdout)));
 }
 
 #[test]
 #[ignore = "long"]
+fn the_story_of_a_broken_path_has_the_hold_and_its_notification() {
+    let run = maint(&[FAST, &["--scenario", "broken-path"]].concat());
+    assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
+    assert!(run.stdout.lines().count() <= 25 && run.stdout.lines().all(|line| line.len() <= 80), "{run}");
+    for part in ["for kernel 6.12.4", "wait", "HELD", "notification", "kernel 6.12.0 -> 6.12.4", "n2 waits"] {
+        assert!(run.stdout.contains(part), "{part}: {run}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
 fn prints_the_full_timeline() {
-    let run = maint(&[FAST, &["-v"]].concat());
+    let run = maint(&[FAST, &["--scenario", "broken-path", "-v"]].concat());
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
     let mut rest = run.stdout.as_str();
     for part in [
-        "night: a volume rebuilds",
+        "broken-path: a volume rebuilds",
         "simulated time is ",
-        "02:04:00  maint n1  Pending: waiting for longhorn-volumes",
+        "02:02:20  maint n1  Pending: waiting for longhorn-volumes",
         "The rebuild is complete",
         "Draining: cordoned; evicting pods",
         "kured n1  Triggering reboot for node n1",

@@ -27,7 +27,7 @@ use crate::cli::{Common, Exit, Failure, Output, terminal};
 use files::Files;
 use screen::Screen;
 
-/// Simulated seconds per real second. At this speed the default scenario's 22 minutes take half a minute.
+/// Simulated seconds per real second. At this speed the default scenario's 26 minutes take about half a minute.
 const DEFAULT_SPEED: &str = "45";
 /// From half of real time to faster than any machine can run.
 const SPEED_RANGE: (f64, f64) = (0.5, 100_000.0);

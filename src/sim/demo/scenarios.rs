@@ -87,11 +87,19 @@ const IDLE: Scenario<KuredInstallation> = Scenario { replica_nodes: Some(["n2", 
 pub const DEMO_SCENARIOS: &[DemoScenario] = &[
     DemoScenario {
         name: "night",
+        summary: "maint waits for a volume to rebuild, and then all three nodes reboot; nobody is woken",
+        minutes: 22,
+        simulation: Scenario { prepare: rebuilding, script: |sim| Box::pin(rebuild(sim)), ..BASE.simulation },
+        expected_output: &["waiting for longhorn-volumes", "healthy again", "window report: n1, n2, n3 verified"],
+        ..BASE
+    },
+    DemoScenario {
+        name: "broken-path",
         summary: "a volume rebuilds, a tunnel stays broken after a reboot, and an operator steps in",
         minutes: 18,
         simulation: Scenario {
             prepare: rebuilding,
-            script: |sim| Box::pin(night(sim)),
+            script: |sim| Box::pin(broken_path(sim)),
             ends: &[
                 ("n1", "Succeeded", "Proven"),
                 ("n2", "Pending", ""),
@@ -294,7 +302,7 @@ fn finish_rebuild(sim: &KuredInstallation) {
     });
 }
 
-async fn night(sim: &KuredInstallation) {
+async fn rebuild(sim: &KuredInstallation) {
     sim.narrate(
         "Longhorn is rebuilding the replica of volume data on n2. Until it finishes, the volume has only one \
          healthy replica.",
@@ -307,6 +315,10 @@ async fn night(sim: &KuredInstallation) {
     finish_rebuild(sim);
     sim.narrate("The rebuild is complete: volume data is healthy again, with two replicas.");
     sim.tell("n2", "Longhorn has rebuilt its replica, so the volume is healthy.");
+}
+
+async fn broken_path(sim: &KuredInstallation) {
+    rebuild(sim).await;
     until_phase(sim, "n1", "Returning").await;
     let path = (1, "n1".to_owned());
     sim.base.with(|_, inner, _| inner.paths.insert(path.clone(), KubeletPath::PooledOnly));
