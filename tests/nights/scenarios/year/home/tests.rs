@@ -53,7 +53,7 @@ episodes! {
 }
 
 /// The alerts and reminders that a seed's year may have, which are those of release 0.6.0.
-const MOST_CALLS: [(u64, u64); 3] = [(3, 34), (6, 38), (9, 54)];
+const MOST_CALLS: [(u64, u64); 3] = [(3, 32), (6, 37), (9, 53)];
 
 fn run_year(seed: u64) -> YearResult {
     assert_eq!(Site::of(seed), Site::Home, "{seed} is not a multiple of 3");
