@@ -45,6 +45,7 @@ use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Stat
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
+pub use crate::api::Problem;
 pub(crate) use control::{check_mode, leader_on_target};
 pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use databases::operator::resembles_cnpg_operator;
@@ -62,7 +63,6 @@ pub(crate) use support::dns::replicas as dns_replicas;
 pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
 pub(crate) use support::drain::drain_input;
-pub use support::problem::Problem;
 pub use support::regressions::regressions;
 pub(crate) use support::storage::is_instance_manager;
 pub(crate) use support::{accepted, clocks, nodes, other_pods, parallel, reading};

@@ -3,6 +3,7 @@
 //! [`assess`] is the only place that decides this while maint is installed. `maint status`, `maint doctor` and
 //! `maint report` show its result.
 
+mod blocked;
 mod delivery;
 mod failures;
 mod kured;
@@ -22,7 +23,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
-use crate::api::{Explanation, NextStep, SourceId, Status};
+use crate::api::{Explanation, NextStep, Reason, SourceId, Status};
 use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Lease, Listed, Observation};
@@ -145,9 +146,15 @@ pub struct Problem {
     pub since: Option<Timestamp>,
     /// The command that helps.
     pub next: NextStep,
+    /// The command that accepts it instead, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept: Option<NextStep>,
+    /// For a failed run: the pods that did not leave, as in evidence.
+    #[serde(skip)]
+    pub(crate) undrained: Vec<String>,
     /// The nodes and the reason, if the problem is that a gate blocks their requests.
     #[serde(skip)]
-    pub blocked: Vec<(String, String)>,
+    pub blocked: Vec<(String, Reason)>,
     /// Whether it is a node or a volume whose failure can explain other problems.
     #[serde(skip)]
     pub is_cause: bool,
@@ -163,6 +170,8 @@ impl Problem {
             explanation: None,
             since: None,
             next,
+            accept: None,
+            undrained: Vec::new(),
             blocked: Vec::new(),
             is_cause: false,
         }
@@ -174,8 +183,19 @@ impl Problem {
     }
 
     fn explained(mut self, explanation: Option<Explanation>) -> Self {
-        self.details.extend(explanation.iter().flat_map(Explanation::lines));
+        if let Some(explanation) = &explanation {
+            self.details.extend(self.lines_of(explanation));
+        }
         Self { explanation, ..self }
+    }
+
+    /// The lines of an explanation, without a remedy that only repeats the next step.
+    fn lines_of(&self, explanation: &Explanation) -> Vec<String> {
+        let mut shown = explanation.clone();
+        if shown.remedy == self.next.as_remedy() {
+            shown.remedy.clear();
+        }
+        shown.lines()
     }
 
     fn since(self, since: Option<Timestamp>) -> Self {
@@ -194,6 +214,11 @@ pub struct Health {
 }
 
 impl Health {
+    /// The verdict for problems that are sorted, worst first.
+    fn of(problems: Vec<Problem>) -> Self {
+        Self { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
+    }
+
     /// The first problem of a kind.
     pub fn find(&self, kind: ProblemKind) -> Option<&Problem> {
         self.problems.iter().find(|problem| problem.kind == kind)
@@ -251,7 +276,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     problems.extend(unreadable(input));
     // Any other problem is the likely cause of a blocked request.
     if problems.is_empty() {
-        problems = runs::blocked(input);
+        problems = blocked::recorded(input);
     }
     problems.extend(runs::skipped_checks(input));
     problems.extend(regressions::problems(input));
@@ -270,7 +295,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     }
     let is_first = |problem: &Problem| problem.is_cause && of_effects.is_some();
     problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), !is_first(problem), problem.kind));
-    Health { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
+    Health::of(problems)
 }
 
 fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {

@@ -32,8 +32,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{
-    Evidence, Finding, FindingPart, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger,
-    Verdict, WorkingPods,
+    Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger, Verdict,
+    WorkingPods,
 };
 use crate::command::Command;
 use crate::config::custom::CustomGate;
@@ -102,7 +102,7 @@ pub struct CheckEntry {
     pub explanation: Option<crate::api::Explanation>,
     /// The problems that the message summarizes. They are not stored.
     #[serde(skip)]
-    pub parts: Vec<FindingPart>,
+    pub parts: Vec<Problem>,
 }
 
 impl CheckEntry {

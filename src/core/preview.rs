@@ -37,7 +37,6 @@ use all::nodes;
 pub use clock::TIME_DEPENDENT_GATES;
 pub use forecast::{
     Blocker, Expectation, Forecast, NEED_SOURCES, NodeForecast, assume_request, forecast, forecast_with, needs_gates,
-    precedence,
 };
 pub use need::{Need, Requester};
 pub(crate) use night::ESTIMATE_RUNS;

@@ -16,7 +16,6 @@ mod testing;
 mod waiting;
 mod window;
 
-pub use findings::FindingReport;
 pub use follow::{Follow, FollowLine, waits_for_done};
 pub use window::{
     WINDOW_READS, WindowInput, WindowVerdict, affects_report, further_window_reads, is_ready_to_report, night,

@@ -175,7 +175,7 @@ fn the_doctor_checks_an_empty_cluster_before_the_installation() {
         [MAINTENANCES, REPORTS].into_iter().fold(Api::new(), without).with_response(OWN_REVIEWS, 201, allowed(may))
     };
     let rows: [(bool, &[&str], i32, &str); 3] = [
-        (true, &["doctor", "--pre"], 0, "READY"),
+        (true, &["doctor", "--pre"], 0, "INSTALLABLE"),
         (false, &["doctor", "--pre"], 3, "you may not create "),
         (true, &["doctor"], 3, "maint is not installed"),
     ];

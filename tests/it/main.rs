@@ -8,6 +8,7 @@
     reason = "tests end by panicking, and their tables say what their tuples are"
 )]
 
+mod agreement;
 mod api;
 mod api_failures;
 mod approval;

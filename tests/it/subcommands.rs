@@ -217,8 +217,8 @@ fn lists_the_history() {
     stored["status"]["timeline"].as_array_mut().expect("a list").insert(1, started);
     let api = Api::new().with_run(&stored);
     let run = api.maint(&["history"]);
-    let expected = "  CREATED               STARTED               NAME           NODE     SCOPE   RESULT              DURATION  MESSAGE
-  2026-11-30T01:00:00Z  2026-11-30T01:05:00Z  worker2-x7k2m  worker2  reboot  Succeeded (Proven)  15m       boot b1 -> b2, matrix 9/9 -> 9/9
+    let expected = "  CREATED               STARTED               NAME           NODE     SCOPE   RESULT     DURATION  MESSAGE
+  2026-11-30T01:00:00Z  2026-11-30T01:05:00Z  worker2-x7k2m  worker2  reboot  Succeeded  15m       boot b1 -> b2, matrix 9/9 -> 9/9
 ";
     assert_eq!((run.code, run.stdout.as_str()), (0, expected), "{run}");
     assert_eq!(api.maint(&["history", "--node", "worker1"]).stdout, "no maintenances found\n");

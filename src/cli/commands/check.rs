@@ -49,7 +49,7 @@ impl Check {
         let mut findings = report.nodes.iter().flat_map(|node| &node.findings);
         if !self.manual
             && common.output == Output::Text
-            && findings.any(|finding| finding.id == GateId::Window && finding.status == Status::Block)
+            && findings.any(|finding| finding.gate == GateId::Window && finding.status == Status::Block)
         {
             terminal::stdout(&format!("\n{}\n", output::MANUAL_HINT))?;
         }

@@ -84,8 +84,8 @@ impl Doctor {
             review: review.as_ref(),
             now: gathered.now,
         });
-        let mut report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, results);
-        report.blocked = review.as_ref().and_then(Review::headline);
+        let blocked = review.as_ref().and_then(Review::headline);
+        let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, stage, blocked, results);
         common.print(&report, output::doctor)?;
         Ok(report.verdict.into())
     }

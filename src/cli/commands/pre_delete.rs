@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use maint_core::api::names::UNINSTALL_AUTHOR;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Halt, SourceId};
 use maint_core::code;
 use maint_core::run;
-use maint_core::setup::uninstall::{self, AUTHOR, HaltChange, Progress};
+use maint_core::setup::uninstall::{self, HaltChange, Progress};
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -32,7 +33,7 @@ impl PreDelete {
     /// Fails if a run needs the user, or does not end in time.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let author = session.author(Some(AUTHOR)).await;
+        let author = session.author(Some(UNINSTALL_AUTHOR)).await;
         let (mut was_ready, mut reported) = (false, String::new());
         for _ in 0..=self.timeout_seconds / POLL_SECONDS {
             // The API may be unreachable while a node reboots.

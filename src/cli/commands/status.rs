@@ -8,7 +8,7 @@ use crate::cli::health::Observed;
 use crate::cli::output::{StatusInput, StatusReport, status};
 use crate::cli::{Common, Exit, forecast};
 
-/// Runs the subcommand. The level of the health verdict is the exit code; the forecast does not affect it.
+/// Runs the subcommand. The level of the health verdict is the exit code.
 /// Fails if the cluster is unreachable or maint's CRDs are not installed and it has left nothing.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;

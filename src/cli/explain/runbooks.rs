@@ -73,7 +73,7 @@ fn while_blocked(gates: &[GateId]) -> String {
                 }
                 Moment::Settle => {
                     "- After the uncordon, no other node starts. The run is held after `settle_timeout_seconds`\n  \
-                     without progress. A problem that it started with must only be no worse."
+                     without progress. A fault from before the run blocks only if it worsens."
                 }
             });
         }

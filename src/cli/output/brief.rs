@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::Status;
-use maint_core::report::{FindingReport, findings};
+use maint_core::api::{Finding, Status};
+use maint_core::report::findings;
 use maint_core::text::sanitize;
 
 use super::check::SkippedSource;
@@ -14,8 +14,10 @@ use super::text::{EVIDENCE_LINES, format_age, push};
 use crate::cli::terminal::Style;
 
 /// Leaves out the findings that would read like an earlier one, as when several gates cannot read one source.
-pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a FindingReport>) -> Vec<&'a FindingReport> {
-    let shown = |one: &'a FindingReport| (one.status, one.reason, &one.message, &one.evidence, &one.other_effects);
+pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Vec<&'a Finding> {
+    let shown = |one: &'a Finding| {
+        (one.status, one.reason, &one.message, &one.evidence, one.other_effects().collect::<Vec<_>>())
+    };
 
     let mut kept = Vec::new();
     for finding in findings {
@@ -27,7 +29,7 @@ pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a FindingReport>
 }
 
 /// Prints a finding that does not pass. Unless it only warns, its evidence and remedy follow.
-pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
+pub(super) fn push_finding(text: &mut String, finding: &Finding, style: Style, now: Timestamp) {
     if let Some(line) = closed_window::line(finding, now) {
         return push(text, &format!("  {} {line}", style.mark(closed_window::STATUS)));
     }
@@ -47,7 +49,7 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: St
     }
     // A command in the remedy ends its line, so that it can be copied.
     let remedy = finding.outlook.iter().map(|outlook| format!("{}; needs {}", outlook.resolution(), outlook.needs));
-    for line in remedy.chain(finding.hint.iter().map(ToString::to_string)) {
+    for line in remedy.chain(finding.hint().map(|hint| hint.to_string())) {
         push(text, &format!("{indent}{}", sanitize(&line)));
     }
 }

@@ -4,7 +4,6 @@ use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict};
 use maint_core::config::Scope;
 use maint_core::gates::GATES;
-use maint_core::report::FindingReport;
 use serde::Serialize;
 
 use super::header::Header;
@@ -127,7 +126,8 @@ pub struct NodeReport {
     /// The verdict. A block takes precedence over an unknown.
     pub verdict: Verdict,
     /// The finding of each gate, in table order.
-    pub findings: Vec<FindingReport>,
+    #[serde(serialize_with = "maint_core::report::findings::serialize")]
+    pub findings: Vec<Finding>,
 }
 
 /// A source that this input cannot provide.
@@ -154,11 +154,7 @@ impl CheckReport {
     ) -> Self {
         let nodes: Vec<NodeReport> = results
             .into_iter()
-            .map(|(name, findings)| NodeReport {
-                name,
-                verdict: Verdict::of(&findings),
-                findings: findings.into_iter().map(FindingReport::from).collect(),
-            })
+            .map(|(name, findings)| NodeReport { name, verdict: Verdict::of(&findings), findings })
             .collect();
         // Without any node, the verdict is unknown.
         let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Unknown);

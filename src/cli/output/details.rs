@@ -225,7 +225,7 @@ fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: S
         if let Some(own) = &finding.explanation {
             let _ = writeln!(text, "      {}", sanitize(&own.remedy));
         }
-        for line in findings::from_status(finding).iter().flat_map(findings::remedy_lines) {
+        for line in finding.parse().iter().flat_map(findings::remedy_lines) {
             let _ = writeln!(text, "      {}", sanitize(&line));
         }
     }

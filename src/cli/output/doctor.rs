@@ -1,9 +1,9 @@
 //! The output of `maint doctor`.
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, Reason, Status, Verdict};
-use maint_core::command::Command;
-use maint_core::setup::doctor::{CheckResult, Family, FamilyId};
+use maint_core::api::{Status, Verdict};
+use maint_core::command;
+use maint_core::setup::doctor::{CheckResult, Family, FamilyId, Stage};
 use maint_core::text::{count, sanitize};
 use serde::Serialize;
 
@@ -29,6 +29,8 @@ pub struct DoctorReport {
     pub blocked: Option<String>,
     /// The families in order.
     pub checks: Vec<CheckReport>,
+    #[serde(skip)]
+    stage: Stage,
 }
 
 /// The results of one family of checks.
@@ -40,60 +42,32 @@ pub struct CheckReport {
     /// What it checks.
     pub doc: &'static str,
     /// What it found.
-    pub findings: Vec<FindingReport>,
-}
-
-/// One finding.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct FindingReport {
-    /// The status.
-    pub status: Status,
-    /// The reason, if it has a runbook.
-    pub reason: Option<Reason>,
-    /// A description for users.
-    pub message: String,
-    /// The supporting evidence.
-    pub evidence: Vec<Evidence>,
-    /// What to do.
-    pub remedy: Vec<String>,
-    /// The command that explains the reason.
-    pub hint: Option<Command>,
-    #[serde(skip)]
-    blocks_every_node: bool,
-}
-
-impl From<CheckResult> for FindingReport {
-    fn from(result: CheckResult) -> Self {
-        // Without `..`, so that a new field cannot be forgotten.
-        let CheckResult { status, reason, message, evidence, remedy, blocks_every_node } = result;
-        Self { status, reason, message, evidence, remedy, hint: reason.map(Command::explain), blocks_every_node }
-    }
+    pub findings: Vec<CheckResult>,
 }
 
 impl DoctorReport {
-    /// Builds the report from each family's findings.
+    /// Builds the report from each family's findings. `blocked` says which nodes cannot reboot.
     pub fn new(
         generated_at: Timestamp,
         now: Timestamp,
         source: Origin,
+        stage: Stage,
+        blocked: Option<String>,
         results: Vec<(&'static Family, Vec<CheckResult>)>,
     ) -> Self {
         let checks: Vec<CheckReport> = results
             .into_iter()
-            .map(|(family, results)| CheckReport {
-                id: family.id,
-                doc: family.doc,
-                findings: results.into_iter().map(FindingReport::from).collect(),
-            })
+            .map(|(family, findings)| CheckReport { id: family.id, doc: family.doc, findings })
             .collect();
         let worst = checks.iter().flat_map(|check| &check.findings).map(|finding| finding.status).max();
         let verdict = match worst {
             Some(Status::Block) => Verdict::Blocked,
+            // The family that names the cause may only warn of it.
+            _ if blocked.is_some() => Verdict::Blocked,
             Some(Status::Unknown) | None => Verdict::Unknown,
             Some(_) => Verdict::Clear,
         };
-        Self { header: Header::new("DoctorReport", generated_at), now, source, verdict, blocked: None, checks }
+        Self { header: Header::new("DoctorReport", generated_at), now, source, verdict, blocked, checks, stage }
     }
 
     fn count(&self, status: Status) -> usize {
@@ -123,6 +97,15 @@ pub fn doctor(report: &DoctorReport, style: Style) -> String {
         push(&mut text, "");
         push_folded(&mut text, folded.into_iter(), "check", style);
     }
+    if report.stage == Stage::BeforeInstall {
+        push(
+            &mut text,
+            &format!(
+                "\nThis does not say whether the nodes can reboot. For that: {}",
+                command!("maint check --manual")
+            ),
+        );
+    }
     text
 }
 
@@ -133,6 +116,7 @@ fn headline(report: &DoctorReport, style: Style) -> String {
     let (status, label) = match report.verdict {
         Verdict::Blocked => (Status::Block, "NOT READY"),
         Verdict::Unknown => (Status::Unknown, "UNKNOWN"),
+        Verdict::Clear if report.stage == Stage::BeforeInstall => (Status::Pass, "INSTALLABLE"),
         Verdict::Clear => (Status::Pass, "READY"),
     };
     let parts: Vec<String> = [
@@ -155,7 +139,7 @@ fn headline(report: &DoctorReport, style: Style) -> String {
     format!("{}: {blocked}{summary}", style.status(status, label))
 }
 
-fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
+fn push_finding(text: &mut String, finding: &CheckResult, style: Style) {
     let indent = " ".repeat(2 + style.mark_width() + 1);
     let reason = finding.reason.map_or_else(String::new, |reason| format!("{reason}: "));
     push(text, &format!("  {} {reason}{}", style.mark(finding.status), sanitize(&finding.message)));
@@ -185,6 +169,7 @@ mod tests {
             message: "m".into(),
             evidence: vec![],
             remedy: vec![],
+            hint: None,
             blocks_every_node: false,
         }
     }
@@ -207,7 +192,7 @@ mod tests {
             let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };
             let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
             let results = statuses.iter().copied().map(result).collect();
-            let report = DoctorReport::new(now, now, origin, vec![(&FAMILIES[0], results)]);
+            let report = DoctorReport::new(now, now, origin, Stage::Installed, None, vec![(&FAMILIES[0], results)]);
             assert_eq!(report.verdict, verdict, "{statuses:?}");
             assert!(doctor(&report, Style::PLAIN).starts_with(&format!("{headline}\n")), "{statuses:?}");
         }

@@ -3,9 +3,8 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{Reason, Status};
+use maint_core::api::{Finding, Reason, Status};
 use maint_core::command::Command;
-use maint_core::report::FindingReport;
 use maint_core::report::obstacles::{DNS_SHORTAGES, Obstacle};
 use maint_core::text::{list, sanitize};
 
@@ -45,13 +44,15 @@ pub(super) fn push_faults(text: &mut String, nodes: &[NodeReport], style: Style,
     }
 }
 
-fn findings(nodes: &[NodeReport]) -> impl Iterator<Item = (&str, &FindingReport)> {
+fn findings(nodes: &[NodeReport]) -> impl Iterator<Item = (&str, &Finding)> {
     nodes.iter().flat_map(|node| node.findings.iter().map(|finding| (node.name.as_str(), finding)))
 }
 
 fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
     let mut faults = Vec::new();
     let stopping = findings(nodes).filter(|(_, one)| one.status >= status && closed_window::opens_at(one).is_none());
+    let mut stopping: Vec<(&str, &Finding)> = stopping.collect();
+    stopping.sort_by_key(|(_, finding)| finding.standing().precedence());
     for (node, finding) in stopping {
         for problem in finding.problems(|problem| problem.status == status) {
             Obstacle::add(&mut faults, node, &problem);
@@ -97,7 +98,7 @@ fn warnings(nodes: &[NodeReport]) -> Vec<Warning<'_>> {
     for (node, finding) in findings(nodes) {
         // The finding's message only counts its lasting effects, and one can be about data.
         let own = (finding.status == Status::Warn).then_some((finding.reason, finding.message.as_str()));
-        let effects = finding.other_effects.iter().map(|effect| (effect.reason, effect.message.as_str()));
+        let effects = finding.other_effects().map(|effect| (effect.reason, effect.message.as_str()));
 
         for (reason, message) in own.into_iter().chain(effects) {
             match all.iter_mut().find(|known| known.reason == reason && known.message == message) {

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maint_core::api::NextStep;
+use maint_core::command::plain;
 use maint_core::health::Health;
 use maint_core::text::sanitize;
 
@@ -10,6 +11,8 @@ use crate::cli::terminal::Style;
 
 /// The most problems and the most details of one problem in text output. The JSON has all of them.
 const MAX_SHOWN: usize = 10;
+/// A longer step has its command on a line of its own.
+const MAX_STEP_BYTES: usize = 78;
 /// A longer chain of commands gets a line for each.
 const MAX_CHAIN_BYTES: usize = 100;
 
@@ -26,7 +29,13 @@ pub fn problems(health: &Health, style: Style, now: Timestamp) -> String {
         if let Some(since) = problem.since {
             push(&mut text, &format!("  {}", style.dim(&format!("for {}", format_age(since, now)))));
         }
-        push_step(&mut text, &problem.next);
+        for step in [&problem.next].into_iter().chain(&problem.accept) {
+            if plain(&step.to_string()).len() <= MAX_STEP_BYTES {
+                push(&mut text, &format!("  {}", sanitize(&step.to_string())));
+            } else {
+                push_step(&mut text, step);
+            }
+        }
         push(&mut text, "");
     }
     push_rest(&mut text, "", health.problems.len());

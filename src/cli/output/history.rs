@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Lenient, Phase, Time};
+use maint_core::api::{Lenient, Outcome, Phase, Time};
 use maint_core::config::Scope;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
@@ -110,8 +110,11 @@ pub fn history(report: &History) -> String {
     let titles = ["CREATED", "STARTED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"];
     let mut rows = vec![titles.map(str::to_owned).to_vec()];
     for item in &report.items {
-        let result =
-            if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
+        let result = if item.outcome.is_empty() || item.outcome == Outcome::Proven.as_str() {
+            item.phase.to_string()
+        } else {
+            format!("{} ({})", item.phase, item.outcome)
+        };
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), local_time::minute),
             item.started.map_or_else(|| "-".to_owned(), local_time::minute),

@@ -7,16 +7,15 @@ mod text;
 
 use jiff::Timestamp;
 use maint_core::api::{
-    Finding, FindingPart, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict,
-    check_command, names,
+    self, Finding, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict, check_command,
+    names,
 };
 use maint_core::command::Command;
 use maint_core::config::Mode;
 use maint_core::drain::{DrainPlan, ExpectedDowntime};
 use maint_core::preview::{
-    Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime, Step, precedence,
+    Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime, Step,
 };
-use maint_core::report::FindingReport;
 use maint_core::scheduling::requests::ActionChoice;
 use maint_core::scheduling::requests::HeldBack;
 use maint_core::text::count;
@@ -138,7 +137,7 @@ pub struct PlanReport {
 impl PlanReport {
     /// Whether a gate blocks for a cause that waiting does not end.
     pub fn is_blocked_for_good(&self) -> bool {
-        let is_lasting = |part: &FindingPart| part.status == Status::Block && !part.may_resolve();
+        let is_lasting = |part: &api::Problem| part.status == Status::Block && part.standing().is_lasting();
         self.gates.stopping.iter().any(|finding| !finding.problems(is_lasting).is_empty())
     }
 }
@@ -157,7 +156,8 @@ pub struct GatesReport {
     /// Number of gates that warn.
     pub warnings: usize,
     /// Findings that block or are unknown.
-    pub stopping: Vec<FindingReport>,
+    #[serde(serialize_with = "maint_core::report::findings::serialize")]
+    pub stopping: Vec<Finding>,
     /// The warnings about harm that outlasts the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lasting_effects: Vec<String>,
@@ -169,7 +169,7 @@ pub struct GatesReport {
 }
 
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
-    let describe = |part: &FindingPart| match &part.outlook.needs {
+    let describe = |part: &api::Problem| match &part.outlook.needs {
         // The general remedy of a reason adds nothing to its message.
         needs if *needs == Remediation::of(part.reason).needs => part.message.clone(),
         needs => format!("{}; needs {needs}", part.message),
@@ -203,7 +203,7 @@ impl PlanReport {
             begins,
             steps,
         } = preview;
-        findings.sort_by_key(precedence);
+        findings.sort_by_key(|finding| finding.standing().precedence());
         let warnings = findings.iter().filter(|finding| finding.status == Status::Warn).count();
         let gates = GatesReport {
             verdict: Verdict::of(&findings),
@@ -212,7 +212,7 @@ impl PlanReport {
             warnings,
             lasting_effects: lasting_effects(&findings),
             risks: effects::risks(&findings, matches!(drain, Some(Drain::Planned(_)))),
-            stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
+            stopping: findings.into_iter().filter(Finding::blocks).collect(),
             command,
         };
         Self {
@@ -421,7 +421,7 @@ fn drains_in_time(plan: &DrainPlan) -> bool {
 /// Like [`headline`], but a node that lacks only an open window is not called blocked.
 fn text_headline(preview: &Preview) -> (Status, String) {
     let blocking = preview.findings.iter().filter(|finding| finding.blocks());
-    let stopping: Vec<FindingReport> = blocking.cloned().map(FindingReport::from).collect();
+    let stopping: Vec<Finding> = blocking.cloned().collect();
     let can_drain = match &preview.drain {
         Some(Drain::Planned(plan)) => plan.never.is_empty() && plan.unknown.is_empty(),
         Some(Drain::Unknown { .. }) => false,
@@ -446,7 +446,7 @@ fn headline(preview: &Preview) -> (Status, String) {
     };
     let never = planned.map_or(0, |plan| plan.never.len());
     let mut findings: Vec<&Finding> = preview.findings.iter().collect();
-    findings.sort_by_key(|finding| precedence(finding));
+    findings.sort_by_key(|finding| finding.standing().precedence());
     let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))

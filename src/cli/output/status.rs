@@ -7,14 +7,14 @@ mod text;
 mod tonight;
 
 use jiff::Timestamp;
-use maint_core::api::v1alpha1::{Maintenance, Roll};
-use maint_core::api::{Document, Halt, Lenient, NextStep, Phase, Status, Time, VerifiedBoot, names};
+use maint_core::api::v1alpha1::{FindingStatus, Maintenance, Roll};
+use maint_core::api::{Document, Finding, Halt, Lenient, NextStep, Phase, Status, Time, VerifiedBoot, names};
 use maint_core::cordon::CordonOwner;
 use maint_core::facts::{Facts, Leadership, Node, Restriction};
 use maint_core::health::{self, Health, HealthInput, Level, ProblemKind};
 use maint_core::kured::{Gating, gating};
 use maint_core::preview::{Expectation, Forecast};
-use maint_core::report::{FindingReport, findings};
+use maint_core::report::findings;
 use serde::Serialize;
 
 use super::WindowsReport;
@@ -137,7 +137,8 @@ pub struct RunRow {
     /// The status message.
     pub message: String,
     /// The blocking findings, worst first, in the format of `maint check`.
-    pub why_not: Vec<FindingReport>,
+    #[serde(serialize_with = "findings::serialize")]
+    pub why_not: Vec<Finding>,
 }
 
 impl StatusReport {
@@ -168,7 +169,7 @@ impl StatusReport {
         } else if has_no_leader && forecast.nodes.iter().any(|node| node.expected == Expectation::Starts) {
             forecast = without_starts(forecast, "no run starts without a leader");
         }
-        let boots = Boots::of(facts);
+        let (boots, health) = (Boots::of(facts), health.with_forecast(&forecast));
         Self {
             ways_out: tonight::ways_out(&input.cluster, &forecast),
             last_window: tonight::last_window(&input.cluster),
@@ -190,6 +191,12 @@ impl StatusReport {
             runs: runs.into_iter().map(|(_, run)| run).collect(),
             health,
         }
+    }
+
+    /// The mark of the forecast's headline. It is no tick while a problem needs the user.
+    pub fn mark(&self) -> Status {
+        let needs_user = self.health.problems.iter().any(|problem| problem.next.required);
+        self.forecast.status.max(if needs_user { Status::Warn } else { Status::Pass })
     }
 }
 
@@ -248,7 +255,7 @@ const fn phase_rank(phase: Phase) -> u8 {
 
 fn run(maintenance: &Maintenance, position: Option<usize>) -> RunRow {
     let status = maintenance.status.as_ref();
-    let findings = status.iter().flat_map(|status| &status.findings).filter_map(findings::from_status);
+    let findings = status.iter().flat_map(|status| &status.findings).filter_map(FindingStatus::parse);
     RunRow {
         name: maintenance.metadata.name.clone().unwrap_or_default(),
         node: maintenance.spec.node_name.clone(),

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, GateId, Status, Verdict};
-use maint_core::report::FindingReport;
+use maint_core::api::{Evidence, Finding, GateId, Status, Verdict};
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{count, duration, list, sanitize};
 
@@ -93,7 +92,7 @@ impl CheckRenderer<'_> {
         push(text, &self.summary(nodes));
         self.context(text);
         let common = common(nodes);
-        let is_own = |finding: &&FindingReport| !is_passing(finding) && !common.contains(finding);
+        let is_own = |finding: &&Finding| !is_passing(finding) && !common.contains(finding);
         let mut own: Vec<NodeFindings<'_>> =
             nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
         // A node with no findings of its own appears only in the summary.
@@ -103,11 +102,11 @@ impl CheckRenderer<'_> {
         push_grouped(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
         push(text, "");
         push(text, "all nodes");
-        let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
+        let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.gate);
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of =
-                |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_passing(finding));
-            let shared = common.iter().find(|finding| finding.id == *gate);
+                |node: &&NodeReport| node.findings.iter().any(|finding| finding.gate == *gate && is_passing(finding));
+            let shared = common.iter().find(|finding| finding.gate == *gate);
             if let Some(shared) = shared {
                 push_finding(text, shared, self.style, self.report.now);
             } else if nodes.iter().all(|node| of(&node)) {
@@ -121,11 +120,10 @@ impl CheckRenderer<'_> {
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
     fn headline(&self, node: &NodeReport) -> String {
-        // Any other obstacle matters more than a closed window.
-        let mut findings: Vec<&FindingReport> = node.findings.iter().collect();
-        findings.sort_by_key(|finding| closed_window::opens_at(finding).is_some());
+        let mut findings: Vec<&Finding> = node.findings.iter().collect();
+        findings.sort_by_key(|finding| finding.standing().precedence());
 
-        let tally = Tally(findings.iter().map(|finding| (finding.status, finding.id, finding.reason)).collect());
+        let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
         let (status, line) = match (node.verdict, tally.first(Status::Block), tally.first(Status::Unknown)) {
             _ if closed_window::is_only_obstacle(&node.findings) => {
                 (closed_window::STATUS, closed_window::VERDICT.to_owned())
@@ -169,7 +167,7 @@ impl CheckRenderer<'_> {
         }
     }
 
-    fn findings<'f>(&self, text: &mut String, findings: impl Iterator<Item = &'f FindingReport>) {
+    fn findings<'f>(&self, text: &mut String, findings: impl Iterator<Item = &'f Finding>) {
         for finding in findings {
             push_finding(text, finding, self.style, self.report.now);
         }
@@ -208,19 +206,19 @@ pub(super) fn push_not_checked(text: &mut String, not_queried: &[SkippedSource])
 }
 
 /// Prints a finding. Unless it passes, its evidence and remediation follow.
-pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
+pub(super) fn push_finding(text: &mut String, finding: &Finding, style: Style, now: Timestamp) {
     let width = gate_width();
     if !terminal::is_verbose()
         && let Some(line) = closed_window::line(finding, now)
     {
-        return push(text, &format!("  {} {:width$}  {line}", style.mark(closed_window::STATUS), finding.id));
+        return push(text, &format!("  {} {:width$}  {line}", style.mark(closed_window::STATUS), finding.gate));
     }
 
     let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let passing = is_passing(finding);
     let reason = if passing { String::new() } else { format!("{}: ", finding.reason) };
     let message = if finding.message.is_empty() { "passed" } else { &finding.message };
-    let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.id, sanitize(message));
+    let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.gate, sanitize(message));
     if let (Some(instant), false) = (finding.since, passing) {
         let _ = write!(line, "; for {}", format_age(instant, now));
     }
@@ -242,7 +240,7 @@ fn push_grouped(
     text: &mut String,
     nodes: &[NodeFindings<'_>],
     headline: impl Fn(&str) -> String,
-    push_findings: impl Fn(&mut String, &[&FindingReport]),
+    push_findings: impl Fn(&mut String, &[&Finding]),
 ) {
     for same in findings::group_nodes(nodes) {
         let Some(((node, findings), rest)) = same.split_first() else { continue };
@@ -257,7 +255,7 @@ fn push_grouped(
 }
 
 /// Returns the findings that are identical on all nodes, in gate order.
-fn common(nodes: &[NodeReport]) -> Vec<&FindingReport> {
+fn common(nodes: &[NodeReport]) -> Vec<&Finding> {
     let Some((first, rest)) = nodes.split_first() else { return Vec::new() };
     if rest.is_empty() {
         return Vec::new();
@@ -265,7 +263,7 @@ fn common(nodes: &[NodeReport]) -> Vec<&FindingReport> {
     first.findings.iter().filter(|finding| rest.iter().all(|node| node.findings.contains(finding))).collect()
 }
 
-const fn is_passing(finding: &FindingReport) -> bool {
+const fn is_passing(finding: &Finding) -> bool {
     matches!(finding.status, Status::Pass | Status::NotApplicable)
 }
 

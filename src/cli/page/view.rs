@@ -4,12 +4,11 @@ use std::cmp::Reverse;
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::MaintenanceReport;
-use maint_core::api::{GateId, NextStep, Phase, Reason, Status};
+use maint_core::api::{Finding, GateId, NextStep, Phase, Reason, Status};
 use maint_core::command;
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::matrix::PathVerdict;
-use maint_core::report::FindingReport;
 use maint_core::state::{Grid, VERSION};
 use maint_core::text::{count, duration, list, quoted};
 use maint_core::windows::{local, local_time};
@@ -179,17 +178,19 @@ fn is_complete(status: &StatusReport) -> bool {
 
 fn verdict(status: &StatusReport, explained: &Explained) -> (Item, Listing<Item>) {
     let problem = |problem: &Problem| {
-        Item::new(problem.level.status(), &problem.summary, problem.details.iter().cloned())
+        let lines = problem.details.iter().cloned().chain(problem.accept.iter().map(ToString::to_string));
+        Item::new(problem.level.status(), &problem.summary, lines)
             .aside(lasting(problem.since, status.header.generated_at))
             .next(Some(problem.next.clone()))
     };
     let (forecast, is_busy) = (&status.forecast, status.runs.iter().any(|run| run.phase != Phase::Pending));
-    let tone = if is_busy && forecast.status == Status::Pass { BUSY } else { forecast.status.as_str() };
+    let tone = if is_busy && status.mark() == Status::Pass { BUSY } else { status.mark().as_str() };
     let is_fine = forecast.status == Status::Pass && status.health.problems.is_empty();
     let tonight = Item::new(tone, &forecast.headline, is_fine.then(|| "Nothing needs you.".to_owned()));
-    let mut problems = status.health.problems.iter().filter(|problem| !explained.covers(problem)).map(problem);
+    let mut problems = status.health.problems.iter().filter(|problem| !explained.covers(problem)).peekable();
     // As in `maint status`, the forecast leads unless a problem is worse than a warning.
-    let worst = if status.health.level > Level::Warning { problems.next() } else { None };
+    let worst = problems.next_if(|problem| problem.level > Level::Warning).map(problem);
+    let problems = problems.map(problem);
     match worst {
         Some(worst) => (worst, Listing::new([tonight].into_iter().chain(problems), MAX_ITEMS)),
         None => (tonight, Listing::new(problems, MAX_ITEMS)),
@@ -273,16 +274,16 @@ fn running(run: &RunRow, zone: &Zone, now: Timestamp) -> Running {
 }
 
 /// The status of a finding on the page. A closed window is the normal state by day.
-fn shown_status(finding: &FindingReport) -> Status {
+fn shown_status(finding: &Finding) -> Status {
     if finding.reason == Reason::OutsideWindow { Status::NotApplicable } else { finding.status }
 }
 
 fn request(run: &RunRow, explained: &Explained, now: Timestamp) -> Item {
-    let cause = run.why_not.iter().find(|finding| finding.reason != Reason::OutsideWindow).or(run.why_not.first());
+    let cause = Finding::first_cause(&run.why_not);
     let line = match (cause, run.position) {
         (Some(finding), _) if finding.reason == Reason::OutsideWindow => "waits for the next window".to_owned(),
-        (Some(finding), _) if explained.has(&run.node, finding.reason.as_str()) => "is blocked; see Nodes".to_owned(),
-        (Some(finding), _) => format!("waits for {} ({})", finding.id, finding.reason),
+        (Some(finding), _) if explained.has(&run.node, finding.reason) => "is blocked; see Nodes".to_owned(),
+        (Some(finding), _) => format!("waits for {} ({})", finding.gate, finding.reason),
         (None, Some(position)) => format!("number {position} in the queue"),
         (None, None) => run.message.clone(),
     };
@@ -305,11 +306,11 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
     };
     let (mut open, mut quiet) = (Vec::new(), Vec::new());
     // The matrix has its own section.
-    let ids = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| finding.id);
+    let ids = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| finding.gate);
     for id in ids.filter(|id| *id != GateId::KubeletReachability) {
         let mut found: Vec<_> = nodes
             .iter()
-            .filter_map(|node| Some((&node.name, node.findings.iter().find(|finding| finding.id == id)?)))
+            .filter_map(|node| Some((&node.name, node.findings.iter().find(|finding| finding.gate == id)?)))
             .collect();
         found.sort_by_key(|(_, finding)| Reverse(shown_status(finding)));
         let Some(worst) = found.first().map(|(_, finding)| *finding) else { continue };
@@ -323,14 +324,12 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
             all if all == nodes.len() && all > 1 => "all nodes".to_owned(),
             _ => list(found.iter().map(|(node, _)| node), MAX_NAMES),
         };
-        found.retain(|(node, finding)| !explained.has(node, finding.reason.as_str()));
+        found.retain(|(node, finding)| !explained.has(node, finding.reason));
         found.dedup_by_key(|(_, finding)| finding.reason);
         let lines = found.iter().map(|(_, finding)| finding.message.clone());
         let item = Item::new(status, id.as_str(), lines.chain(found.is_empty().then(|| "see Nodes".to_owned())));
-        let next = found
-            .first()
-            .and_then(|(_, finding)| finding.hint.as_ref())
-            .map(|hint| NextStep::optional("Runbook", hint.clone()));
+        let next =
+            found.first().and_then(|(_, finding)| finding.hint()).map(|hint| NextStep::optional("Runbook", hint));
         open.push((status, item.aside(affected).next(next)));
     }
     open.sort_by_key(|(status, _)| Reverse(*status));

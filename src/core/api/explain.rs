@@ -8,7 +8,7 @@ use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, 
 use super::{
     Evidence, Finding, GateId, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps,
 };
-use crate::text::{lowercase_first, quoted};
+use crate::text::quoted;
 use crate::{code, const_code};
 
 impl Finding {
@@ -162,12 +162,11 @@ pub(crate) fn explain_run(
         let retry = step.as_ref().filter(|step| step.required);
         fix.zip(retry).map(|(finding, retry)| format!("{}. Then retry: {}", finding.remedy, retry.command.code()))
     };
-    let of_step = |step: &NextStep| format!("{}: {}", lowercase_first(&step.advice), step.command.code());
     let explanation = Explanation {
         headline,
         cause: later_cause(status).unwrap_or_else(|| status.message.clone()),
         effect: effect(node, status, is_held, circumstances),
-        remedy: remedy.or_else(|| step.as_ref().map(of_step)).unwrap_or_default(),
+        remedy: remedy.or_else(|| step.as_ref().map(NextStep::as_remedy)).unwrap_or_default(),
         evidence: finding.map(|finding| finding.evidence).unwrap_or_default(),
     };
     Some(explanation.bounded())

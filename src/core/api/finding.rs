@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::gate::names;
 use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
-use super::{Fix, GateId, Property, Reason, Remediation, SelfResolving, Time};
+use super::{GateId, Problem, Property, Reason, Remediation, Time};
 use crate::command::Command;
 use crate::mutant;
 
@@ -92,27 +92,8 @@ impl From<&Finding> for FindingStatus {
             }),
             explanation: finding.explanation.is_some().then(|| finding.explain()),
             evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
-            warned: FindingPart::warned_beside_blocks(&finding.parts),
+            warned: Problem::warned_beside_blocks(&finding.parts),
         }
-    }
-}
-
-impl FindingPart {
-    /// Whether waiting can end it. One that has a fix needs that change.
-    pub fn may_resolve(&self) -> bool {
-        self.fix.is_none() && self.outlook.heals != SelfResolving::No
-    }
-
-    /// The objects that only cause a warning, if another one blocks.
-    pub(crate) fn warned_beside_blocks(parts: &[Self]) -> Vec<String> {
-        let objects = |is_blocking: bool| {
-            let alike = parts.iter().filter(move |part| (part.status >= Status::Unknown) == is_blocking);
-            alike.filter_map(|part| part.evidence.as_ref()).map(|evidence| &evidence.object)
-        };
-
-        let blocking: Vec<&String> = objects(true).collect();
-        let warned = objects(false).filter(|object| !blocking.is_empty() && !blocking.contains(object));
-        warned.take(Finding::MAX_EVIDENCE).cloned().collect()
     }
 }
 
@@ -152,35 +133,6 @@ impl FindingStatus {
     pub fn shows_progress(&self) -> bool {
         self.reason == Reason::LonghornVolumeRebuilding
     }
-
-    /// Whether it blocks until the user fixes something. A halt, a hold and the mode are the user's choice.
-    pub fn needs_fix(&self) -> bool {
-        let is_intended = matches!(
-            self.reason.known(),
-            Some(Reason::Halted | Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired)
-        );
-        let persists = self.outlook.as_ref().is_some_and(|outlook| outlook.heals == super::SelfResolving::No.as_str());
-        self.blocks() && persists && !is_intended
-    }
-}
-
-/// One of the problems that a finding summarizes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FindingPart {
-    /// The status of this problem, before the gate's policy or an override has lowered that of the finding.
-    pub status: Status,
-    /// The reason.
-    pub reason: Reason,
-    /// The message of this problem alone.
-    pub message: String,
-    /// The first piece of its evidence, which identifies it.
-    pub evidence: Option<Evidence>,
-    /// When it started, if the API reports that.
-    pub since: Option<Timestamp>,
-    /// How to resolve it.
-    pub outlook: Remediation,
-    /// The change that removes it, if one is known.
-    pub fix: Option<Box<Fix>>,
 }
 
 /// The result of one gate for one node at one moment.
@@ -216,7 +168,7 @@ pub struct Finding {
     /// with [`Property::OutlastsRun`], the blocks at `verify`, and at `start` the warnings about the target and, in a
     /// small cluster, what may need a user. It is not stored.
     #[serde(skip)]
-    pub parts: Vec<FindingPart>,
+    pub parts: Vec<Problem>,
 }
 
 impl Finding {
@@ -226,12 +178,31 @@ impl Finding {
     }
 
     /// The warnings about harm that outlasts a run. The message only counts them if the gate has a worse problem.
-    pub fn lasting_effects(&self) -> impl Iterator<Item = &FindingPart> + Clone {
+    pub fn lasting_effects(&self) -> impl Iterator<Item = &Problem> + Clone {
         self.warnings().filter(|part| part.reason.has(Property::OutlastsRun))
     }
 
+    /// Those of them that the message leaves out, for a view without evidence.
+    pub fn other_effects(&self) -> impl Iterator<Item = &Problem> {
+        self.lasting_effects().filter(|part| part.reason != self.reason || part.subject() != self.evidence.first())
+    }
+
+    /// The problems that pass a test. None is worse than the finding, which stands for itself if no part explains its status.
+    pub fn problems(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<Problem> {
+        let lowered = |part: &Problem| Problem { status: part.status.min(self.status), ..part.clone() };
+        let parts: Vec<Problem> = self.parts.iter().map(lowered).filter(&is_wanted).collect();
+        if parts.iter().any(|part| part.status == self.status) {
+            return parts;
+        }
+
+        let whole = Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
+            .since(self.since)
+            .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::of(self.reason)));
+        Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
+    }
+
     /// The parts that only warn.
-    pub fn warnings(&self) -> impl Iterator<Item = &FindingPart> + Clone {
+    pub fn warnings(&self) -> impl Iterator<Item = &Problem> + Clone {
         self.parts.iter().filter(|part| part.status.min(self.status) == Status::Warn)
     }
 

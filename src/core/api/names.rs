@@ -53,6 +53,8 @@ pub const ANNOTATION_REPEATS: &str = "maint.dev/repeats";
 
 /// ConfigMap that holds the halt. The CLI creates it; it must not be managed by GitOps.
 pub const CONTROL_CONFIG_MAP: &str = "maint-control";
+/// The author of the cancellations and of the halt with which the chart prepares its removal.
+pub const UNINSTALL_AUTHOR: &str = "helm uninstall";
 /// ConfigMap written by the leader: the expected API servers, the last healthy matrix and the start times of findings.
 pub const STATE_CONFIG_MAP: &str = "maint-state";
 /// `spec.requestedBy` of a Maintenance that kured requested.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
 use super::{Action, GateId, Outcome, Phase, Reason, Trigger};
 use crate::command::Command;
-use crate::text::quoted;
+use crate::text::{lowercase_first, quoted};
 use crate::{command, const_code};
 
 /// The scope of `maint reboot` without `--scope`.
@@ -52,6 +52,11 @@ impl NextStep {
     /// The alternative to the return of the pods that the finished run `name` has left away from their data.
     pub fn to_accept_move(name: &str) -> Self {
         Self::optional("If the data is not needed, accept the move", accept_command(name))
+    }
+
+    /// The step as the remedy of an explanation.
+    pub(crate) fn as_remedy(&self) -> String {
+        format!("{}: {}", lowercase_first(&self.advice), self.command.code())
     }
 
     /// A step that the user may take.
@@ -208,7 +213,7 @@ impl Subject<'_> {
             let accept = command!("maint resume {} --accept", self.name);
             return Some(NextStep::required("Repair the DaemonSet, or go on without it", accept));
         }
-        match self.status.findings.iter().find(|finding| finding.needs_fix()) {
+        match self.status.findings.iter().find(|finding| finding.standing().needs_fix()) {
             Some(finding) => Some(NextStep::required("Fix the cause; see", Command::explain(&finding.reason))),
             None => self.cause().map(|reason| NextStep::optional("To see what blocks it", Command::explain(reason))),
         }

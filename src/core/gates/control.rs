@@ -88,7 +88,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         if input.trigger == Trigger::Unattended {
             check_breaker(input, &mut draft);
-            check_mode(input, &mut draft);
+            // The default mode says nothing about a cluster without maint.
+            if !input.settings.are_assumed {
+                check_mode(input, &mut draft);
+            }
         }
     }
     let checked = if input.moment == Moment::Start { "; no post-check is failing or running" } else { "" };
@@ -292,7 +295,8 @@ fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node],
             draft.push(Problem::new(status, Reason::PostCheckMissing, message, evidence));
         }
     }
-    if !never.is_empty() {
+    // Without maint in the cluster, no node can have been verified.
+    if !never.is_empty() && !input.settings.are_assumed {
         let message = match never.as_slice() {
             [only] => format!("{} has never been verified by a run or a post-check", only.object),
             _ => {

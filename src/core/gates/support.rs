@@ -13,7 +13,6 @@ pub(super) mod longhorn_settings;
 pub(crate) mod nodes;
 pub(crate) mod other_pods;
 pub(crate) mod parallel;
-pub(super) mod problem;
 pub(crate) mod reading;
 pub(super) mod regressions;
 pub(super) mod storage;

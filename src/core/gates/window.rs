@@ -84,6 +84,9 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.trigger == Trigger::Manual {
         return draft.not_applicable(Reason::Passed, "windows do not apply to manual runs");
     }
+    if input.settings.are_assumed {
+        return draft.not_applicable(Reason::NotInstalled, "maint's settings were not found, so no window is known");
+    }
     let stop = input.run.and_then(|run| run.hard_stop.as_ref());
     let pass = match (input.moment, stop) {
         (Moment::Cordoned | Moment::Handover, Some(stop)) => hard_stop(input, &mut draft, stop),

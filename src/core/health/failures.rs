@@ -79,9 +79,8 @@ fn problem(failure: &Failure, is_called: bool) -> Problem {
                 .map(|why| format!("maint does not wait for it: {}", why.description))
                 .unwrap_or_default(),
         )
-        .detail(failure.way_out().map(|step| step.to_string()).unwrap_or_default())
         .since(failure.since);
-    Problem { is_cause: failure.is_machine(), ..problem }
+    Problem { accept: failure.way_out(), is_cause: failure.is_machine(), ..problem }
 }
 
 /// An exemption or a policy has excused a regression. What cannot be checked again may be over.

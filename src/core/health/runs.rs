@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
-use crate::api::{NextStep, Phase, Time, Trigger};
+use crate::api::{NextStep, Phase, Time, Trigger, accept_command};
 use crate::command::Command;
 use crate::config::Mode;
 use crate::scheduling::backlog::FirstRequests;
@@ -36,8 +36,17 @@ fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
 
 fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
     let show = || NextStep::required("For details", command!("maint show {}", quoted(maintenance.name())));
-    let next = maintenance.next_steps().into_iter().next().unwrap_or_else(show);
-    let explanation = maintenance.explain();
+    let (mut steps, mut explanation) = (maintenance.next_steps(), maintenance.explain());
+    // Each workload that a failed run has left down is a problem of its own, which offers to accept it.
+    if kind == ProblemKind::RunFailed
+        && steps.first().is_some_and(|step| step.command == accept_command(maintenance.name()))
+    {
+        steps.remove(0);
+        if let Some(explanation) = &mut explanation {
+            explanation.remedy = steps.first().map(NextStep::as_remedy).unwrap_or_default();
+        }
+    }
+    let next = steps.into_iter().next().unwrap_or_else(show);
     let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
         let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
         match &explanation {
@@ -91,8 +100,13 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
     });
     let still_waits = of_node.iter().any(|maintenance| maintenance.phase() == Phase::Pending);
     let is_old = input.is_older(entered(latest).or_else(|| latest.created()), DAY) && !still_waits;
-    (latest.phase() == Phase::Failed && !has_rebooted && !is_old)
-        .then(|| of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest))
+    if latest.phase() != Phase::Failed || has_rebooted || is_old {
+        return None;
+    }
+
+    let pods = latest.status.as_ref()?.drain.iter().flat_map(|drain| &drain.pods);
+    let undrained = pods.map(|pod| format!("Pod {}", pod.name)).collect();
+    Some(Problem { undrained, ..of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest) })
 }
 
 /// The checks that a run in flight, a run of the last day or the latest successful run went without.
@@ -145,23 +159,4 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     let plan = command!("maint plan {}", quoted(&oldest.spec.node_name));
     let next = NextStep::required("To see what it waits for", plan);
     Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first.since(oldest)))
-}
-
-/// Requests that a gate blocks until the user acts, grouped by reason.
-pub(super) fn blocked(input: &HealthInput<'_>) -> Vec<Problem> {
-    let mut by_reason: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
-    for maintenance in input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending) {
-        if let Some(finding) = blockers(maintenance).find(|finding| finding.needs_fix()) {
-            by_reason.entry(finding.reason.as_str()).or_default().push(maintenance);
-        }
-    }
-    let problem = |(reason, maintenances): (&str, Vec<&Maintenance>)| {
-        let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
-        let first = maintenances.first().and_then(|first| blockers(first).find(|finding| finding.needs_fix()));
-        let summary = format!("BLOCKED {}: {reason}", nodes_of(&maintenances));
-        let blocked = maintenances.iter().map(|request| (request.spec.node_name.clone(), reason.to_owned())).collect();
-        Problem { blocked, ..Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next) }
-            .explained(first.map(FindingStatus::explain))
-    };
-    by_reason.into_iter().map(problem).collect()
 }

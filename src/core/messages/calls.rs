@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use super::Notification;
 use crate::api::v1alpha1::{MaintenanceReport, OutboxEntry, open_entries};
-use crate::api::{FindingPart, MessageKind, Status, after};
+use crate::api::{MessageKind, Problem, Status, after};
 use crate::config::Severity;
 
 /// Seconds after which a call is repeated as a reminder. A problem with daily reminders of its own never reaches it.
@@ -46,10 +46,10 @@ impl ProblemKey {
     }
 
     /// One for each problem that blocks, from the parts of each blocking finding. Empty unless all name their object.
-    pub(crate) fn of_parts<'a>(findings: impl Iterator<Item = &'a [FindingPart]>) -> Vec<Self> {
-        let of_finding = |parts: &[FindingPart]| {
+    pub(crate) fn of_parts<'a>(findings: impl Iterator<Item = &'a [Problem]>) -> Vec<Self> {
+        let of_finding = |parts: &[Problem]| {
             let blocking = parts.iter().filter(|part| part.status >= Status::Unknown);
-            let keys = blocking.map(|part| Some(Self::new(part.reason.as_str(), &part.evidence.as_ref()?.object)));
+            let keys = blocking.map(|part| Some(Self::new(part.reason.as_str(), &part.subject()?.object)));
             keys.collect::<Option<Vec<_>>>().filter(|keys| !keys.is_empty())
         };
         findings.map(of_finding).collect::<Option<Vec<_>>>().unwrap_or_default().concat()

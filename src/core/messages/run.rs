@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::Notification;
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
-use crate::api::{Author, FindingPart, MessageKind, NextStep, POWER_OFF_SCOPE, Strategy, reboot_command};
+use crate::api::{Author, MessageKind, NextStep, POWER_OFF_SCOPE, Problem, Strategy, reboot_command};
 use crate::command;
 use crate::command::Command;
 use crate::config::{Settings, Severity};
@@ -48,7 +48,7 @@ impl RunMessages<'_> {
     }
 
     /// `moves` are the gates' warnings of pods that leave their host paths. A run that is held has no result for hours.
-    pub(crate) fn started(&self, moves: &[&FindingPart]) -> Notification {
+    pub(crate) fn started(&self, moves: &[&Problem]) -> Notification {
         let (spec, node) = (&self.run.spec, self.node());
         let first = if self.drains() {
             "maint cordons and drains the node first"

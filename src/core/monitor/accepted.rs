@@ -59,7 +59,7 @@ pub(super) fn has_only_new_faults(report: &MaintenanceReport, found: &PostCheck,
 
     let failing = found.lines.iter().filter(|line| line.status >= Status::Unknown);
     let parts: Vec<_> = failing.flat_map(|line| &line.parts).filter(|part| part.status >= Status::Unknown).collect();
-    let mut faults = parts.iter().filter_map(|part| Some(AcceptedFault::new(part.reason, part.evidence.as_ref()?, "")));
+    let mut faults = parts.iter().filter_map(|part| Some(AcceptedFault::new(part.reason, part.subject()?, "")));
     parts.iter().any(|part| part.status == Status::Block)
         && own.faults.len() < MAX_NAMED
         && !faults.any(|fault| own.covers(&fault))

@@ -7,7 +7,8 @@ use crate::run::{ExpectedRun, Turn};
 /// What a node can expect if every waiting request is approved. `None` if the forecast does not know its request.
 pub fn expected_run(forecast: &Forecast, name: &str) -> Option<ExpectedRun> {
     let node = forecast.node(name).filter(|node| node.need.is_some())?;
-    if let Some(blocker) = node.blockers.iter().find(|blocker| !blocker.ends_in_time && !blocker.is_intended()) {
+    if let Some(blocker) = node.blockers.iter().find(|blocker| !blocker.ends_in_time && !blocker.standing().is_chosen())
+    {
         return Some(ExpectedRun::Blocked(Box::new(blocker.finding.clone())));
     }
     let night = forecast.if_allowed.as_ref().unwrap_or(&forecast.night);

@@ -10,7 +10,7 @@ use super::causes::Causes;
 use super::reports::{self, Problem, Update, is_failed};
 use super::{Input, accepted, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OpenCalls, RemediationStatus};
-use crate::api::{CheckStatus, FindingPart, GateId, Policy, ReportKind, SelfResolving, Status, Time, Verdict, after};
+use crate::api::{CheckStatus, GateId, Policy, ReportKind, SelfResolving, Status, Time, Verdict, after};
 use crate::facts::accepted::Accepted;
 use crate::failures::{Failure, Record};
 use crate::host_data::AwayFromData;
@@ -172,7 +172,7 @@ fn end_acceptance(input: &Input<'_>, update: &mut Update) {
 
 /// The accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
 fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a String> {
-    let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.evidence.as_ref());
+    let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.subject());
     let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
     let is_found = |object: &String| evidence().any(|evidence| evidence.object == *object);
     faults
@@ -282,7 +282,7 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
         since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
-        warned: FindingPart::warned_beside_blocks(&line.parts),
+        warned: crate::api::Problem::warned_beside_blocks(&line.parts),
         // Only this gate has text of its own.
         explanation: line.explanation.clone().filter(|_| line.id == GateId::KubeletReachability.as_str()),
         outlook: line.until.map(|until| RemediationStatus {

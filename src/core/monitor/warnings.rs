@@ -121,7 +121,7 @@ impl Warnings {
 
         let is_free = |node: &NodeForecast| {
             node.expected != Expectation::Unknown
-                && node.blockers.iter().all(|blocker| blocker.ends_in_time || blocker.is_intended())
+                && node.blockers.iter().all(|blocker| blocker.ends_in_time || blocker.standing().is_chosen())
         };
         self.was_clear = self.suspected.is_empty()
             && known
@@ -153,7 +153,7 @@ fn is_time_to_warn(schedule: &Schedule<'_>, now: Timestamp) -> bool {
 /// What to warn about. Nothing if a user keeps the node from starting anyway, or waits for a manual run.
 fn cause_of<'a>(input: &Input<'_>, node: &'a NodeForecast) -> Option<Blocked<'a>> {
     let finding = &node.needs_fix()?.finding;
-    let is_intended = node.blockers.iter().any(|blocker| blocker.is_intended() && !blocker.ends_in_time);
+    let is_intended = node.blockers.iter().any(|blocker| blocker.standing().is_chosen() && !blocker.ends_in_time);
     let schedule = input.settings.schedule_for(input.facts.nodes.named(&node.node)?);
     let is_due = !is_intended
         && !node.need.as_ref().is_some_and(Need::is_manual)

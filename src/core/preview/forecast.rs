@@ -33,7 +33,7 @@ use crate::text::{list, quoted};
 use crate::windows::{local, local_and_utc};
 use outlook::Outlook;
 
-pub use blocker::{Blocker, precedence};
+pub use blocker::Blocker;
 
 /// The sources that say which nodes need a reboot.
 pub const NEED_SOURCES: &[SourceId] =
@@ -167,14 +167,22 @@ impl NodeForecast {
 
     /// The first blocker that lasts until a user fixes it. A halt, a hold and the mode are a user's choice.
     pub fn needs_fix(&self) -> Option<&Blocker> {
-        self.blockers.iter().find(|blocker| blocker.is_lasting() && !blocker.is_intended())
+        self.blockers.iter().find(|blocker| blocker.standing().needs_fix())
+    }
+
+    /// Whether it needs a reboot, and cannot have one until a user fixes a blocker or the windows.
+    pub fn needs_user(&self) -> bool {
+        let is_chosen =
+            [Reason::Halted, Reason::NodeOnHold, Reason::ObserveMode].map(|reason| self.is_blocked_by(reason));
+        let lacks_window = self.obstacle == Some(Obstacle::NoWindow) && !is_chosen.contains(&true);
+        self.expected == Expectation::Waits && (self.needs_fix().is_some() || lacks_window)
     }
 
     /// Corrects the earliest start that the windows allow. A node that is blocked gets no time.
     pub fn start_time(&self, earliest: &StartTime, zone: &Zone) -> StartTime {
-        let stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time && !blocker.is_mode());
+        let stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time && !blocker.standing().is_mode());
         let (named, others): (Vec<_>, Vec<_>) =
-            stopping.enumerate().partition(|(position, blocker)| *position == 0 || blocker.is_lasting());
+            stopping.enumerate().partition(|(position, blocker)| *position == 0 || blocker.standing().is_lasting());
         let mut causes: Vec<String> = named.iter().map(|(_, blocker)| blocker.describe()).collect();
         if !others.is_empty() {
             causes.push(format!("{} more ({})", others.len(), command!("maint plan {}", quoted(&self.node))));

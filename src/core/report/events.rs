@@ -173,7 +173,7 @@ pub fn blocking(maintenance: &Maintenance, status: &MaintenanceStatus, now: Time
 fn describe_finding(finding: &FindingStatus) -> String {
     let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
     let mut parts = vec![format!("{}{since}", finding.message)];
-    if let Some(report) = findings::from_status(finding) {
+    if let Some(report) = finding.parse() {
         parts.extend(findings::remedy_lines(&report));
         parts.extend(findings::evidence_lines(&report.evidence, report.evidence_left_out, 1));
     }

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Evidence, Explanation, Finding, FindingPart, GateId, Reason, Remediation, Status};
+use crate::api::{Evidence, Explanation, Finding, GateId, Reason, Remediation, Status};
 use crate::command::Command;
 use crate::gates::replace_node_name;
 use crate::text::list;
@@ -14,106 +13,40 @@ use crate::text::list;
 /// Maximum number of objects in an evidence line. The rest are counted.
 const MAX_OBJECTS_PER_LINE: usize = 3;
 
-/// One finding as it is shown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+/// The JSON of a finding in the output of a command.
+#[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct FindingReport {
-    /// The gate.
-    pub id: GateId,
-    /// The status.
-    pub status: Status,
-    /// The reason.
-    pub reason: Reason,
-    /// A sentence.
-    pub message: String,
-    /// The supporting evidence.
-    pub evidence: Vec<Evidence>,
-    /// The number of omitted evidence items.
-    pub evidence_left_out: usize,
-    /// When the condition started, if the API reports it.
-    pub since: Option<Timestamp>,
-    /// The time of the oldest observation behind the finding.
-    pub observed_at: Option<Timestamp>,
-    /// The remediation, and whether the problem resolves by itself. `None` for a pass.
+struct Document<'a> {
+    id: GateId,
+    status: Status,
+    reason: Reason,
+    message: &'a str,
+    evidence: &'a [Evidence],
+    evidence_left_out: usize,
+    since: Option<Timestamp>,
+    observed_at: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<Remediation>,
-    /// The command that explains the reason. `None` for a pass.
-    pub hint: Option<Command>,
-    /// The headline, cause, effect, remedy and first evidence. `None` for a pass.
+    outlook: Option<&'a Remediation>,
+    hint: Option<Command>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub explanation: Option<Explanation>,
-    /// The warnings of harm that outlasts a run, except the one in `message`. They are for a view without evidence.
-    #[serde(skip)]
-    pub other_effects: Vec<FindingPart>,
-    /// The problems that the message summarizes. A large cluster has only the message.
-    #[serde(skip)]
-    pub parts: Vec<FindingPart>,
+    explanation: Option<Explanation>,
 }
 
-impl FindingReport {
-    /// The problems that pass a test. None is worse than the finding, which stands for itself if no part explains its status.
-    pub fn problems(&self, is_wanted: impl Fn(&FindingPart) -> bool) -> Vec<FindingPart> {
-        let lowered = |part: &FindingPart| FindingPart { status: part.status.min(self.status), ..part.clone() };
-        let parts: Vec<FindingPart> = self.parts.iter().map(lowered).filter(&is_wanted).collect();
-        if parts.iter().any(|part| part.status == self.status) {
-            return parts;
-        }
-
-        let whole = FindingPart {
-            status: self.status,
-            reason: self.reason,
-            message: self.message.clone(),
-            evidence: self.evidence.first().cloned(),
-            since: self.since,
-            outlook: self.outlook.clone().unwrap_or_else(|| Remediation::of(self.reason)),
-            fix: None,
-        };
-        Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
-    }
-}
-
-impl From<Finding> for FindingReport {
-    fn from(finding: Finding) -> Self {
-        let hint = finding.hint();
-        let explanation = hint.is_some().then(|| finding.explain());
-        let is_other = |part: &&FindingPart| !finding.message.starts_with(&part.message);
-        let other_effects = finding.lasting_effects().filter(is_other).cloned().collect();
-
-        let Finding {
-            gate: id,
-            status,
-            reason,
-            message,
-            evidence,
-            evidence_left_out,
-            since,
-            observed_at,
-            outlook,
-            parts,
-            ..
-        } = finding;
-        Self {
-            id,
-            status,
-            reason,
-            message,
-            evidence,
-            evidence_left_out,
-            since,
-            observed_at,
-            outlook,
-            hint,
-            explanation,
-            other_effects,
-            parts,
-        }
-    }
-}
-
-/// Converts a stored finding to the format of `check`. Returns `None` if it contains a value that this version does not
-/// know.
-pub fn from_status(stored: &FindingStatus) -> Option<FindingReport> {
-    stored.parse().map(FindingReport::from)
+/// Writes findings as `check`, `plan` and `status` print them, with the hint and the explanation of each that does not pass.
+pub fn serialize<S: Serializer>(findings: &[Finding], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(findings.iter().map(|finding| Document {
+        id: finding.gate,
+        status: finding.status,
+        reason: finding.reason,
+        message: &finding.message,
+        evidence: &finding.evidence,
+        evidence_left_out: finding.evidence_left_out,
+        since: finding.since,
+        observed_at: finding.observed_at,
+        outlook: finding.outlook.as_ref(),
+        hint: finding.hint(),
+        explanation: finding.hint().map(|_| finding.explain()),
+    }))
 }
 
 /// Formats evidence, worst first, as at most `max` lines plus one that counts the rest. Entries that differ only by
@@ -132,20 +65,20 @@ pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec
 }
 
 /// Returns the remediation of a finding, followed by its `maint explain` hint.
-pub fn remedy_lines(finding: &FindingReport) -> impl Iterator<Item = String> {
-    finding.outlook.iter().map(ToString::to_string).chain(finding.hint.iter().map(Command::to_string))
+pub fn remedy_lines(finding: &Finding) -> impl Iterator<Item = String> {
+    finding.outlook.iter().map(ToString::to_string).chain(finding.hint().map(|hint| hint.to_string()))
 }
 
 /// A node name and its findings.
-pub type NodeFindings<'a> = (&'a str, Vec<&'a FindingReport>);
+pub type NodeFindings<'a> = (&'a str, Vec<&'a Finding>);
 
 /// Groups nodes whose findings differ only by node name and timestamps, worst first.
 pub fn group_nodes<'t, 'a>(nodes: &'t [NodeFindings<'a>]) -> Vec<Vec<&'t NodeFindings<'a>>> {
     let mut groups = grouped(nodes, |(node, findings)| {
-        let key = |finding: &&FindingReport| {
-            let messages = finding.other_effects.iter().map(|effect| &effect.message).chain([&finding.message]);
+        let key = |finding: &&Finding| {
+            let messages = finding.other_effects().map(|effect| &effect.message).chain([&finding.message]);
             let messages: Vec<_> = messages.map(|message| replace_node_name(message, node, "\0")).collect();
-            (finding.id, finding.status, finding.reason, messages)
+            (finding.gate, finding.status, finding.reason, messages)
         };
         findings.iter().map(key).collect::<Vec<_>>()
     });

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{FindingPart, Reason, Status};
+use crate::api::{Problem, Reason, Status};
 use crate::command::Command;
 use crate::text::list;
 
@@ -67,10 +67,10 @@ pub struct BlockingObject {
 }
 
 impl BlockingObject {
-    fn of(part: &FindingPart) -> Self {
+    fn of(part: &Problem) -> Self {
         let fix = part.fix.as_deref();
         Self {
-            object: part.evidence.as_ref().map(|evidence| evidence.object.clone()).unwrap_or_default(),
+            object: part.subject().map(|evidence| evidence.object.clone()).unwrap_or_default(),
             message: part.message.clone(),
             command: fix.map(|fix| fix.command.clone()),
             at_source: fix.and_then(|fix| fix.at_source.clone()),
@@ -97,11 +97,9 @@ impl Obstacle {
     }
 
     /// The obstacle for one problem of one node.
-    fn of_node(node: &str, part: &FindingPart) -> Self {
-        // A halt and a hold are the user's choice, and a manual entry in kured's lock can be one.
-        let is_chosen = matches!(part.reason, Reason::Halted | Reason::NodeOnHold | Reason::KuredLockHeld);
-        let can_wait = part.may_resolve();
-        let is_lasting = !can_wait && (part.fix.is_some() || !is_chosen);
+    fn of_node(node: &str, part: &Problem) -> Self {
+        let can_wait = !part.standing().is_lasting();
+        let is_lasting = !can_wait && !part.standing().is_chosen();
 
         let (fix, objects) = match part.fix.as_deref() {
             Some(fix) if DNS_SHORTAGES.contains(&part.reason) => (format!("run: {}", fix.command), Vec::new()),
@@ -124,7 +122,7 @@ impl Obstacle {
     }
 
     /// Adds a problem of a node to the obstacle with the same reason, or with the same change of the whole cluster as its fix.
-    pub fn add(all: &mut Vec<Self>, node: &str, part: &FindingPart) {
+    pub fn add(all: &mut Vec<Self>, node: &str, part: &Problem) {
         let new = Self::of_node(node, part);
         let is_of_dns = DNS_SHORTAGES.contains(&new.reason);
         let is_same = |known: &&mut Self| known.reason == new.reason || (is_of_dns && known.fix == new.fix);

@@ -74,7 +74,7 @@ pub fn enter<T>(phase: Phase, why: impl Into<String>) -> Flow<T> {
 
 /// See [`Transition::Commit`].
 pub fn commit<T>(why: &str) -> Flow<T> {
-    Break(Transition::Commit { why: format!("committed: {why}"), notifies_go: false })
+    Break(Transition::Commit { why: why.to_owned(), notifies_go: false })
 }
 
 /// See [`Transition::BackOut`].

@@ -24,6 +24,7 @@ mod timing;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use serde::Serialize;
 
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::command;
@@ -158,7 +159,7 @@ pub const FAMILIES: &[Family] = &[
 ];
 
 /// The result of one check.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CheckResult {
     /// The status of the check.
     pub status: Status,
@@ -170,7 +171,10 @@ pub struct CheckResult {
     pub evidence: Vec<Evidence>,
     /// What to do: a flag with its value, or a command.
     pub remedy: Vec<String>,
+    /// The command that explains the reason.
+    pub hint: Option<Command>,
     /// Whether it keeps every node from rebooting, whatever the gates say.
+    #[serde(skip)]
     pub blocks_every_node: bool,
 }
 
@@ -182,6 +186,7 @@ impl CheckResult {
             message: message.into(),
             evidence: Vec::new(),
             remedy: Vec::new(),
+            hint: reason.map(Command::explain),
             blocks_every_node: false,
         }
     }

@@ -9,6 +9,7 @@ mod removal;
 
 use jiff::Timestamp;
 
+use crate::api::names::UNINSTALL_AUTHOR;
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Halt, Phase, after, is_expired};
 use crate::code;
@@ -18,8 +19,6 @@ use crate::run::FINALIZER;
 pub use cleanup::{CLEANUP_SOURCES, Cleanup, cleanups};
 pub use removal::{after_removal, exclusion};
 
-/// The author of the cancellations and of the halt.
-pub const AUTHOR: &str = "helm uninstall";
 /// The halt outlasts the removal of the service. It expires, so that it does not block the next installation.
 const HALT_SECONDS: i64 = 180;
 /// A halt with less time left is renewed.
@@ -59,7 +58,7 @@ pub struct Step<'a> {
 /// Plans the next step from all Maintenances and the halt.
 pub fn step<'a>(maintenances: &'a [Maintenance], halt: &Restriction<Halt>, now: Timestamp) -> Step<'a> {
     let own_halt = match halt {
-        Restriction::Active(halt) if halt.by == AUTHOR => Some(halt),
+        Restriction::Active(halt) if halt.by == UNINSTALL_AUTHOR => Some(halt),
         _ => None,
     };
     let halted_by_user = halt.is_set() && own_halt.is_none();
@@ -80,7 +79,7 @@ pub fn step<'a>(maintenances: &'a [Maintenance], halt: &Restriction<Halt>, now: 
         Some(_) => lift,
         None if is_halted => None,
         None => Some(HaltChange::Set(Halt {
-            by: AUTHOR.to_owned(),
+            by: UNINSTALL_AUTHOR.to_owned(),
             username: None,
             reason: "maint is being removed".to_owned(),
             since: now,
@@ -149,12 +148,12 @@ mod tests {
             serde_json::to_string(&Halt { by: by.into(), username: None, reason: String::new(), since: now, until })
                 .ok()
         };
-        let (own, user) = (halt(AUTHOR, 170), halt("ops", 5000));
+        let (own, user) = (halt(UNINSTALL_AUTHOR, 170), halt("ops", 5000));
         // Runs, the stored halt, and the step as "halt change|cancelled runs|progress".
         let rows = [
             ("", None, "set||waiting"),
             ("Succeeded Failed", own.clone(), "||ready"),
-            ("", halt(AUTHOR, 20), "set||waiting"),
+            ("", halt(UNINSTALL_AUTHOR, 20), "set||waiting"),
             ("", halt("ops", -1), "set||waiting"),
             ("", user.clone(), "||ready"),
             ("", Some("unreadable".to_owned()), "||ready"),

@@ -94,6 +94,18 @@ fn height(screen: &str) -> usize {
 
 #[test]
 #[ignore = "needs script"]
+fn status_tells_a_stuck_pod_once_and_its_cause_first() {
+    let status = in_terminal(&Demo::start("stuck-pod"), "maint status");
+    println!("figure status.stuck-pod.lines {} lines", height(&status));
+    assert!(height(&status) <= 20, "{status}");
+
+    let parts = ["stuck-0 has been terminating", "maint explain PodStuckTerminating", "stuck is down", "--accept"];
+    let places = parts.map(|part| status.find(part));
+    assert!(places.is_sorted() && parts.iter().all(|part| status.matches(part).count() == 1), "{status}");
+}
+
+#[test]
+#[ignore = "needs script"]
 fn the_answer_comes_first_and_fits_on_a_screen() {
     let check = with_kubeconfig("", &format!("maint check worker1 --from {DUMP}"));
     let line_of = |part: &str| check.lines().position(|line| line.contains(part)).unwrap_or_else(|| panic!("{check}"));

@@ -1,5 +1,5 @@
 # The installed pods pass the checks of the installation guide, with the shipped RBAC.
-expect 0 "^READY.*Kubernetes v1.*you may create maint's CRDs" cat "$STATE/doctor-pre.log"
+expect 0 "^INSTALLABLE.*Kubernetes v1.*you may create maint's CRDs" cat "$STATE/doctor-pre.log"
 healthy="READY.*2 of 2 replicas Ready.*this command are version.*the service has its permissions.*a leader is elected"
 expect 0 "$healthy" kubectl -n "$NAMESPACE" exec deploy/maint -- /maint doctor
 expect 0 "$healthy" maint doctor

@@ -91,7 +91,7 @@ fn obstacles(report: &PlanReport) -> Vec<String> {
 fn is_explained(report: &PlanReport, budget: &BudgetSummary) -> bool {
     let mut downtime = report.downtime.iter().flatten();
     let switches_over = downtime.any(|one| one.until == DownUntil::SwitchedOver && one.namespace == budget.namespace);
-    let is_stopped = report.gates.stopping.iter().any(|finding| finding.id == GateId::Databases);
+    let is_stopped = report.gates.stopping.iter().any(|finding| finding.gate == GateId::Databases);
 
     budget.checked_by == Some(GateId::Databases) && (switches_over || is_stopped)
 }

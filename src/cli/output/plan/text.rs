@@ -1,11 +1,10 @@
 //! Text output of `maint plan`: the verdict, then reasons and timing, then the steps of the run.
 
 use jiff::Timestamp;
-use maint_core::api::{Moment, Status, action_of_scope, reboot_command};
+use maint_core::api::{Finding, Moment, Status, action_of_scope, reboot_command};
 use maint_core::command;
 use maint_core::drain::NoteKind;
 use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
-use maint_core::report::FindingReport;
 use maint_core::text::{count, duration, sanitize};
 
 use super::night::push_night;
@@ -211,7 +210,8 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[St
     let mut starts = report.begins.message.clone();
     starts.insert_str(starts.find("; latest start").unwrap_or(starts.len()), &wait);
 
-    let acts = report.acts.action.map_or_else(|| "none".to_owned(), |action| action.to_string());
+    let acts =
+        report.acts.action.map_or_else(|| "none can reboot this node yet".to_owned(), |action| action.to_string());
     let drain = match &report.drain {
         Some(Drain::Planned(plan)) if plan.planned() + plan.never.len() == 0 => "nothing to drain; ".to_owned(),
         Some(Drain::Planned(plan)) => match plan.estimate_seconds {
@@ -275,8 +275,8 @@ pub(super) fn gates_line(report: &PlanReport) -> String {
 }
 
 /// The time for which a finding was evaluated.
-pub(super) fn evaluated_at(report: &PlanReport, finding: &FindingReport) -> Timestamp {
-    report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.id)).unwrap_or(report.head.now)
+pub(super) fn evaluated_at(report: &PlanReport, finding: &Finding) -> Timestamp {
+    report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.gate)).unwrap_or(report.head.now)
 }
 
 fn gates(text: &mut String, report: &PlanReport, style: Style) {

@@ -38,13 +38,13 @@ pub struct Explained(BTreeMap<String, Reason>);
 
 impl Explained {
     /// Whether a note explains this reason for the node.
-    pub fn has(&self, node: &str, reason: &str) -> bool {
-        self.0.get(node).is_some_and(|explained| explained.as_str() == reason)
+    pub fn has(&self, node: &str, reason: Reason) -> bool {
+        self.0.get(node) == Some(&reason)
     }
 
     /// Whether the notes explain the blocker of every node that a problem is about.
     pub fn covers(&self, problem: &Problem) -> bool {
-        !problem.blocked.is_empty() && problem.blocked.iter().all(|(node, reason)| self.has(node, reason))
+        !problem.blocked.is_empty() && problem.blocked.iter().all(|(node, reason)| self.has(node, *reason))
     }
 }
 
@@ -106,12 +106,14 @@ impl Overview {
             }
         };
         let mut notes = rolls(&report.runs);
-        notes.extend(grouped(forecasts.iter().copied().filter_map(note)));
+        let is_told =
+            |node: &NodeForecast| leading(node).is_some_and(|blocker| report.health.tells(blocker.finding.reason));
+        notes.extend(grouped(forecasts.iter().copied().filter(|node| !is_told(node)).filter_map(note)));
         notes.extend(grouped(forecasts.iter().filter_map(|node| backoff_note(node, &zone))));
         let mut states = grouped(report.nodes.iter().flat_map(states));
         states.sort_by_key(|note| std::cmp::Reverse(note.status));
         let blockers = forecasts.iter().filter_map(|node| Some((&node.node, leading(node)?)));
-        let unintended = blockers.filter(|(_, blocker)| !blocker.is_intended());
+        let unintended = blockers.filter(|(_, blocker)| !blocker.standing().is_chosen());
         let reasons = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason));
         let explained = if notes.len() <= limit { Explained(reasons.collect()) } else { Explained::default() };
         Self { rows: forecasts.iter().map(row).collect(), notes, states, explained }
@@ -139,7 +141,7 @@ fn mark(node: &NodeForecast) -> Status {
         Expectation::Starts if !node.failed_surges.is_empty() => Status::Warn,
         Expectation::InFlight | Expectation::Starts => Status::Pass,
         Expectation::Unknown => Status::Unknown,
-        Expectation::Waits if node.needs_fix().is_some() => Status::Block,
+        Expectation::Waits if node.needs_user() => Status::Block,
         Expectation::Waits => Status::Warn,
     }
 }
@@ -181,7 +183,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
         Expectation::InFlight => "in progress",
         Expectation::Starts => return node.starts_at.map(time).unwrap_or_default(),
         Expectation::Unknown => "unknown",
-        Expectation::Waits if node.needs_fix().is_some() => "not until fixed",
+        Expectation::Waits if node.needs_user() => "not until fixed",
         Expectation::Waits if node.times_out_at.is_some() => "may time out",
         Expectation::Waits if node.is_blocked_by(Reason::Halted) => "after the halt",
         Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => "after the hold",
@@ -200,7 +202,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
 fn note(node: &NodeForecast) -> Option<Note> {
     let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
     let (text, next) = match (leading(node), backoff) {
-        (Some(blocker), _) if blocker.is_intended() => return None,
+        (Some(blocker), _) if blocker.standing().is_chosen() => return None,
         (Some(blocker), _) => {
             let (explanation, hint) = (blocker.finding.explain(), blocker.finding.hint());
             let advice = if blocker.finding.status == Status::Unknown {

@@ -299,23 +299,19 @@ fn renders_all_sections() {
 × HELD worker2: it is held
   Cause: red.
   Effect: worker2 stays cordoned. No other node reboots until this is resolved.
-  Fix: to verify the node again: `maint resume worker2-x7k2m`.
   Details: `maint show worker2-x7k2m`
   for 10m (01:20:00Z)
-  To verify the node again:
-    maint resume worker2-x7k2m
+  To verify the node again: maint resume worker2-x7k2m
 
 ? UNKNOWN: some data could not be read
   leader (forbidden): no
-  Check your access and the API server; see:
-    maint explain ObservationFailed
+  Check your access and the API server; see: maint explain ObservationFailed
 
 ‼ HALTED by anna: disk
   for 30m (01:00:00Z)
-  To continue:
-    maint unhalt
+  To continue: maint unhalt
 
-√ No window: no node needs a reboot.
+‼ No window: no node needs a reboot.
   NODE     NEEDS REBOOT  LAST REBOOT  KERNEL  NEXT  BLOCKED BY
   worker1  no            unknown      -       -     -
 
@@ -490,7 +486,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
     let checked =
         CheckReport::new(now, now, origin, question, vec![("worker2".to_owned(), vec![finding.clone()])], &[]);
     let mut details = findings::evidence_lines(&finding.evidence, 0, 1);
-    details.extend(findings::remedy_lines(&finding.into()).chain(["01:10:00Z".to_owned()]));
+    details.extend(findings::remedy_lines(&finding).chain(["01:10:00Z".to_owned()]));
     for (age, text) in [
         ("; for", status(&World { runs: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
         (", since", crate::cli::output::details(&run, Style::PLAIN, now)),

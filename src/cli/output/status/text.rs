@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use maint_core::api::{Phase, Reason, Status};
+use maint_core::api::{Finding, Phase, Reason, Status};
 use maint_core::health::{Level, ProblemKind};
 use maint_core::preview::NodeForecast;
-use maint_core::report::FindingReport;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
 
 use super::overview::stopping;
-use super::{Leader, Note, Overview, Row, StatusReport, context};
+use super::{Leader, Note, Overview, Row, RunRow, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
 use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
@@ -31,23 +30,39 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     let mut health = report.health.clone();
     let described = Overview::of(report, limit);
     health.problems.retain(|problem| !described.explained.covers(problem));
-    let (overview, problems) = (overview(report, described, style, limit), problems(&health, style, now));
+    let problems = problems(&health, style, now);
     let source = style.dim(&sanitize(&format!("{}, {}", report.source, local_time::full(now))));
     // Without maint there is no forecast, and no run makes progress.
     if health.find(ProblemKind::Removed).is_some() {
         return format!("{problems}{source}\n");
     }
-    let parts = if report.health.level > Level::Warning { [problems, overview] } else { [overview, problems] };
-    let mut text = parts.concat();
-    if !report.runs.is_empty() {
-        text.push_str(&run_table(report, limit));
-        push_rest(&mut text, report.runs.len(), limit);
-        let requests =
-            report.runs.iter().take(limit).filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
-        push_requests(&mut text, requests);
-        push_blockers(&mut text, report, style);
+
+    let (has_fault, is_short) =
+        (health.problems.iter().any(|problem| problem.level > Level::Warning), limit < usize::MAX);
+    if has_fault && is_short {
+        // The rest would repeat the fault's effects for each node, and push its cause off the screen.
+        let mut text = problems + &headline(report, style);
+        let to_fix: Vec<Note> = described.notes.into_iter().filter(|note| note.next.is_some()).collect();
+        push_notes(&mut text, &to_fix, style, limit);
+        return format!("{text}  {}\n{source}\n", style.dim("(-v shows the nodes, the runs and the service)"));
+    }
+
+    let overview = overview(report, described, style, limit);
+    let mut text = if has_fault { problems + &overview } else { overview + &problems };
+    // The table of nodes has what matters of a request.
+    let runs: Vec<&RunRow> = report.runs.iter().filter(|run| !is_short || run.phase != Phase::Pending).collect();
+    let length = text.len();
+    if !runs.is_empty() {
+        text.push_str(&run_table(report, &runs, limit));
+        push_rest(&mut text, runs.len(), limit);
+    }
+    let requests = report.runs.iter().take(limit).filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
+    push_requests(&mut text, requests);
+    push_blockers(&mut text, report, style);
+    if text.len() > length {
         text.push('\n');
     }
+
     let leader = report.leader.as_ref().filter(|leader| leader.alive).map(|Leader { holder, renewed, .. }| {
         let renewed = renewed.map(|at| format!(", renewed {}", format_ago(at, now))).unwrap_or_default();
         (Status::Pass, format!("leader: {holder}{renewed}"))
@@ -63,11 +78,15 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     text
 }
 
+fn headline(report: &StatusReport, style: Style) -> String {
+    let status = report.mark();
+    terminal::line(&format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))))
+}
+
 /// The headline with the nodes, and the notes on them.
 fn overview(report: &StatusReport, described: Overview, style: Style, limit: usize) -> String {
-    let (Overview { rows, notes, states, .. }, status) = (described, report.forecast.status);
-    let mut text = String::new();
-    push(&mut text, &format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))));
+    let Overview { rows, notes, states, .. } = described;
+    let mut text = headline(report, style);
     if !rows.is_empty() {
         text.push_str(&node_table(&rows, limit));
         push_rest(&mut text, rows.len(), limit);
@@ -111,17 +130,17 @@ fn node_table(nodes: &[Row], limit: usize) -> String {
     table(&rows)
 }
 
-fn run_table(report: &StatusReport, limit: usize) -> String {
+fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> String {
     let now = report.header.generated_at;
     let queued = report.runs.iter().filter(|run| run.position.is_some()).count();
     let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "MESSAGE"].map(str::to_owned).to_vec()];
-    for run in report.runs.iter().take(limit) {
+    for run in runs.iter().take(limit) {
         let phase = match run.position {
             Some(position) => format!("{}, {position} of {queued} in queue", run.phase),
             None => run.phase.to_string(),
         };
         // The problems and the blocking findings state each cause once.
-        let message = match run.why_not.iter().min_by_key(|finding| finding.reason == Reason::OutsideWindow) {
+        let message = match Finding::first_cause(&run.why_not) {
             _ if run.phase == Phase::Held => "see above".to_owned(),
             Some(finding) if run.phase == Phase::Pending => finding.reason.to_string(),
             _ => match run.deadline {
@@ -136,7 +155,7 @@ fn run_table(report: &StatusReport, limit: usize) -> String {
 }
 
 /// Prints each blocking finding once, below the nodes that it blocks. While a run is in flight, the findings of
-/// requests are its effects and are left out. So are a closed window and a stuck lock, which other lines show,
+/// requests are its effects and are left out. So are a closed window and the faults that other lines tell,
 /// and the findings of a request whose blocker the forecast has named.
 fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     let is_busy = report.runs.iter().any(|run| run.phase != Phase::Pending);
@@ -144,18 +163,15 @@ fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     let is_named = |node: &&NodeForecast| stopping(node).is_some_and(|blocker| blocker.finding.status == Status::Block);
     let named: BTreeSet<&str> = report.forecast.nodes.iter().filter(is_named).map(|node| node.node.as_str()).collect();
     let shown = shown.filter(|run| !named.contains(run.node.as_str()));
-    let is_new = |finding: &&FindingReport| match finding.reason {
+    let is_new = |finding: &&Finding| match finding.reason {
         Reason::OutsideWindow => report.windows.is_none(),
-        Reason::KuredLockHeld | Reason::KuredLockUnreadable | Reason::KuredLockFormat => {
-            report.health.find(ProblemKind::LockStuck).is_none()
-        }
-        _ => true,
+        reason => !report.health.tells(reason),
     };
     let mut each: Vec<NodeFindings<'_>> = Vec::new();
     for run in shown {
         each.extend(run.why_not.iter().filter(is_new).map(|finding| (run.node.as_str(), vec![finding])));
     }
-    let mut sections: Vec<(Vec<&str>, Vec<&FindingReport>)> = Vec::new();
+    let mut sections: Vec<(Vec<&str>, Vec<&Finding>)> = Vec::new();
     for same in findings::group_nodes(&each) {
         let nodes: Vec<&str> = same.iter().map(|(node, _)| *node).collect();
         let finding = same.first().and_then(|(_, findings)| findings.first().copied());

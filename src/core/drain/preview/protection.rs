@@ -112,7 +112,7 @@ fn pin_workload(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
 
     // Only an examination of the hosts shows that a path is a network mount, and none precedes the installation.
     let fix = pin_to_node(kind, &pod.metadata.namespace, name, view.node, view.facts, view.settings)?;
-    let purpose = "unless all nodes share that storage: to pin such a workload to its node, which restarts its pod";
+    let purpose = "the data is on one node, unless all nodes share that storage. To pin such a workload there, which restarts its pod";
     Some(if data_paths(pod, view.facts).is_empty() { fix } else { Fix { purpose, ..fix } })
 }
 

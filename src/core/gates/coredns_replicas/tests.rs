@@ -414,6 +414,6 @@ fn the_fix_for_one_replica_changes_what_sets_the_count() {
 
         let part = &world.case().evaluate(&GATE).parts[0];
         let command = part.fix.as_ref().and_then(|fix| fix.command.line().strip_prefix("kubectl -n kube-system "));
-        assert_eq!((command, part.may_resolve()), (expected, expected.is_none()), "{part:?}");
+        assert_eq!((command, part.standing().is_lasting()), (expected, expected.is_some()), "{part:?}");
     }
 }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 
 use super::baseline;
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, FindingStatus};
-use crate::api::{Evidence, FindingPart, Moment, Reason, Status, WorkloadName};
+use crate::api::{Evidence, Moment, Reason, Status, WorkloadName};
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
 use crate::facts::components::is_infrastructure;
@@ -40,14 +40,14 @@ impl AcceptedFault {
 
 /// The faults that an acceptance names among the current problems of one check. `shown` are the stored findings, which
 /// the user could read: a fault that began while no leader was running is not among them.
-pub(crate) fn named(check: &str, parts: &[FindingPart], shown: &[FindingStatus], node: &str) -> Vec<AcceptedFault> {
+pub(crate) fn named(check: &str, parts: &[Problem], shown: &[FindingStatus], node: &str) -> Vec<AcceptedFault> {
     let Some(shown) = shown.iter().find(|finding| finding.gate == check && finding.blocks()) else { return Vec::new() };
     let was_shown = |fault: &AcceptedFault| {
         shown.evidence_left_out.is_some() || shown.evidence.iter().any(|evidence| evidence.object == fault.object)
     };
 
     let failing = parts.iter().filter(|part| part.status >= Status::Unknown);
-    let faults = failing.filter_map(|part| Some(AcceptedFault::new(part.reason, part.evidence.as_ref()?, node)));
+    let faults = failing.filter_map(|part| Some(AcceptedFault::new(part.reason, part.subject()?, node)));
     faults.filter(was_shown).collect()
 }
 

@@ -6,10 +6,8 @@ mod explained;
 use jiff::Timestamp;
 
 use super::accepted;
-use super::problem::Problem;
 use crate::api::{
-    Evidence, Extent, Finding, FindingPart, GateId, Moment, Property, Reason, Remediation, SelfResolving, SourceId,
-    Status,
+    Evidence, Extent, Finding, GateId, Moment, Problem, Property, Reason, Remediation, SelfResolving, SourceId, Status,
 };
 use crate::drain::{is_only_node, is_small_cluster};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
@@ -209,14 +207,10 @@ impl<'a> Draft<'a> {
         // If anything blocks, warnings do not contribute to the remediation.
         let relevant = self.problems.iter().filter(|problem| problem.status >= status.min(Status::Unknown));
         let remediations: Vec<Remediation> = relevant.map(outlook_of).collect();
-        let part_of = |problem: &Problem| FindingPart {
-            status: problem.status,
-            reason: problem.reason,
-            message: problem.message.clone(),
-            evidence: problem.evidence.first().cloned(),
-            since: problem.since,
+        let part_of = |problem: &Problem| Problem {
+            evidence: Vec::from_iter(problem.subject().cloned()),
             outlook: outlook_of(problem),
-            fix: problem.fix.clone(),
+            ..problem.clone()
         };
         // In a large cluster, the findings of all nodes would repeat the same long list.
         let lists_blocks =

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 
 use super::baseline::{is_same_field, is_worse};
-use crate::api::{Finding, FindingPart, GateId, Moment, SelfResolving};
+use crate::api::{Finding, GateId, Moment, Problem, SelfResolving};
 use crate::config::Settings;
 use crate::gates::{COMMON_REASONS, spec_of};
 
@@ -18,12 +18,12 @@ pub fn regressions<'a>(
     baseline: &[Finding],
     started_at: Option<Timestamp>,
     findings: &'a [Finding],
-) -> Vec<(GateId, &'a FindingPart)> {
+) -> Vec<(GateId, &'a Problem)> {
     let mut found = Vec::new();
     for finding in findings.iter().filter(|finding| !SKIPPED_GATES.contains(&finding.gate)) {
         let before = baseline.iter().find(|old| old.gate == finding.gate);
         let has_baseline = is_checked_at_start(finding.gate, settings);
-        let is_regression = |part: &&FindingPart| {
+        let is_regression = |part: &&Problem| {
             let is_recent = part.since.map(|since| Some(since) >= started_at);
             !COMMON_REASONS.contains(&part.reason)
                 && part.outlook.heals != SelfResolving::Yes
@@ -42,9 +42,9 @@ fn is_checked_at_start(gate: GateId, settings: &Settings) -> bool {
 }
 
 /// `is_recent` says whether the problem began during the run, if its age is known.
-fn is_new(before: Option<&Finding>, after: &Finding, part: &FindingPart, is_recent: Option<bool>) -> bool {
+fn is_new(before: Option<&Finding>, after: &Finding, part: &Problem, is_recent: Option<bool>) -> bool {
     let Some(before) = before else { return true };
-    let Some(now) = &part.evidence else { return before.reason != part.reason };
+    let Some(now) = part.subject() else { return before.reason != part.reason };
     let total = |finding: &Finding| finding.evidence.len() + finding.evidence_left_out;
     match before.evidence.iter().find(|old| is_same_field(old, now)) {
         Some(old) => is_worse(old, now),

@@ -1,11 +1,9 @@
 //! A finding that blocks a node, and how long it lasts.
 
-use std::cmp::Reverse;
-
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{Finding, GateId, Reason, SelfResolving, Status};
+use crate::api::{Finding, SelfResolving, Standing, Status};
 
 /// A finding that blocks a node. A closed window is never one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -20,18 +18,9 @@ pub struct Blocker {
 }
 
 impl Blocker {
-    /// Whether it stays until a user acts.
-    pub fn is_lasting(&self) -> bool {
-        self.heals == SelfResolving::No
-    }
-
-    /// Whether a user chose it: a halt, a hold, mode `observe` or a missing approval.
-    pub const fn is_intended(&self) -> bool {
-        matches!(self.finding.reason, Reason::Halted | Reason::NodeOnHold) || self.is_mode()
-    }
-
-    pub(super) const fn is_mode(&self) -> bool {
-        matches!(self.finding.reason, Reason::ObserveMode | Reason::ApprovalRequired)
+    /// What it means for its node.
+    pub fn standing(&self) -> Standing {
+        self.finding.standing().healing(self.heals)
     }
 
     /// The gate, the reason and the message.
@@ -41,28 +30,12 @@ impl Blocker {
         format!("{verdict} {gate} ({reason}): {message}")
     }
 
-    /// The mode is the last of the lasting blockers, because an approval does not help against the others.
     pub(super) fn rank(&self) -> impl Ord + use<> {
-        (self.ends_in_time, Reverse(self.heals), self.is_mode(), Reverse(self.finding.status))
+        (self.ends_in_time, self.standing().precedence())
     }
-}
-
-/// Whether a finding ends without a user.
-pub(super) fn heals(finding: &Finding) -> SelfResolving {
-    finding.outlook.as_ref().map_or(SelfResolving::Perhaps, |outlook| outlook.heals)
 }
 
 /// When a finding ends, if that is known.
 pub(super) fn wait_ends(finding: &Finding) -> Option<Timestamp> {
     finding.outlook.as_ref()?.wait_ends
-}
-
-/// Whether a finding only says that it is not the node's turn in the windows.
-pub(super) fn is_about_windows(finding: &Finding) -> bool {
-    finding.gate == GateId::Window && finding.status != Status::Unknown && finding.reason != Reason::ClockSkew
-}
-
-/// A sort key that puts the most lasting finding first, and those about the windows last.
-pub fn precedence(finding: &Finding) -> impl Ord + use<> {
-    (is_about_windows(finding), Reverse(heals(finding)))
 }

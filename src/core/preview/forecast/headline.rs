@@ -54,14 +54,13 @@ impl Fate {
             Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
-            Expectation::Waits if node.needs_fix().is_some() => Self::NeedsFix,
+            Expectation::Waits if node.needs_user() => Self::NeedsFix,
             Expectation::Waits if node.is_blocked_by(Reason::Halted) => Self::Halted,
             Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => Self::OnHold,
             Expectation::Waits => match node.obstacle {
                 Some(Obstacle::Mode | Obstacle::NoWindow) if node.is_blocked_by(Reason::ObserveMode) => Self::Observed,
                 Some(Obstacle::Mode) => Self::NeedsApproval,
                 Some(Obstacle::Blocked) => Self::Blocked,
-                Some(Obstacle::NoWindow) => Self::NeedsFix,
                 _ => Self::Later,
             },
         })

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::blocker::{Blocker, heals, is_about_windows, wait_ends};
+use super::blocker::{Blocker, wait_ends};
 use crate::api::{
     Action, Evidence, Finding, GateId, Moment, Policy, Reason, RequestCause, SelfResolving, Status, Trigger,
 };
@@ -143,10 +143,10 @@ impl Outlook {
     }
 
     fn add(&mut self, finding: Finding, is_of_run: bool) {
-        if is_about_windows(&finding) {
+        if finding.standing().is_about_windows() {
             return;
         }
-        let heals = if is_of_run { SelfResolving::Yes } else { heals(&finding) };
+        let heals = if is_of_run { SelfResolving::Yes } else { finding.standing().heals };
         let ends = wait_ends(&finding).filter(|_| !is_of_run);
         // The timetable applies the timeout of a manual request, because only it knows when the request's turn comes.
         let is_in_time = self.entry.timeout.is_some()
@@ -206,12 +206,12 @@ impl Outlook {
 
     /// Whether the mode keeps the node from starting.
     pub(super) fn needs_permission(&self) -> bool {
-        self.blockers.iter().any(Blocker::is_mode)
+        self.blockers.iter().any(|blocker| blocker.standing().is_mode())
     }
 
     /// Whether the node could start at this time but for a blocker that is about to end.
     pub(super) fn is_skipped_at(&self, at: Timestamp) -> bool {
-        let is_own = |blocker: &Blocker| heals(&blocker.finding) == SelfResolving::Yes;
+        let is_own = |blocker: &Blocker| blocker.finding.standing().heals == SelfResolving::Yes;
         self.entry.earliest.is_some_and(|earliest| earliest <= at) && self.blockers.iter().any(is_own)
     }
 
@@ -222,14 +222,16 @@ impl Outlook {
 
     /// The earliest start, if it is after the window and needs no user.
     pub(super) fn next_attempt(&self) -> Option<Timestamp> {
-        let is_scheduled = |blocker: &Blocker| blocker.ends_in_time || (blocker.is_intended() && !blocker.is_lasting());
+        let is_scheduled = |blocker: &Blocker| {
+            blocker.ends_in_time || (blocker.standing().is_chosen() && !blocker.standing().is_lasting())
+        };
         self.entry.earliest.filter(|_| !self.entry.manual && self.blockers.iter().all(is_scheduled))
     }
 
     /// The node's entry in the timetable. With `is_allowed`, the mode does not block it.
     pub(super) fn entry(&self, is_allowed: bool, unknown: Option<&str>) -> Entry {
         let mut stopping = self.blockers.iter().filter(|blocker| !blocker.ends_in_time);
-        let leading = stopping.clone().find(|blocker| !blocker.is_mode());
+        let leading = stopping.clone().find(|blocker| !blocker.standing().is_mode());
         let block = match (leading, unknown) {
             (Some(blocker), _) => {
                 let zone = self.window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone());
@@ -253,7 +255,7 @@ impl Outlook {
 /// reason alone. What is unknown stays so.
 fn may_follow_from_run(finding: &Finding, started: Timestamp) -> bool {
     // Longhorn does not rebuild on a cordoned node.
-    let may_end = heals(finding) != SelfResolving::No || finding.reason == Reason::LonghornCannotRebuild;
+    let may_end = !finding.standing().is_lasting() || finding.reason == Reason::LonghornCannotRebuild;
     // A drain moves maint's standby replica like any other pod.
     let is_affected =
         !matches!(finding.gate, GateId::Control | GateId::Target) || finding.reason == Reason::LeaderOnTarget;

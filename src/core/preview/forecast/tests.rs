@@ -44,7 +44,9 @@ fn summary(forecast: &Forecast) -> String {
     let word = |node: &NodeForecast| {
         let what = match (node.starts_at, node.blocker(), node.obstacle) {
             (Some(at), ..) => at.strftime("%H:%M").to_string(),
-            (_, Some(first), _) => format!("{}{}", first.finding.reason, if first.is_lasting() { "!" } else { "" }),
+            (_, Some(first), _) => {
+                format!("{}{}", first.finding.reason, if first.standing().is_lasting() { "!" } else { "" })
+            }
             (_, _, Some(obstacle)) => obstacle.to_string(),
             _ => node.expected.to_string(),
         };

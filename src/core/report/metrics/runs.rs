@@ -189,8 +189,7 @@ fn decision_of(phase: Phase, status: &MaintenanceStatus) -> Decision {
     let reason = finding.reason.get().unwrap_or(Reason::ObservationMalformed);
     let decision = match reason {
         Reason::Halted => "halt",
-        Reason::NodeOnHold | Reason::ObserveMode | Reason::ApprovalRequired => "skip",
-        _ if finding.gate == GateId::Window.as_str() => "skip",
+        _ if finding.standing().is_chosen() || finding.gate == GateId::Window.as_str() => "skip",
         _ if finding.status == Status::Unknown => "unknown",
         _ => "block",
     };

@@ -13,7 +13,7 @@ use crate::api::v1alpha1::{
     FindingStatus, GIVE_UP_SECONDS, Maintenance, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus,
     WindowSpan,
 };
-use crate::api::{Lenient, MessageKind, Phase, Reason, ReportKind, SelfResolving, Time, Trigger, after};
+use crate::api::{Lenient, MessageKind, Phase, Reason, ReportKind, Time, Trigger, after};
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
 use crate::mutant;
@@ -47,7 +47,7 @@ pub fn goes_on(maintenances: &[Maintenance], settings: &Settings, now: Timestamp
 }
 
 fn is_final(finding: &FindingStatus) -> bool {
-    let is_lasting = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str());
+    let is_lasting = finding.standing().is_lasting();
     finding.blocks() && (is_lasting || finding.reason.get().is_ok_and(|reason| FINAL_REASONS.contains(&reason)))
 }
 

@@ -18,7 +18,7 @@ pub fn hand_over(run: &mut Run<'_>, node: &Node) -> Next {
         run.status.offered_at = Some(Time::from(run.input.now));
         if !run.input.maintenance.spec.command_waits {
             // The operator may act at any time after the notification.
-            let why = "committed: the operator was notified to proceed".to_owned();
+            let why = "the operator was notified to proceed".to_owned();
             return Break(Transition::Commit { why, notifies_go: true });
         }
     }

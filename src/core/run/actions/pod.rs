@@ -14,7 +14,7 @@ use crate::run::transition::{Flow, Next, back_out, commit};
 pub fn commit_if_created(run: &mut Run<'_>) -> Flow {
     match run.action_pod() {
         OwnPod::Unreadable => run.wait(FAST_POLL_SECONDS),
-        OwnPod::Found(_) if run.status.offered_at.is_some() => commit("the action pod was created"),
+        OwnPod::Found(_) if run.status.offered_at.is_some() => commit("the node reboots: the action pod was created"),
         OwnPod::Found(pod) => {
             let why = format!("pod {} already exists and was not created by this run", pod.metadata.full_name());
             back_out(Outcome::ActionNotStarted, Phase::Failed, why)

@@ -115,7 +115,7 @@ fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
     let cause = run.status.stopped_by.as_ref().map_or(run.status.outcome.reason(), |by| by.reason.parse().ok());
     // An unknown does not show that the fault has ended. Nor does its repair in progress, such as a rebuild.
     let has_replaced = |finding: &Finding| {
-        let heals = finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
+        let heals = finding.standing().heals == SelfResolving::Yes;
         finding.status == Status::Block && cause.is_some_and(|cause| cause != finding.reason) && !heals
     };
     blocking().filter(|finding| is_cause(finding)).all(has_replaced)

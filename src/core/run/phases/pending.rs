@@ -164,7 +164,7 @@ fn expiry_cause(run: &Run<'_>) -> String {
 fn require_gates(run: &mut Run<'_>, findings: &[Finding]) -> Flow {
     let changed = run.store_findings(findings);
     stability::observe(run, findings);
-    let Some(worst) = Run::worst(findings) else { return Continue(()) };
+    let Some(worst) = Finding::first_cause(findings) else { return Continue(()) };
 
     run.blocker = Some(worst.into());
     let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.cause());

@@ -172,7 +172,6 @@ fn plan<'a>(run: &Run<'_>, findings: &'a [Finding]) -> ApprovalPlan<'a> {
         DrainInput { action: run.action().ok(), stay, ..DrainInput::new(run.node_name(), settings, run.input.now) };
     let view = (strategy == Strategy::Drain).then(|| DrainView::of(run.input.facts, &input));
     let drain = view.map(|view| view.map(|view| DrainPlan::of(&view, settings.run.drain_timeout_seconds)));
-    let drain = drain.map(|drain| drain.map_err(|why| why.to_string()));
 
     let mut warnings = Vec::new();
     if let Some(Ok(drain)) = &drain {

@@ -1,5 +1,6 @@
 //! A request of a rolling reboot while it is pending, and what the end of a run means for other requests.
 
+use crate::api::names::UNINSTALL_AUTHOR;
 use crate::api::{Outcome, Phase};
 use crate::messages::run::MAX_NODES;
 use crate::run::state::{self, Run};
@@ -47,7 +48,13 @@ impl<'a> Run<'a> {
 
     /// For a run that ends without a reboot: which requests end with it, continue or return.
     pub fn other_requests(&self) -> Vec<String> {
-        let (outcome, is_cancelled) = (&self.status.outcome, self.input.maintenance.spec.cancel.is_some());
+        let cancel = self.input.maintenance.spec.cancel.as_ref();
+        // Without maint, no request follows and none of its commands helps.
+        if cancel.is_some_and(|command| command.by == UNINSTALL_AUTHOR) {
+            return Vec::new();
+        }
+
+        let (outcome, is_cancelled) = (&self.status.outcome, cancel.is_some());
         let is_withdrawn = *outcome == Outcome::WishWithdrawn;
         let mut lines = if is_withdrawn { Vec::new() } else { self.after_end(self.name(), is_cancelled) };
         if let Some(place) = self.roll().filter(|_| roll::is_left_out(outcome) && self.status.held_at.is_none()) {

@@ -2,7 +2,7 @@
 //! longer show that, and the window's report needs it.
 
 use crate::api::v1alpha1::{FindingStatus, WaitStatus};
-use crate::api::{GateId, Reason, SelfResolving, Status, Time};
+use crate::api::{GateId, Reason, Status, Time};
 use crate::config::Mode;
 use crate::run::state::Run;
 use crate::windows::Open;
@@ -43,8 +43,7 @@ fn is_final(run: &Run<'_>, open: &Open, known: &WaitStatus) -> bool {
 }
 
 fn needs_action(finding: &FindingStatus) -> bool {
-    !matches!(finding.reason.get(), Ok(Reason::ObserveMode | Reason::ApprovalRequired))
-        && finding.outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::No.as_str())
+    finding.standing().is_lasting() && !finding.standing().is_mode()
 }
 
 /// Orders causes before their consequences. A held node, for example, also fails the checks of paths and volumes.

@@ -11,7 +11,12 @@ impl Run<'_> {
     pub fn store_findings(&mut self, findings: &[Finding]) -> bool {
         let mut not_passed: Vec<&Finding> =
             findings.iter().filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable)).collect();
-        not_passed.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+        if self.status.phase == Phase::Pending {
+            not_passed.sort_by_key(|finding| finding.standing().precedence());
+        } else {
+            // During a run, the order of the gates leads from the node to what depends on it.
+            not_passed.sort_by_key(|finding| std::cmp::Reverse(finding.status));
+        }
         let fresh: Vec<FindingStatus> =
             not_passed.into_iter().take(MAX_FINDINGS).map(|finding| self.with_since(finding)).collect();
         // Ages in messages change on every poll, so compare everything but the text to avoid needless writes.

@@ -1,7 +1,7 @@
 //! The timeline, the warnings and the message of a run.
 
 use crate::api::v1alpha1::{MessageTopic, Prediction, TimelineEntry};
-use crate::api::{Finding, FindingPart, Reason, Time, stored_text};
+use crate::api::{Finding, Problem, Reason, Time, stored_text};
 use crate::mutant;
 use crate::run::state::Run;
 
@@ -85,8 +85,8 @@ impl Run<'_> {
         }
 
         let (checked, others): (Vec<_>, Vec<_>) = effects.partition(|part| CHECKED_LATER.contains(&part.reason));
-        let summary = |parts: &[&FindingPart]| {
-            let objects = parts.iter().filter_map(|part| Some(&part.evidence.as_ref()?.object));
+        let summary = |parts: &[&Problem]| {
+            let objects = parts.iter().filter_map(|part| Some(&part.subject()?.object));
             let objects = crate::text::list(objects, MAX_LASTING_EFFECTS);
             (!objects.is_empty()).then(|| format!("the gates also warned of {objects}"))
         };

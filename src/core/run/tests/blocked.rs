@@ -5,11 +5,11 @@ use serde_json::json;
 use super::simulation::{Simulation, spec};
 use super::world::{TARGET, later};
 use crate::api::v1alpha1::{FindingStatus, Maintenance};
-use crate::api::{Moment, Reason, Time, Trigger, names};
+use crate::api::{Finding, Moment, Reason, Time, Trigger, names};
 use crate::config::Scope;
 use crate::facts::{self, Item, Source};
 use crate::gates::BatchEvaluation;
-use crate::report::{self, FindingReport, findings};
+use crate::report;
 use crate::state::fill_since_from_request;
 
 /// A request for a node on hold. Nothing in the cluster shows when the hold started.
@@ -43,7 +43,7 @@ fn since_is_stable_when_other_findings_appear() {
     assert_eq!(on_hold(&sim).since, Some(since));
 }
 
-fn check(sim: &mut Simulation, maintenance: &Maintenance) -> FindingReport {
+fn check(sim: &mut Simulation, maintenance: &Maintenance) -> Finding {
     sim.scene.tick();
     let (mut facts, now) = (sim.scene.facts(), sim.scene.now);
     let (settings, moment, trigger) = (&sim.scene.settings, Moment::Start, Trigger::Manual);
@@ -52,7 +52,7 @@ fn check(sim: &mut Simulation, maintenance: &Maintenance) -> FindingReport {
     let mut findings = survey.findings(&mut facts, &[TARGET.to_owned()]).remove(0);
     let Item::Valid(request) = facts::MaintenanceSummary::item(&json!(maintenance)) else { panic!("no record") };
     fill_since_from_request(&request, &mut findings);
-    findings.into_iter().find(|finding| finding.reason == Reason::NodeOnHold).expect("on hold").into()
+    findings.into_iter().find(|finding| finding.reason == Reason::NodeOnHold).expect("on hold")
 }
 
 #[test]
@@ -61,10 +61,7 @@ fn check_status_details_and_event_agree() {
     let (maintenance, finding) = (sim.scene.maintenance.clone().expect("a record"), on_hold(&sim));
     let text = report::events::blocking(&maintenance, &sim.status(), sim.scene.now).remove(0).note;
     // The tests of `src/cli/output/status.rs` cover how the subcommands print this finding.
-    assert_eq!(
-        findings::from_status(&finding),
-        Some(FindingReport { observed_at: None, ..check(&mut sim, &maintenance) })
-    );
+    assert_eq!(finding.parse(), Some(Finding { observed_at: None, ..check(&mut sim, &maintenance) }));
     let since = finding.since.expect("a time");
     let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
     for part in [

@@ -160,3 +160,15 @@ fn the_notification_of_a_cancel_says_that_kured_asks_again() {
         assert!(text.contains("kured will ask again") && text.contains("maint skip worker2"), "{text}");
     }
 }
+
+#[test]
+fn the_notification_of_an_uninstall_promises_no_further_attempt() {
+    let mut sim = Simulation::new(MaintenanceSpec { boot_id: Some("boot-worker2".to_owned()), ..by_kured() });
+    with_kured(&mut sim.scene);
+    sim.run_until(Draining, 0);
+    cancel(&mut sim);
+    sim.edit_spec(|spec| spec.cancel.as_mut().expect("a command").by = crate::api::names::UNINSTALL_AUTHOR.to_owned());
+    sim.run();
+    let text = sim.status().outbox.pop().expect("a notification").text;
+    assert!(text.contains("helm uninstall") && !text.contains("ask again") && !text.contains("maint skip"), "{text}");
+}

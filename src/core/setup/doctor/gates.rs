@@ -23,10 +23,11 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         ))];
     }
 
-    // maint does its work as long as some node can reboot, and the rest may pass before the next window.
+    // What is unknown or only predicted may pass before the next window, and matters less while some node can reboot.
     let is_useless = review.blocks_every_node();
     let result = |obstacle: &Obstacle| {
-        let status = if is_useless && obstacle.is_lasting { obstacle.status } else { Status::Warn };
+        let counts = obstacle.is_lasting && (obstacle.status == Status::Block || is_useless);
+        let status = if counts { obstacle.status } else { Status::Warn };
         let verb = match obstacle.status {
             Status::Block => "blocks",
             Status::Warn => "after the first reboot, blocks",

@@ -13,7 +13,11 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let is_own = |problem: &&Problem| {
         !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated | ProblemKind::KuredDoesNotDrain)
     };
-    let problems = live.health.problems.iter().filter(is_own);
+    // Family `gates` has the present state of what a request has recorded.
+    let obstacles = || input.review.iter().flat_map(|review| &review.obstacles);
+    let is_told =
+        |problem: &Problem| problem.blocked.iter().any(|(_, reason)| obstacles().any(|one| one.reason == *reason));
+    let problems = live.health.problems.iter().filter(is_own).filter(|problem| !is_told(problem));
     let results: Vec<CheckResult> = problems.map(result_of).collect();
     if results.is_empty() {
         return vec![CheckResult::pass("a leader is elected; no run is held, has failed or is overdue")];
@@ -25,5 +29,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 fn result_of(problem: &Problem) -> CheckResult {
     let mut result = CheckResult::new(problem.level.status(), None, &problem.summary);
     result.remedy.clone_from(&problem.details);
-    if problem.next.command == command!("maint doctor") { result } else { result.help(problem.next.to_string()) }
+    let steps = [&problem.next].into_iter().chain(&problem.accept);
+    result.remedy.extend(steps.filter(|step| step.command != command!("maint doctor")).map(ToString::to_string));
+    result
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::kured::{NODE, all_flags};
-use crate::api::{Finding, FindingPart, GateId, Moment, Policy, Reason, SelfResolving, Status, Trigger};
+use crate::api::{Finding, GateId, Moment, Policy, Problem, Reason, SelfResolving, Status, Trigger};
 use crate::config::{Scope, Settings};
 use crate::drain::{
     AcceptingRule, DESCHEDULER_RISK, DrainView, Unpinned, accepting_rules, has_descheduler, pin_advice,
@@ -13,7 +13,6 @@ use crate::drain::{
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
-use crate::report::FindingReport;
 use crate::report::obstacles::{Obstacle, at_sources, distinct};
 use crate::text::list;
 
@@ -127,20 +126,22 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let is_run_in_flight = facts.maintenances.valid().any(MaintenanceSummary::in_flight);
 
     for (node, findings) in nodes.iter().zip(&findings) {
-        for part in findings.iter().flat_map(persistent_problems).filter(|part| !covered.contains(&part.reason)) {
+        let mut problems: Vec<Problem> = findings.iter().flat_map(persistent_problems).collect();
+        problems.sort_by_key(|problem| problem.standing().precedence());
+        for part in problems.into_iter().filter(|part| !covered.contains(&part.reason)) {
             // A warning predicts where pods would go, and the run's cordon takes a node away only for now.
             if is_run_in_flight && part.status == Status::Warn {
                 continue;
             }
 
             let status = if is_run_in_flight && part.status == Status::Block { Status::Unknown } else { part.status };
-            Obstacle::add(&mut found, node, &FindingPart { status, ..part });
+            Obstacle::add(&mut found, node, &Problem { status, ..part });
         }
     }
     Obstacle::generalize(&mut found, nodes.len());
 
     // A manual run does not wait for a pod that blocks kured, but an unattended one does.
-    let is_other = |part: &&FindingPart| part.reason != Reason::KuredBlockingPod && !is_predicted(part.reason);
+    let is_other = |part: &&Problem| part.reason != Reason::KuredBlockingPod && !is_predicted(part.reason);
     let effects = findings.iter().flatten().flat_map(Finding::lasting_effects).filter(is_other);
     let bypasses = effects.clone().filter(|part| part.reason == Reason::UpgradeNotGated);
     let bypasses = distinct(bypasses.map(|part| &part.message)).cloned().collect();
@@ -210,12 +211,12 @@ fn is_predicted(reason: Reason) -> bool {
 }
 
 /// The problems of a finding that waiting is not certain to resolve. In a large cluster, only the worst is known.
-fn persistent_problems(finding: &Finding) -> Vec<FindingPart> {
-    let persists = |part: &FindingPart| {
+fn persistent_problems(finding: &Finding) -> Vec<Problem> {
+    let persists = |part: &Problem| {
         (part.status >= Status::Unknown || (part.status == Status::Warn && is_predicted(part.reason)))
             && part.outlook.heals != SelfResolving::Yes
     };
-    FindingReport::from(finding.clone()).problems(persists)
+    finding.problems(persists)
 }
 
 /// The problems of kured's flags, one by one. Its gate would report only the worst.

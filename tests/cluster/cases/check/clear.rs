@@ -30,7 +30,7 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// Asserts a clear result whose only warnings are `warned` and the two that a new installation has.
+/// Asserts a clear result whose only warnings are `warned`. None says only that maint is not installed.
 fn expect_clear(output: &CheckOutput, warned: &[(&str, &str)]) -> Result<()> {
     output.expect(0, "block", "unknown", &[])?;
     let warnings: Vec<_> = output
@@ -39,9 +39,7 @@ fn expect_clear(output: &CheckOutput, warned: &[(&str, &str)]) -> Result<()> {
         .filter(|finding| finding["status"] == "warn")
         .map(|finding| (finding["id"].as_str().unwrap_or(""), finding["reason"].as_str().unwrap_or("")))
         .collect();
-    // The default configuration has no windows.
-    let expected = [&[("control", "PostCheckMissing"), ("window", "NoWindowConfigured")], warned].concat();
-    ensure!(warnings == expected, "warnings {warnings:?}, expected {expected:?}");
+    ensure!(warnings == warned, "warnings {warnings:?}, expected {warned:?}");
     Ok(())
 }
 

@@ -72,5 +72,5 @@ pub(crate) fn with_fix(input: &GateInput<'_>, problem: Problem) -> Problem {
     };
 
     let needs = format!("more DNS replicas: {command}");
-    problem.lasting().needs(needs).fixed_by(Fix { purpose: "to add a DNS replica", command, at_source: None })
+    problem.needs(needs).fixed_by(Fix { purpose: "to add a DNS replica", command, at_source: None })
 }

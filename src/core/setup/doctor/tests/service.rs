@@ -70,6 +70,8 @@ impl Setup {
             details: Vec::new(),
             explanation: None,
             since: None,
+            accept: None,
+            undrained: Vec::new(),
             blocked: Vec::new(),
             is_cause: false,
             next,

@@ -40,7 +40,7 @@ fn a_lasting_problem_of_one_node_does_not_make_that_of_another_last() {
             let heals = if node == lasting { SelfResolving::No } else { SelfResolving::Yes };
             let (status, message, outlook) =
                 (Status::Block, String::new(), Remediation::of(reason).with_resolution(heals, None));
-            let part = FindingPart { status, reason, message, evidence: None, since: None, outlook, fix: None };
+            let part = Problem::new(status, reason, message, Vec::new()).with_outlook(outlook);
             Obstacle::add(&mut obstacles, node, &part);
         }
 

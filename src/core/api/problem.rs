@@ -1,14 +1,14 @@
-//! One problem that a gate has found. A [`Draft`](super::draft::Draft) combines them into a finding.
+//! One problem that a gate has found: its subject, state, cause, start and remedy. A finding combines those of one gate.
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Explanation, Fix, Reason, Remediation, SelfResolving, Status};
+use super::{Evidence, Explanation, Finding, Fix, Reason, Remediation, SelfResolving, Status};
 
 /// One problem that a gate has found.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Problem {
-    /// Whether it blocks.
+    /// Whether it blocks, before the gate's policy or an override has lowered the status of the finding.
     pub status: Status,
     /// Its reason.
     pub reason: Reason,
@@ -91,9 +91,9 @@ impl Problem {
         Self { explanation: Some(Box::new(explanation)), ..self }
     }
 
-    /// Names the change that removes it.
+    /// Names the change that removes it, and without which it stays.
     pub fn fixed_by(self, fix: Fix) -> Self {
-        Self { fix: Some(Box::new(fix)), ..self }
+        Self { fix: Some(Box::new(fix)), ..self.lasting() }
     }
 
     /// Adds a remedy to the message, unless it is empty.
@@ -116,6 +116,23 @@ impl Problem {
     /// Turns it into a warning, and appends why.
     pub fn excused(self, why: &str) -> Self {
         Self { status: Status::Warn, message: format!("{}; {why}", self.message), ..self }
+    }
+
+    /// The evidence that identifies it.
+    pub fn subject(&self) -> Option<&Evidence> {
+        self.evidence.first()
+    }
+
+    /// The objects that only cause a warning, if another one blocks.
+    pub(crate) fn warned_beside_blocks(parts: &[Self]) -> Vec<String> {
+        let objects = |is_blocking: bool| {
+            let alike = parts.iter().filter(move |part| (part.status >= Status::Unknown) == is_blocking);
+            alike.filter_map(Self::subject).map(|evidence| &evidence.object)
+        };
+
+        let blocking: Vec<&String> = objects(true).collect();
+        let warned = objects(false).filter(|object| !blocking.is_empty() && !blocking.contains(object));
+        warned.take(Finding::MAX_EVIDENCE).cloned().collect()
     }
 
     fn resolves(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {

@@ -1,0 +1,112 @@
+//! Nodes that cannot reboot until the user fixes something, and which problem already tells why a node waits.
+
+use std::collections::BTreeMap;
+
+use super::{Health, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::{Explanation, Finding, NextStep, Phase, Reason};
+use crate::command;
+use crate::command::Command;
+use crate::preview::{Blocker, Forecast};
+use crate::text::{list, uppercase_first};
+
+/// A node, and what needs a fix there.
+type Blocked<'a> = (&'a str, Reason, Explanation);
+
+/// What the requests have recorded. It can be ten minutes old, so it only warns.
+pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<Problem> {
+    let mut blocked = Vec::new();
+    for request in input.maintenances.iter().filter(|request| request.phase() == Phase::Pending) {
+        let mut findings = request.status.iter().flat_map(|status| &status.findings);
+        if let Some(finding) = findings.find(|finding| finding.standing().needs_fix())
+            && let Some(reason) = finding.reason.known()
+        {
+            blocked.push((request.spec.node_name.as_str(), reason, finding.explain()));
+        }
+    }
+    by_reason(blocked, Level::Warning)
+}
+
+fn by_reason(blocked: Vec<Blocked<'_>>, level: Level) -> Vec<Problem> {
+    let mut groups: BTreeMap<Reason, (Explanation, Vec<&str>)> = BTreeMap::new();
+    for (node, reason, explanation) in blocked {
+        groups.entry(reason).or_insert((explanation, Vec::new())).1.push(node);
+    }
+
+    let mut problems = Vec::new();
+    for (reason, (explanation, nodes)) in groups {
+        let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
+        let summary = format!("BLOCKED {}: {reason}", list(&nodes, MAX_NAMES));
+        let problem = Problem::new(ProblemKind::WaitsForUser, level, summary, next).explained(Some(explanation));
+        let blocked = nodes.into_iter().map(|node| (node.to_owned(), reason)).collect();
+        problems.push(Problem { blocked, ..problem });
+    }
+    problems
+}
+
+impl Health {
+    /// Adds what the gates say now. A node that cannot reboot without the user fails the verdict.
+    #[must_use]
+    pub fn with_forecast(mut self, forecast: &Forecast) -> Self {
+        let mut blocked: Vec<Blocked<'_>> = Vec::new();
+        let mut without_window = Vec::new();
+        for node in forecast.nodes.iter().filter(|node| node.needs_user()) {
+            let Some(Blocker { finding, .. }) = node.needs_fix() else {
+                without_window.push(&node.node);
+                continue;
+            };
+            blocked.push((&node.node, finding.reason, finding.explain()));
+            for problem in self.problems.iter_mut().filter(|problem| problem.has_failed_for(finding)) {
+                problem.restate(finding);
+            }
+        }
+
+        // A worse problem is the likely cause, and fails the verdict already.
+        if self.level > Level::Warning {
+            return self;
+        }
+
+        let is_current = |(_, reason): &(String, Reason)| blocked.iter().any(|(_, now, _)| now == reason);
+        self.problems.retain(|problem| !problem.blocked.iter().any(is_current));
+        let mut problems = by_reason(blocked, Level::Broken);
+        if !without_window.is_empty() {
+            let summary = format!("BLOCKED {}: no window allows a run", list(without_window, MAX_NAMES));
+            let next = NextStep::required("Add or correct a window; see", command!("maint windows"));
+            problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Broken, summary, next));
+        }
+        problems.append(&mut self.problems);
+        Self::of(problems)
+    }
+
+    /// Whether a problem tells the fault because of which a gate blocks with this reason.
+    pub fn tells(&self, reason: Reason) -> bool {
+        let kinds: &[ProblemKind] = match reason {
+            Reason::KuredLockHeld | Reason::KuredLockUnreadable | Reason::KuredLockFormat => &[ProblemKind::LockStuck],
+            Reason::BreakerOpen => &[ProblemKind::BreakerOpen],
+            Reason::PostCheckRed => &[ProblemKind::CheckFailed],
+            Reason::WorkloadNotRecovered => &[ProblemKind::RunLeftProblem],
+            Reason::TooManyUnavailable => &[ProblemKind::NodeUnavailable, ProblemKind::RunHeld],
+            _ => &[],
+        };
+        let mut faults = self.problems.iter().filter(|problem| problem.blocked.is_empty());
+        faults.any(|problem| kinds.contains(&problem.kind) || problem.next.command == Command::explain(reason))
+    }
+}
+
+impl Problem {
+    /// Whether it is a failed run, and the finding is about a pod that did not leave in its drain.
+    fn has_failed_for(&self, finding: &Finding) -> bool {
+        finding.evidence.first().is_some_and(|evidence| self.undrained.contains(&evidence.object))
+    }
+
+    /// Replaces what the run has recorded with the present state of its cause. A retry would only fail again.
+    fn restate(&mut self, finding: &Finding) {
+        let (Some(recorded), now) = (self.explanation.take(), finding.explain()) else { return };
+        let advice = format!("{}; see", uppercase_first(&now.remedy));
+        self.next = NextStep::required(advice, Command::explain(finding.reason));
+
+        let explanation = Explanation { cause: now.cause, remedy: self.next.as_remedy(), ..recorded };
+        let link = self.details.pop();
+        self.details = self.lines_of(&explanation).into_iter().chain(link).collect();
+        self.explanation = Some(explanation);
+    }
+}
