@@ -1,4 +1,4 @@
-# What the service's account may write, within the permissions of rbac.yaml. See ../README.md#admission-policies.
+# What the service's account may write, within the permissions of rbac.yaml. See runbooks/guide/security.md.
 #
 # kustomize cannot put a namespace into an expression. `is-the-service` therefore matches a service account named maint
 # that may write the status of runs, which only a cluster role grants, unless it may delete these policies anyway.

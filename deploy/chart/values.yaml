@@ -52,7 +52,7 @@ actions:
 canary:
   enabled: true
 
-# Lets the hooks in the configuration run Jobs in the namespace maint-hooks. See runbooks/guide/hooks.md.
+# Lets the hooks in the configuration run Jobs in the namespace maint-hooks. See runbooks/guide/extend.md.
 hooks:
   enabled: false
 
@@ -71,7 +71,7 @@ prePull:
 steering:
   enabled: false
 
-# An autoscaler that keeps two CoreDNS replicas, for k3s. See deploy/coredns-floor/README.md.
+# An autoscaler that keeps two CoreDNS replicas, for k3s. See deploy/README.md.
 corednsFloor:
   enabled: false
   namespace: kube-system
@@ -84,7 +84,7 @@ corednsFloor:
 probeToken:
   enabled: false
 
-# A slower and weaker matrix probe that needs no `nodes/proxy`. See deploy/pod-log/README.md.
+# A slower and weaker matrix probe that needs no `nodes/proxy`. See runbooks/guide/security.md.
 podLog:
   enabled: false
   namespace: maint-probe
@@ -103,7 +103,7 @@ networkPolicy:
   # nor restricts egress. See runbooks/guide/platforms.md.
   egress: []
 
-# The read-only status page: kubectl port-forward deploy/maint 8081. See runbooks/guide/status-page.md.
+# The read-only status page: kubectl port-forward deploy/maint 8081. See runbooks/guide/notifications.md.
 page:
   enabled: true
   # Serves it to the cluster as the Service maint-page. It has no authentication and shows object names.
@@ -119,7 +119,7 @@ monitoring:
   # The labels by which your Prometheus selects them, such as {release: kube-prometheus-stack}.
   labels: {}
 
-# Limits what the service's account may write. See "Admission policies" in deploy/README.md.
+# Limits what the service's account may write. See runbooks/guide/security.md.
 admissionPolicies:
   enabled: true
   # Patterns for the keys of kured's --post-reboot-node-labels, such as ['example.com/.*']. Without any, maint may set

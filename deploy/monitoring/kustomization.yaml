@@ -1,4 +1,4 @@
-# Objects for the Prometheus Operator and Grafana's dashboard sidecar. See runbooks/guide/monitoring.md.
+# Objects for the Prometheus Operator and Grafana's dashboard sidecar. See runbooks/guide/notifications.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 labels:

@@ -1,4 +1,5 @@
-# A component for the base: the matrix without `nodes/proxy`. It is slower and weaker; see README.md.
+# A component for the base: the matrix without `nodes/proxy`. It is slower and weaker; see
+# ../../runbooks/guide/security.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -34,8 +34,8 @@
 
   // The first pattern that matches an address gives its weight. Pages about tasks go before those for look-up.
   const PAGE_WEIGHTS = [
-    [/^runbooks\/(changelog|README|reasons\/README)/, 0.4],
-    [/^runbooks\/guide\/(how-it-works|outcomes|performance)/, 1],
+    [/^runbooks\/(changelog|README|reasons\/README|reference\/fields)/, 0.4],
+    [/^runbooks\/guide\/(how-it-works|performance)/, 1],
     [/^(runbooks\/(guide|operations)|deploy\/README)/, 2],
   ];
 

@@ -443,7 +443,7 @@ pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
         [] => "no maint role grants it to users, because it allows root access to every node; ask a cluster \
              administrator"
             .to_owned(),
-        roles => format!("it is granted by {} (see deploy/README.md)", roles.join(" or ")),
+        roles => format!("it is granted by {} (see runbooks/guide/security.md)", roles.join(" or ")),
     };
     anyhow!(
         "you do not have permission to {verb} {resource}: {detail}\n  hint: {hint}; check with {}",

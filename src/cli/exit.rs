@@ -30,7 +30,7 @@ pub enum Exit {
     Interrupted = 130,
 }
 
-/// Shown below `--help`. A test checks that the guide has the same table.
+/// Shown below `maint help --all`, and in the reference.
 pub const HELP: &str = "\
 Exit codes:
   0    success (warnings allowed)

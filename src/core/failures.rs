@@ -3,6 +3,19 @@
 //!
 //! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. `watch`
 //! finds those that begin to fail after their run has ended.
+//!
+//! Alerts, reminders, window reports, `maint status` and the status page show one list, with causes before their
+//! effects.
+//!
+//! | Object | Listed | Until |
+//! |---|---|---|
+//! | a node | while it is not Ready, unless it is ignored or in the course of its reboot | it is Ready |
+//! | a Longhorn volume | while it is faulted | it is salvaged or deleted |
+//! | a workload | if a run, a post-check, the start after a shutdown or an acceptance has recorded it as failing | it has all its pods and each is stable, or it is deleted |
+//! | a workload that has left its data or its address | from the move on; for an address, once its run is held or ends | it is back, pinned, accepted, or has a rule with `then = "evict"` |
+//!
+//! While an alert is open, an entry that no alert has named gets one of kind `incident`: a node after five minutes, and
+//! anything else after two. So does a workload that loses its last pod. `maint report incident` shows the latest.
 
 mod cause;
 mod machines;

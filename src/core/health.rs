@@ -50,15 +50,16 @@ const MAX_NAMES: usize = 5;
 crate::api::names! {
     /// How healthy maint is, from best to worst.
     Level, "health level", {
-        /// Nothing is wrong.
+        /// Nothing is wrong. The exit code is 0.
         Ok = "ok",
-        /// maint works, but the user should know something.
+        /// maint works, but there is something to know. The exit code is 0.
         Warning = "warning",
-        /// Something could not be read.
+        /// Something could not be read. The exit code is 4.
         Unknown = "unknown",
-        /// maint cannot do its work.
+        /// maint cannot do its work. The exit code is 3.
         Broken = "broken",
-        /// A run is held, has failed, has left a workload down, or has alerted of a node or a volume.
+        /// A run is held, has failed, has left a workload down, or has alerted of a node or a volume. `status` and
+        /// `report` exit with 5, and `doctor` with 3.
         Attention = "attention",
     }
 }
@@ -78,51 +79,85 @@ impl Level {
 crate::api::names! {
     /// What is wrong. Problems of the same level are listed in this order, causes before their effects.
     ProblemKind, "problem", {
-        /// maint is not installed any more, and has left a cordon, a run or something else.
+        /// Level: broken. Reported when maint is not installed, and has left a cordon, a run, a taint or the like;
+        /// `maint explain removed-during-a-run` has more. It ends when you run the commands that it prints.
         Removed = "removed",
-        /// `maint shutdown` keeps the applications from starting.
+        /// Level: broken. Reported when [`maint shutdown`](../guide/power-off.md) keeps the applications from starting;
+        /// the summary says if it has not finished. It ends when the shutdown ends.
         ShutDown = "shut-down",
-        /// A run is held.
+        /// Level: attention. Reported when a run is held. It ends when the run continues or ends.
         RunHeld = "run-held",
-        /// A node's latest run failed.
+        /// Level: attention. Reported when a node's latest run failed. It ends when the node reboots, its next run
+        /// starts, or a day has passed and no request waits.
         RunFailed = "run-failed",
-        /// A post-check failed, or a path is broken.
+        /// Level: broken. Reported when a post-check or the DNS check failed, or a path is broken. It ends when the
+        /// check passes again. It is only a warning if you have accepted the post-check.
         CheckFailed = "check-failed",
-        /// Data could not be read.
+        /// Level: unknown. Reported when something could not be read. It ends when it can be read.
         Unreadable = "unreadable",
-        /// A user halted maint.
+        /// Level: warning. Reported when maint is halted. It ends when the halt ends.
         Halted = "halted",
-        /// The circuit breaker is open or unreadable.
+        /// Level: broken. Reported when the circuit breaker is open. It ends when you run `maint breaker reset`. The
+        /// level is unknown if the breaker's state cannot be read.
         BreakerOpen = "breaker-open",
-        /// No replica renews the Lease.
+        /// Level: broken. Reported when no replica renews the Lease. It ends when a replica leads. It is only a warning
+        /// while one replica hands over to another.
         NoLeader = "no-leader",
-        /// A replica leads, but does not evaluate a request.
+        /// Level: broken. Reported when a replica leads, but has not evaluated a request for a minute. It ends when the
+        /// leader evaluates the request. Its log and `maint config check FILE` warn of configured times that prevent
+        /// its writes.
         RequestUntouched = "request-untouched",
-        /// A replica crashes, cannot start or is not Ready.
+        /// Level: broken. Reported when a replica crashes or cannot start. It ends when the replica is Ready. It is
+        /// only a warning if the replica is Ready after crashing in the last ten minutes, or if it is not Ready but
+        /// reports no error.
         ReplicaUnhealthy = "replica-unhealthy",
-        /// kured can reboot nodes without asking maint.
+        /// Level: warning. Reported when kured does not ask maint before a reboot. It ends when kured's flags are
+        /// corrected.
         KuredNotGated = "kured-not-gated",
-        /// It also evicts no pod before it reboots a node.
+        /// Level: broken. Reported when kured has maint's `--drain-pod-selector`, but does not ask maint. It ends when
+        /// kured's flags are corrected.
         KuredDoesNotDrain = "kured-does-not-drain",
-        /// kured's lock is invalid, or its holder does not release it.
+        /// Level: broken. Reported when kured's lock is invalid, its holder is gone, or it is held for a day outside a
+        /// run. It ends when the lock is released. It is only a warning if the lock was taken manually, or has been
+        /// held for between an hour and a day.
         LockStuck = "lock-stuck",
-        /// A node is not Ready or cordoned outside a run.
+        /// Level: broken. Reported when a finished run left its cordon. It ends when the node is uncordoned. It is only
+        /// a warning if someone else cordoned the node, if the node is not Ready, or if kured reboots it without maint.
         NodeUnavailable = "node-unavailable",
-        /// A Longhorn volume is faulted while something else needs the user.
+        /// Level: warning. Reported when a Longhorn volume is faulted while
+        /// something else is wrong; it then has the level of the
+        /// runs and checks that fail. It ends when the volume is salvaged or deleted.
         VolumeFaulted = "volume-faulted",
-        /// A notification was not delivered.
+        /// Level: broken. Reported when no receiver accepted a critical notification, or the leader can load none. It
+        /// ends when the notification is delivered, or its run has ended and the last attempt is a day old. Any other
+        /// failed delivery is only a warning.
         NotDelivered = "not-delivered",
-        /// A reboot request is older than `[monitor] overdue_days`.
+        /// Level: broken. Reported when a node has waited for `[monitor] overdue_days` (7). It ends when the node
+        /// reboots. It is only a warning if the node is on hold, or in mode `observe`.
         RebootOverdue = "reboot-overdue",
-        /// A problem appeared during a run and still exists, such as a volume that lost a replica.
+        /// Level: attention. Reported when a run has [left a workload down](../reasons/WorkloadNotRecovered.md), or
+        /// away from its data or its address. It ends when the workload is back, scaled down or deleted, or you run
+        /// `maint resume NAME --accept`.
+        ///
+        /// Level: warning. Reported when a run ended with a
+        /// new problem. It ends when the problem is fixed. If it
+        /// cannot be checked again, as with the viewer role, it ends after a day.
         RunLeftProblem = "run-left-problem",
-        /// A run went without a check that is enabled.
+        /// Level: warning. Reported when a run went without a check.
+        /// It ends when a day has passed, and a later run has made all checks.
         CheckSkipped = "check-skipped",
-        /// A node keeps failing, or requests a reboot again after each run.
+        /// Level: warning. Reported when a node keeps failing, or requests a reboot after each run. It ends when the
+        /// node has no request, or a manual run succeeds.
         NodeRepeats = "node-repeats",
-        /// A reboot request waits for the backoff after the node's last run.
+        /// Level: warning. Reported when a reboot request waits because the node's last run did not reboot it. It ends
+        /// when its backoff ends, or the node reboots.
         RequestHeldBack = "request-held-back",
-        /// A run or a request waits for the user.
+        /// Level: broken. Reported when a node that needs a reboot is blocked until you fix something. It ends when the
+        /// gate passes.
+        ///
+        /// Level: warning. Reported when a run waits for `maint done`; a request waits for an approval or
+        /// `maint release`; or a [trigger](../guide/schedule.md#triggers-and-reboots-without-kured) has no action that can reboot the node, or is
+        /// still set after a reboot. It ends when you act.
         WaitsForUser = "waits-for-user",
     }
 }

@@ -205,12 +205,29 @@ const SHUTDOWN: &str = "shutdown";
 
 /// The additional checks, which follow the gates in the output.
 const EXTRA_CHECKS: &[ExtraCheck] = &[
+    // The cluster has nodes, including each one named by `--nodes`.
     ExtraCheck { id: "nodes", reads: &[SourceId::Nodes], evaluate: checks::nodes },
+    // Every DaemonSet has all its pods Ready. For a failure, see `maint explain DaemonSetPodNotReady`.
     ExtraCheck {
         id: "daemon-sets",
         reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::DaemonPods, SourceId::Leases],
         evaluate: checks::daemon_sets,
     },
+    // The other workloads, and long-running pods without a controller, have their Ready pods. A
+    // [large cluster](../guide/limits.md#what-maint-does-not-do) is not checked. For a failure, see
+    // `maint explain WorkloadNotRecovered`.
+    //
+    // | A workload lacks Ready pods, and | Result |
+    // |---|---|
+    // | it had more Ready pods before the boot or the shutdown, according to the record | blocks |
+    // | a pod worked until the boot, or the kubelet rejected it and its successor has failed since the boot | blocks |
+    // | it was in a crash loop at the shutdown, or its pods were failing before the boot, were unscheduled a day before it, or failed long after it and over a day ago | passes, and is named |
+    // | a boot broke it over a day ago, and another checked node has booted over an hour later | warns |
+    // | a pod with over 100 earlier restarts failed near the boot, or only an earlier shutdown is known to have ended a pod | warns |
+    // | maint cannot tell whether it already lacked them before the boot | warns |
+    //
+    // The check also blocks on a pod that a run or a shutdown has moved away from its host data; see
+    // `maint explain PodAwayFromData`.
     ExtraCheck {
         id: PODS,
         reads: &[
@@ -222,34 +239,51 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         ],
         evaluate: pods::pods,
     },
+    // The nodes offer the extended resources and huge pages that they had before their last run, and that their pods
+    // request. This check only warns; see `maint explain DeviceMissing`.
     ExtraCheck {
         id: DEVICES,
         reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::WorkloadPods],
         evaluate: devices::devices,
     },
+    // Each Service of type `LoadBalancer` has an address. This check only warns; see
+    // `maint explain LoadBalancerWithoutAddress`.
     ExtraCheck {
         id: LOAD_BALANCERS,
         reads: &[SourceId::Nodes, SourceId::LoadBalancers],
         evaluate: load_balancers::load_balancers,
     },
+    // Each node that has booted since maint last verified it still has its earlier mounts and systemd units for
+    // storage, according to the service's examinations. The check names the
+    // hosts that were not examined, and follows the policy of gate `host`. For a failure, see
+    // `maint explain HostMountMissing`.
     ExtraCheck {
         id: HOSTS,
         reads: &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::WorkloadPods],
         evaluate: hosts::hosts,
     },
+    // No run on a checked node is held. For a failure, see `maint explain RunHeld`.
     ExtraCheck { id: "runs", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: runs::runs },
+    // No node is cordoned, unless it is on hold. Longhorn does not rebuild on a cordoned node. Run
+    // `kubectl uncordon NODE`, or mark the cordon as intended with `maint hold NODE --reason TEXT`.
     ExtraCheck {
         id: "cordons",
         reads: &[SourceId::Nodes, SourceId::Maintenances, SourceId::DaemonSets],
         evaluate: cordons::cordons,
     },
+    // The clocks of the nodes agree with maint's. For a failure, see `maint explain ClockSkew`.
     ExtraCheck { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], evaluate: checks::clocks },
+    // Lists the nodes that have booted since they were last verified. That does not fail the check.
     ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
+    // Longhorn's managers and instance managers, and CloudNativePG's operator, are Ready in this boot. Until then the
+    // result is unknown, because the statuses of volumes and databases can be from before the power-off.
     ExtraCheck {
         id: "statuses",
         reads: &[SourceId::Nodes, SourceId::WorkloadPods, SourceId::LonghornInstanceManagers, SourceId::CnpgClusters],
         evaluate: statuses::statuses,
     },
+    // No volume faulted and no database changed its primary when nodes went down under running pods. This check only
+    // warns; see `maint explain UncleanStop`.
     ExtraCheck {
         id: UNCLEAN_STOP,
         reads: &[
@@ -261,6 +295,8 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         ],
         evaluate: unclean::unclean_stop,
     },
+    // Whether a [shutdown](../guide/power-off.md) still keeps the applications stopped. If so, the check fails; see
+    // `maint explain ClusterShutDown`.
     ExtraCheck { id: SHUTDOWN, reads: &[SourceId::ConfigMaps], evaluate: checks::shutdown },
 ];
 

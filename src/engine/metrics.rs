@@ -158,13 +158,13 @@ impl Metrics {
         let (values, mut registry) = (self.values(), Registry::with_prefix("maint"));
         let hash = values.config_hash.iter().map(|hash| (label("hash", hash), 1));
         let mut all = vec![
-            Metric::gauge("build_info", "The version", [(label("version", env!("CARGO_PKG_VERSION")), 1)]),
-            Metric::gauge("config_info", "The hash of the configuration", hash),
+            Metric::gauge("build_info", "The `version`", [(label("version", env!("CARGO_PKG_VERSION")), 1)]),
+            Metric::gauge("config_info", "The `hash` of the configuration", hash),
             Metric::single("leader", "Whether this replica is the leader", Some(values.term.is_some())),
         ];
-        registry.register("reconcile", "Reconciles of runs", values.reconciles.clone());
+        registry.register("reconcile", "Reconciles, by `result`: success, requeue, error", values.reconciles.clone());
         registry.register("reconcile_duration_seconds", "Time that reconciles took", values.reconcile_seconds.clone());
-        registry.register("api_write_errors", "API writes that failed", values.write_errors.clone());
+        registry.register("api_write_errors", "Failed API writes, by `category`", values.write_errors.clone());
         if let Some(term) = &values.term {
             let now = term.clock.now();
             all.push(Metric::single("leader_term", "The leader's term", Some(term.number)));
@@ -173,8 +173,11 @@ impl Metrics {
             all.extend(term.runs.iter().flat_map(|runs| runs.metrics(&term.settings, now)));
             all.extend(term.delivery.metrics());
             all.extend(term.groups.values().flatten().cloned());
-            let help = "Time that finished runs spent in each phase";
-            registry.register("phase_duration_seconds", help, term.phase_seconds.clone());
+            registry.register(
+                "phase_duration_seconds",
+                "Time that runs spent in each `phase`",
+                term.phase_seconds.clone(),
+            );
         }
         for metric in all {
             register(&mut registry, metric);

@@ -158,22 +158,6 @@ fn pages_in(folder: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn the_guide_shows_the_real_output() {
-    let mut gates = String::from("| gate | checks | default |\n|---|---|---|\n");
-    for gate in GATES {
-        gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
-    }
-    let help = maint(&["help", "--all"]).stdout;
-    let codes = help.split_once("Exit codes:\n").expect("the help lists the exit codes").1;
-    let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
-    let blocks = [("gates", "gates", gates), ("checking", "exit codes", codes)];
-    for (page, name, text) in blocks {
-        let path = root().join(format!("runbooks/guide/{page}.md"));
-        assert_or_bless(&path, &fill(&read_text(&path), name, &text));
-    }
-}
-
-#[test]
 fn relative_links_resolve() {
     let pages = files("", ".md");
     assert!(pages.len() > 60, "found only {} pages", pages.len());
@@ -257,7 +241,7 @@ fn the_examples_have_the_version_of_the_program() {
     let (image, tag) = ("registry.example/maint:", "newTag: \"");
     let examples = [
         ("config/maint.toml", image),
-        ("deploy/README.md", image),
+        ("deploy/image/README.md", image),
         ("deploy/image/Dockerfile", image),
         ("deploy/base/README.md", tag),
         ("tests/fixtures/deploy-overlay/kustomization.yaml", tag),

@@ -87,22 +87,22 @@ fn a_search_prints_a_section_and_a_few_names_or_else_the_symptoms() {
 #[test]
 fn an_everyday_word_leads_to_its_guide() {
     let rows = [
-        ("pause", "stopping"),
-        ("UPS", "automate-power-off"),
+        ("pause", "schedule"),
+        ("UPS", "power-off"),
         ("upgrade k3s", "updates"),
         ("slack", "notifications"),
         ("pre-pull", "drain"),
         ("hostPath", "drain"),
-        ("vacation", "symptoms"),
+        ("vacation", "schedule"),
         ("power off", "power-off"),
         ("power off cluster", "power-off"),
         ("pods pending after power on", "symptoms"),
         ("node stuck cordoned", "symptoms"),
         ("replace disk", "nodes"),
-        ("change window", "windows"),
+        ("change window", "schedule"),
         ("drain", "drain"),
-        ("how do I stop reboots", "stopping"),
-        ("pausing", "stopping"),
+        ("how do I stop reboots", "schedule"),
+        ("pausing", "schedule"),
         ("how do I replace a disk", "nodes"),
     ];
     for (word, guide) in rows {

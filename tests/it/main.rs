@@ -39,6 +39,7 @@ mod page;
 mod plan;
 mod post_check;
 mod reboot;
+mod reference;
 mod released;
 #[path = "../shared/repository.rs"]
 mod repository;

@@ -106,13 +106,3 @@ fn every_toml_block_is_a_configuration_that_the_gates_can_use() {
     });
     assert_none("TOML that fails", &failed.collect::<Vec<_>>());
 }
-
-#[test]
-fn the_reference_says_what_becomes_of_each_flag_of_kured() {
-    let page = include_str!("../../runbooks/reference/kured.md");
-    let rows: Vec<Vec<&str>> = page.lines().map(|line| line.split(" | ").collect()).collect();
-    for flag in maint_core::kured::Flag::ALL {
-        let named = rows.iter().filter(|row| row.len() == 3 && row[0].contains(&format!("`--{flag}`")));
-        assert_eq!(named.count(), 1, "{flag}");
-    }
-}

@@ -3,9 +3,6 @@
 use super::guides::GUIDES;
 use super::replace_links;
 
-/// Each of its sections is a name, and is found as one.
-const NAMES: &str = "runbooks/guide/outcomes.md";
-
 /// A heading, and the text up to the next one.
 pub(super) struct Section {
     /// The path of its guide.
@@ -30,7 +27,7 @@ impl Section {
 
 /// The sections of all guides, in order.
 pub(super) fn all() -> Vec<Section> {
-    GUIDES.iter().filter(|(path, _)| *path != NAMES).flat_map(|&(path, text)| of(path, text)).collect()
+    GUIDES.iter().flat_map(|&(path, text)| of(path, text)).collect()
 }
 
 fn of(path: &'static str, text: &'static str) -> Vec<Section> {
@@ -103,6 +100,6 @@ mod tests {
         for section in super::all() {
             assert!(names.insert(section.name()), "two sections are named {}", section.name());
         }
-        assert!(names.contains("deploy/slack") && names.contains("notifications/slack"), "{names:?}");
+        assert!(names.contains("deploy/upgrade") && names.contains("nodes/add-a-node"), "{names:?}");
     }
 }

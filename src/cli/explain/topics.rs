@@ -1,10 +1,8 @@
 //! What `maint explain` knows besides gates and reasons: outcomes, phases, the checks of a post-check, health
 //! problems and operations.
 
-/// One section for each outcome, phase and check, headed `### NAME`.
-const REFERENCE: &str = include_str!("../../../runbooks/guide/outcomes.md");
-/// Its table has one row for each problem and level.
-const HEALTH: &str = include_str!("../../../runbooks/guide/health.md");
+/// One section for each outcome, phase, check and health problem, headed `### NAME`.
+const REFERENCE: &str = include_str!("../../../runbooks/reference/outcomes.md");
 
 /// The group whose sections state the condition for passing. Alone, that would read as the state of the cluster.
 const CHECKS: &str = "Checks of a post-check";
@@ -28,8 +26,10 @@ const OPERATIONS: &[(&str, &str)] = operations![
     "no-leader",
     "old-kernel",
     "overdue-reboot",
+    "pending-after-power-on",
     "removed-during-a-run",
     "repeated-reboots",
+    "shutdown-fails",
     "stuck-drain",
 ];
 
@@ -49,17 +49,6 @@ pub(super) fn all() -> Vec<Topic> {
         for (name, body) in sections.split("\n### ").skip(1).filter_map(|part| part.split_once('\n')) {
             let context = if group == CHECKS { CHECK_CONTEXT } else { "" };
             topics.push(Topic { group, name, text: format!("# {name}\n\n{context}{}\n", body.trim()) });
-        }
-    }
-    for row in HEALTH.lines().filter_map(|line| line.strip_prefix("| `")) {
-        let cells: Vec<&str> = row.trim_end_matches(" |").split(" | ").collect();
-        if let [name, level, when, ends] = cells[..] {
-            let name = name.trim_end_matches('`');
-            let text = format!("\nLevel: {level}.\n\nReported when {when}.\n\nIt ends when {ends}.\n");
-            match topics.last_mut().filter(|last| last.name == name) {
-                Some(last) => last.text.push_str(&text),
-                None => topics.push(Topic { group: "Health problems", name, text: format!("# {name}\n{text}") }),
-            }
         }
     }
     topics.extend(OPERATIONS.iter().map(|&(name, text)| Topic { group: "Operations", name, text: text.to_owned() }));

@@ -99,14 +99,27 @@ names! {
     /// The point in a run at which a gate is evaluated.
     Moment, "moment", {
         /// Before the node is changed.
+        ///
+        /// While a gate blocks, the request waits. In an open window, maint evaluates it every 30 seconds. A manual
+        /// request ends after `start_timeout_seconds`; an unattended one waits for the next window.
         Start = "start",
         /// While the node is cordoned and draining, before each batch of evictions.
+        ///
+        /// While a gate blocks, evictions stop. The run rolls back after `handover_timeout_seconds`.
         Cordoned = "cordoned",
         /// Immediately before the irreversible action, using fresh reads.
+        ///
+        /// While a gate blocks, the drained node is not rebooted. The run rolls back after `handover_timeout_seconds`.
         Handover = "handover",
         /// After the node returns, until it is verified.
+        ///
+        /// While a gate blocks, maint keeps its cordon, unless an application can run nowhere else. The run is held
+        /// after `verify_timeout_seconds`.
         Verify = "verify",
         /// After the uncordon, until the cluster is healthy again.
+        ///
+        /// While a gate blocks, no other node starts. The run is held as `NotSettled` after `settle_timeout_seconds`
+        /// without progress, such as that of a rebuild.
         Settle = "settle",
     }
 }

@@ -5,29 +5,40 @@ use super::gate::names;
 names! {
     /// The phase of a run.
     Phase, "phase", {
-        /// Requested, but not in flight yet.
+        /// The request waits for its turn, a window or a gate. The node is unchanged. `maint plan NODE` shows what it
+        /// waits for.
         Pending = "Pending",
-        /// The cordon is being written.
+        /// maint stores the state of the cluster, checks that the action can work, cordons the node and runs the
+        /// pre-hooks. It then lets [running Jobs](../guide/drain.md#running-jobs-and-backups) finish, for at most ten minutes.
         Cordoning = "Cordoning",
-        /// Pods are being evicted.
+        /// maint evicts the node's pods. If that makes no progress, see `maint explain stuck-drain`.
         Draining = "Draining",
-        /// Preparing and starting the irreversible action.
+        /// maint evaluates the gates a last time and starts the action. With kured, this waits for kured's next
+        /// queries.
         Acting = "Acting",
-        /// Committed: the node is going down and coming back.
+        /// The action can no longer be prevented. maint waits for the node to be Ready with a new boot ID. maint also
+        /// waits if your command failed in a way that a reboot can cause, such as ssh with exit code 255. To stop
+        /// waiting in that case, or for any `external` action, run `maint cancel NAME --accept`.
         Returning = "Returning",
-        /// Verifying the node. It stays cordoned, unless a workload that is down can run nowhere else.
+        /// The node is back. maint checks it and the paths from every API server. It stays cordoned, unless
+        /// an application can run nowhere else.
         Verifying = "Verifying",
-        /// The cordon is being removed.
+        /// maint removes its cordon.
         Uncordoning = "Uncordoning",
-        /// Waiting for the cluster to become healthy again.
+        /// The node is in use again, and maint runs the post-hooks. The next run waits until storage, DNS and workloads
+        /// have stayed healthy.
         Settling = "Settling",
-        /// Before the commit: maint is reverting its changes.
+        /// The run ends before the reboot. maint removes its cordon, its pods and its entry in kured's lock, and runs
+        /// the post-hooks.
         BackingOut = "BackingOut",
-        /// After the commit: maint keeps the cordon in place and sends a notification.
+        /// Something failed after the reboot was committed, or a post-hook failed. maint leaves the node as it is, and
+        /// no other run starts. The run continues when the fault ends. `maint show NAME` names the outcome and the
+        /// commands that apply.
         Held = "Held",
-        /// The node is verified and the cluster has settled.
+        /// The run has ended, and the node is maintained.
         Succeeded = "Succeeded",
-        /// The run failed and maint's changes are reverted.
+        /// The run has ended without maintaining the node, and maint has reverted its changes. `maint show NAME` says
+        /// why.
         Failed = "Failed",
         /// The run was cancelled and maint's changes are reverted.
         Cancelled = "Cancelled",
@@ -66,61 +77,133 @@ names! {
 names! {
     /// Why a run ended or is waiting, in addition to the gate reasons.
     Outcome, "outcome", {
-        /// The node is verified and the cluster has settled.
+        /// The node is verified and the cluster has settled. There is nothing to do.
         Proven = "Proven",
-        /// The node was rebooted outside the run before the action. maint verified it anyway.
+        /// The node rebooted before maint's action, by a power loss or a manual reboot. maint skipped the action and
+        /// verified the node. If you did not expect the reboot, read the node's previous boot log: `journalctl -b -1`.
         RebootedElsewhere = "RebootedElsewhere",
         /// maint's cordon was removed externally.
+        /// See [its runbook](../reasons/CordonRemoved.md).
         CordonRemoved = "CordonRemoved",
-        /// The Node object was deleted or replaced.
+        /// The Node object was deleted or replaced, or never existed. To check the cluster, run `maint post-check`.
         NodeReplaced = "NodeReplaced",
-        /// The drain timed out.
+        /// Pods were still on the node after `[run] drain_timeout_seconds`, or the replacement of a pod that
+        /// [surges](../guide/drain.md#surge) did not serve in time, so maint uncordoned the node. `maint show NAME`
+        /// lists each pod with its cause, and `maint explain stuck-drain` has the remedies. Then repeat the request.
         DrainDeadline = "DrainDeadline",
-        /// Evictions fail in a way that retries cannot fix: a permission is missing, or the API server rejects the
-        /// request as invalid.
+        /// The API server refused evictions in a way that a retry cannot fix: maint lacks a permission, or the request
+        /// is invalid. A [surge](../guide/drain.md#surge) that is denied, or that would bypass a budget, ends the same
+        /// way. maint uncordoned the node. `maint doctor` checks the permissions. Then retry as `maint show NAME` says.
         EvictionsRefused = "EvictionsRefused",
-        /// The gates did not pass in time after the cordon.
+        /// After the cordon, a gate blocked for `[run] handover_timeout_seconds`, or the cordon could not be written.
+        /// maint rolled back. Retry as `maint show NAME` says.
         HandoverTimeout = "HandoverTimeout",
-        /// The window closed before the reboot was committed.
+        /// The window closed before the reboot, so maint rolled back. It retries in the next window. If this repeats,
+        /// make the window longer or raise `expected_duration_seconds`. To retry now, run `maint reboot NODE`.
         WindowClosed = "WindowClosed",
-        /// The run could not start in time.
+        /// A manual request did not start in time, because a gate blocked it or maint had no leader. Nothing was
+        /// changed. Retry as `maint show NAME` says. For a longer wait, add `--wait 1h`.
         StartTimeout = "StartTimeout",
-        /// The rolling reboot stopped before this node's turn.
+        /// A [rolling reboot](../guide/nodes.md#reboot-all-nodes-a-rolling-reboot) stopped before this node's turn: an earlier run
+        /// failed, was held or could not start, or one of its requests was replaced or is missing. The node was not
+        /// changed. Fix the cause, then request the remaining nodes again. The notification about the stop has the
+        /// command.
         RollStopped = "RollStopped",
         /// The node is on hold.
+        /// See [its runbook](../reasons/NodeOnHold.md).
         NodeOnHold = "NodeOnHold",
-        /// Another node failed or was cordoned.
+        /// Another node failed or was cordoned before the reboot, so maint rolled back. Retry as `maint show NAME`
+        /// says.
         OtherNodeUnavailable = "OtherNodeUnavailable",
-        /// A user cancelled the run.
+        /// A user cancelled the run before the reboot, and maint has reverted its changes. As a phase, it means that
+        /// the run ended without a fault, and the outcome says why.
         Cancelled = "Cancelled",
-        /// A newer request replaced this one.
+        /// A manual request for the same node replaced this one. `maint status` shows the newer run. In a
+        /// [rolling reboot](../guide/nodes.md#reboot-all-nodes-a-rolling-reboot), the later requests end.
         Superseded = "Superseded",
-        /// The reboot request no longer applies: the node has rebooted, its trigger is gone, or kured has stopped
-        /// querying.
+        /// The reboot is no longer needed: the node has rebooted, its trigger is gone, or kured has stopped asking for
+        /// it. There is nothing to do.
         WishWithdrawn = "WishWithdrawn",
-        /// The Maintenance was deleted.
+        /// The Maintenance was deleted before the reboot, so maint rolled back. kured or a trigger requests the reboot
+        /// again for the next window. A request that you made with `--tonight` does not return. To keep the node up for
+        /// longer, run `maint hold NODE --reason TEXT`.
         RecordDeleted = "RecordDeleted",
-        /// The replacement of an evicted pod kept crashing on a node with other software.
+        /// An evicted application keeps crashing on a node with
+        /// other software, so maint rolled back, and this node
+        /// stays as it is. The alert and `maint status` name the difference.
+        ///
+        /// If the other node has an older kernel, another flavor or another architecture, no update is at fault. Pin
+        /// the application to the node where it worked, with the command in the alert.
+        ///
+        /// If the other node has newer software, the alert of a small cluster has these commands, which move the pod
+        /// back. `OTHERS` are the uncordoned nodes whose software differs.
+        ///
+        /// ```sh
+        /// kubectl cordon OTHERS
+        /// kubectl -n NAMESPACE delete pod POD
+        /// sleep 10; kubectl uncordon OTHERS
+        /// maint halt --reason kernel
+        /// ```
+        ///
+        /// Update the application, or [replace the bad kernel](../guide/updates.md#a-bad-kernel). Then run
+        /// `maint unhalt`.
         ReplacementCrashed = "ReplacementCrashed",
-        /// kured released its lock without rebooting, because its drain failed.
+        /// kured's own drain failed after maint's, so kured released its lock and uncordoned the node. Usually a pod
+        /// that maint left on the node has a budget or outlasts kured's `--drain-timeout`. Fix the error in kured's
+        /// log, then repeat the request.
         KuredDrainFailed = "KuredDrainFailed",
-        /// The action could not be started.
+        /// The action could not be started: it is not configured, its pod was rejected or could not start, kured did
+        /// not reboot the node when maint allowed it, or `maint run` did not start your command at the right time.
+        /// maint rolled back. `maint show NAME` has the cause, and `maint doctor` checks the setup. Then repeat the
+        /// request.
         ActionNotStarted = "ActionNotStarted",
-        /// The action reported failure, or kured released its lock without a reboot.
+        /// The reboot command or your own command failed. `maint show NAME` has its exit code and last output. "Access
+        /// denied" from `systemctl` usually means a [shutdown inhibitor](../reasons/ShutdownInhibited.md), and the
+        /// command is fine.
+        ///
+        /// - A held run with action `pod` or `kured`: fix the command, then run `maint resume NAME` to retry. With
+        ///   kured, also delete its pod on the node, because it keeps its lock until it restarts.
+        /// - A held run with your own command: maint never repeats it. Do the work manually. The run continues when the
+        ///   node has a new boot. If the scope needs no reboot, finish the work and run `maint resume NAME`.
+        /// - A failed run: kured released its lock without a reboot, and maint rolled back. Fix the error in kured's
+        ///   log, then retry as `maint show NAME` says.
+        ///
+        /// To give up on a held run and uncordon the node, run `maint cancel NAME --accept`.
         ActionFailed = "ActionFailed",
-        /// The node did not come back in time.
+        /// The node is not Ready `[run] return_timeout_seconds` after the action. The run is held, the node stays
+        /// cordoned, and no other run starts.
+        ///
+        /// 1. Check the node's console and power. It may hang in its shutdown, its boot loader or a disk check.
+        /// 2. If it is up, check its network and its kubelet (`k3s` or `k3s-agent` on k3s).
+        ///
+        /// The run continues when the node is Ready with a new boot ID. If it is back and the run is still held, run
+        /// `maint resume NAME`. If it stays down, `maint cancel NAME --accept` ends the run.
         NodeNotBack = "NodeNotBack",
         /// The node is Ready, but its boot ID has not changed.
+        /// See [its runbook](../reasons/NodeDidNotReboot.md).
         NodeDidNotReboot = "NodeDidNotReboot",
-        /// A gate keeps failing after the node returned.
+        /// Verification timed out without a failing gate, or the node
+        /// keeps rebooting. The run is held. To verify again, run
+        /// `maint resume NAME`.
         NotVerified = "NotVerified",
-        /// The cluster is unhealthy after the uncordon and is making no progress.
+        /// The node is verified and uncordoned, but the cluster made no progress toward health for
+        /// `[run] settle_timeout_seconds`. No other run starts. `maint show NAME` lists what is unhealthy; fix that,
+        /// and the run continues. To end the run although the cluster is unhealthy, run `maint resume NAME --accept`.
         NotSettled = "NotSettled",
-        /// A pre-hook failed or timed out.
+        /// A pre-hook failed or timed out, so maint evicted nothing, rolled back and ran the post-hooks.
+        /// `maint show NAME` has the cause and the Job. Fix the hook, then repeat the request.
         PreHookFailed = "PreHookFailed",
-        /// A post-hook failed at every attempt, or is no longer configured.
+        /// A post-hook failed at every attempt, is no longer configured, or could not start because its pre-hook's pod
+        /// did not stop. What the pre-hook did is still in effect. The run is held, and no other run starts.
+        /// `maint show NAME` has the cause.
+        ///
+        /// After a fix, `maint resume NAME` runs the post-hook again. If you did its work manually, add `--accept`.
         PostHookFailed = "PostHookFailed",
-        /// A user accepted the node without verification.
+        /// A user ended or continued a held run with `--accept`, so maint did not verify the node. To verify it:
+        ///
+        /// ```sh
+        /// maint post-check --nodes NODE
+        /// ```
         AcceptedUnproven = "AcceptedUnproven",
     }
 }
@@ -128,47 +211,55 @@ names! {
 names! {
     /// The kind of a notification in the outbox.
     MessageKind, "message", {
-        /// The node is about to be cordoned.
+        /// Sent when a node is about to be cordoned. Severity: info.
         Started = "started",
-        /// `go`: the user or command may perform the action now.
+        /// Sent when you may act on the node, with action `external`. It names the action and is valid until the return
+        /// timeout. Severity: info; warning if the run is then cancelled.
         Go = "go",
-        /// The run was rolled back.
+        /// Sent when a run failed or was cancelled, or its cleanup is stuck. A superseded request sends nothing.
+        /// Severity: warning; info if the node no longer needs a reboot, or the cleanup has finished.
         BackedOut = "backed-out",
-        /// The run needs user action.
+        /// Sent when a run needs you. Severity: critical or warning.
         Held = "held",
-        /// The run has ended.
+        /// Sent when a run succeeded: duration, kernel, a changed kubelet version, matrix, DNS and downtime. Severity:
+        /// info; warning if the run has warnings.
         Finished = "finished",
         /// Sent by `maint notify test`, and never stored in an outbox.
         Test = "test",
-        /// A window's report.
+        /// Sent when a window has ended. Severity: info; warning if a node needs you.
         Report = "report",
-        /// The results of a night's routine runs, which only chats get.
+        /// Only to chats: the results of a night. Severity: info.
         Night = "night",
-        /// A post-check failed or passed.
+        /// Sent when a post-check failed, was accepted or passed. Severity: critical or warning; info when accepted or
+        /// passed.
         PostCheck = "post-check",
-        /// Paths broke outside a run, or recovered.
+        /// Sent when a path broke or recovered between runs. Severity: warning; info on recovery.
         Matrix = "matrix",
-        /// Something failed during a run that continues, or while another alert was open.
+        /// Sent when something else failed during a run, after it, or while an alert is open. Severity: critical or
+        /// warning; info on recovery.
         Incident = "incident",
-        /// A halt started or ended.
+        /// Sent when a halt started or ended, with who set or removed it. Severity: warning; info at the end.
         Halt = "halt",
-        /// Cluster DNS has a fault outside a run, or has recovered.
+        /// Sent when the DNS check found a fault, or DNS recovered. Severity: warning; info on recovery.
         Dns = "dns",
-        /// A request needs an approval, or has got one.
+        /// Sent when a request needs your approval, with its plan. Severity: warning; info when approved.
         Approval = "approval",
-        /// The circuit breaker opened or closed.
+        /// Sent when the circuit breaker opened or closed. Severity: warning; info when closed.
         Breaker = "breaker",
-        /// A node keeps failing, or requests a reboot again after each run.
+        /// Sent when a node keeps failing or requesting reboots. Severity: warning.
         Repeat = "repeat",
-        /// A lasting blocker will keep a node from rebooting in the next window, or has ended.
+        /// Sent when a lasting blocker will stop a reboot in the next window. Severity: warning; info when it has
+        /// ended.
         Forecast = "forecast",
-        /// The cluster is shut down, or its applications did not start as planned.
+        /// Sent when a shutdown began; pods start without a node or its storage; the command failed or vanished, a node
+        /// has not rebooted, or the policy cannot be removed. Severity: info; warning; critical.
         Shutdown = "shutdown",
-        /// A node has waited too long for its reboot, or no longer does.
+        /// Sent when a node is overdue, whatever blocks it. Severity: warning; info when none is.
         Overdue = "overdue",
-        /// A node has had no new kernel for a long time, or has one again.
+        /// Sent when a node has had no new kernel for 90 days. Severity: warning, without reminders; info when none
+        /// has.
         Kernel = "kernel",
-        /// kured would reboot nodes without a drain, or no longer would.
+        /// Sent when kured would reboot nodes without a drain. Severity: warning; info when its flags are corrected.
         Kured = "kured",
     }
 }

@@ -1,4 +1,16 @@
 //! `[[exemptions]]`: objects whose problems only warn.
+//!
+//! An exemption works for Pods, Jobs, DaemonSets, Deployments, StatefulSets, HorizontalPodAutoscalers,
+//! VolumeAttachments, Longhorn volumes, PostgreSQL clusters, virtual machine instances, Flux objects, backups and
+//! restores. It never applies to:
+//!
+//! - an unknown, or a problem that also concerns an object that is not exempt
+//! - the gates `control`, `window`, `exclusive`, `target`, `kured` and `control-plane`, custom gates, and a node
+//!   upgrade
+//! - a problem that would stop the drain anyway, such as a budget or a pod stuck terminating; see the drain. A
+//!   PodDisruptionBudget can be exempt only from OperatorCannotMovePod
+//! - nodes; use `[limits] ignore_nodes`. While such a worker is down, an upgrade, a rollout of kured or of the network
+//!   agent, or a detachment that waits only for it warns
 
 use serde::{Deserialize, Serialize};
 

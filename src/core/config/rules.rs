@@ -276,8 +276,8 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule { help: "see runbooks/operations/custom-gates.md in the maint repository for all keys", check: custom::gates },
     Rule { help: "the canary needs a DNS name, and limits that allow it to both pass and fail", check: canary::keys },
-    Rule { help: "see runbooks/guide/requests.md in the maint repository for the triggers", check: requests::keys },
-    Rule { help: "runbooks/guide/hooks.md lists the keys of a hook", check: hooks::hooks },
+    Rule { help: "see runbooks/guide/schedule.md in the maint repository for the triggers", check: requests::keys },
+    Rule { help: "config/maint.toml lists the keys of a hook", check: hooks::hooks },
     Rule { help: "the drain starts this many seconds after the node is excluded", check: hooks::load_balancers },
     Rule {
         help: "a database needs a namespace, a label selector and at least one instance",

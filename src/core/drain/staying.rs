@@ -2,6 +2,45 @@
 //!
 //! Such a pod restarts in place, as in a reboot without a drain. It is down like an evicted one, so its budget and the
 //! other guards of a drain still apply. [`move_cost`] says what a move costs.
+//!
+//! A run decides when it starts, and stores that in `status.node.stays`. Such a pod needs what its eviction would: a
+//! Ready replica elsewhere, the other members of its StatefulSet, and its budget, which is checked again just before
+//! the reboot. Those under one budget count together.
+//!
+//! | A pod cannot stay with | Because |
+//! |---|---|
+//! | action `kured`, if kured's `--drain-pod-selector` is unset, matches the pod or cannot be read | kured's own drain evicts it; the hand-over checks the running kured again |
+//! | scope `power-off`, or one that does not reboot | the work can take any time |
+//! | the kubelet's graceful node shutdown | the pod ends and is replaced; without an examination of the host, maint assumes this only on Talos |
+//! | a claim that is not a host path, a local volume, NFS or SMB; an inline block device | the volume may have to detach |
+//! | a volume that another pod of the node serves, or a share that the node itself exports | the host could not unmount it |
+//! | a device from a plugin | the kubelet rejects the pod at the boot |
+//! | `tolerationSeconds` below 120 for an unreachable node | Kubernetes replaces it during the reboot |
+//! | an operator that lifts its budget, or if it serves DNS | the run depends on its move |
+//! | all replicas of its Deployment, or another member of its StatefulSet, on the node, unless a budget allows that or the cluster has no other node | they would be down together |
+//!
+//! - A pinned pod is evicted, unless it would lose its `emptyDir` or its admission. The pods of Jobs and of maint never
+//!   stay.
+//! - An `emptyDir` is scratch space if only an init container writes to it, or if each mount path has a part such as
+//!   `tmp`, `cache`, `run` or `log` and the volume has no name such as `data`. So is a home directory, except in a
+//!   StatefulSet.
+//! - The components of the cluster are the pods in `kube-system` or with a system priority class, those of DNS, storage
+//!   and the network, the backends of webhooks, Flux, Argo CD and the known operators. A StatefulSet among them still
+//!   stays for its state.
+//! - A system's data directory is one such as `/var/lib/containers` or `/var/lib/longhorn`.
+//! - A single replica's address is the host network, a host port, or ServiceLB with `externalTrafficPolicy: Local`.
+//! - Every path in `/dev` counts as a device, except common ones such as `/dev/dri` and `/dev/net/tun`.
+//! - A pod cannot move to a node that its required anti-affinity to another replica excludes, unless runs can overlap.
+//! - The descheduler can evict a pod that stays, unless its `excludedTaints` has `node.kubernetes.io/unschedulable`.
+//! - Storage and network controllers, the webhooks that a run needs and maint's receivers do not stay for an `emptyDir`
+//!   or an address. Neither does a pod whose budget lets it only move in turn with other workloads. One whose budget
+//!   lets it only surge gives up its address, but not its data. A gate that queries a Prometheus that stays waits for
+//!   its restart.
+//! - The host network of a component of the cluster, as in `kube-system`, counts as an address only with port 80 or
+//!   443.
+//! - Only a rule with `namespaces` or `pods` can accept a move. Its `order` and `grace_seconds` do not apply to a pod
+//!   that stays.
+//! - ServiceLB is not recognized in a large cluster.
 
 #[cfg(test)]
 mod tests;

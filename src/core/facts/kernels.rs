@@ -9,7 +9,7 @@ use super::{Facts, Node};
 use crate::api::{Document, after, names};
 use crate::config::Settings;
 
-/// The days after which a kernel counts as old. `runbooks/reference/between-runs.md` compares it with the releases.
+/// The days after which a kernel counts as old. `runbooks/operations/old-kernel.md` compares it with the releases.
 pub(crate) const OLD_KERNEL_DAYS: i64 = 90;
 
 /// Key `kernels` of ConfigMap `maint-state`, by node.

@@ -9,90 +9,188 @@ crate::api::names! {
     /// A flag of kured 1.23.0.
     Flag, "kured flag", {
         /// Interval between reboot checks, and between retries.
+        ///
+        /// Honored, reported: It must [fit the hand-over](../reasons/KuredPeriodTooLong.md).
         Period = "period",
         /// Namespace of the DaemonSet that carries the lock.
+        ///
+        /// Honored: maint uses the same lock. A [manual lock](../reasons/KuredLockHeld.md) stops every run.
         DsNamespace = "ds-namespace",
         /// Name of the DaemonSet that carries the lock.
+        ///
+        /// Honored: maint uses the same lock. A [manual lock](../reasons/KuredLockHeld.md) stops every run.
         DsName = "ds-name",
         /// Key of the annotation with the lock.
+        ///
+        /// Honored: maint uses the same lock. A [manual lock](../reasons/KuredLockHeld.md) stops every run.
         LockAnnotation = "lock-annotation",
         /// The Prometheus to query for alerts before taking the lock. Empty disables the query.
+        ///
+        /// Replaced: It points at maint. The earlier server goes into
+        /// [`[kured] prometheus`](../reasons/KuredAlertActive.md), where `maint init` puts it.
         PrometheusUrl = "prometheus-url",
         /// Regular expression for alert names to ignore.
+        ///
+        /// Replaced, reported: Every alert blocks that is not in `[kured] ignore_alerts`. A filter that
+        /// [hides maint's answer](../reasons/KuredFilterHidesAnswer.md) blocks.
         AlertFilterRegexp = "alert-filter-regexp",
         /// The file whose presence requests a reboot.
+        ///
+        /// Honored: `maint reboot` creates that file.
         RebootSentinel = "reboot-sentinel",
         /// Slack webhook for notifications. Deprecated.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         SlackHookUrl = "slack-hook-url",
         /// User name for Slack notifications.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         SlackUsername = "slack-username",
         /// Selector for pods that block the reboot of their node.
+        ///
+        /// Honored: A [matching pod](../reasons/KuredBlockingPod.md) keeps an unattended run from starting, with any
+        /// action, and is not evicted.
         BlockingPodSelector = "blocking-pod-selector",
         /// Channel for Slack notifications.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         SlackChannel = "slack-channel",
         /// Days of the reboot window.
+        ///
+        /// Honored, reported: kured reboots only in its own window, so a run with action `kured`
+        /// [needs both](../reasons/KuredWindowTooNarrow.md).
         RebootDays = "reboot-days",
         /// Start of the reboot window.
+        ///
+        /// Honored, reported: kured reboots only in its own window, so a run with action `kured`
+        /// [needs both](../reasons/KuredWindowTooNarrow.md).
         StartTime = "start-time",
         /// End of the reboot window.
+        ///
+        /// Honored, reported: kured reboots only in its own window, so a run with action `kured`
+        /// [needs both](../reasons/KuredWindowTooNarrow.md).
         EndTime = "end-time",
         /// Time zone of the reboot window.
+        ///
+        /// Honored, reported: kured reboots only in its own window, so a run with action `kured`
+        /// [needs both](../reasons/KuredWindowTooNarrow.md).
         TimeZone = "time-zone",
         /// Time after which the lock expires.
+        ///
+        /// Honored, reported: The lock can expire while its node is down.
         LockTtl = "lock-ttl",
         /// Notification text for a drain.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         MessageTemplateDrain = "message-template-drain",
         /// Notification text for a reboot.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         MessageTemplateReboot = "message-template-reboot",
         /// Whether to annotate nodes that need a reboot.
+        ///
+        /// Honored: kured sets them. It taints only a node that finds the lock taken.
         AnnotateNodes = "annotate-nodes",
         /// Termination grace period for pods, in seconds. A negative value uses each pod's own.
+        ///
+        /// Honored: A pod gets this time if it is longer than its own, unless a drain rule sets `grace_seconds`.
         DrainGracePeriod = "drain-grace-period",
         /// Drain timeout. 0 means no timeout.
+        ///
+        /// Replaced, reported: maint's drain ends after `[run] drain_timeout_seconds`. kured's own drain needs a
+        /// timeout too.
         DrainTimeout = "drain-timeout",
         /// Whether to reboot even if the drain fails.
+        ///
+        /// Reported: maint grants no reboot after its own drain has failed, but kured would ignore a failure of its
+        /// own.
         ForceReboot = "force-reboot",
         /// How long to keep the lock after the node returns.
+        ///
+        /// Honored, reported: The run waits for the release.
         LockReleaseDelay = "lock-release-delay",
         /// URL for notifications.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         NotifyUrl = "notify-url",
         /// Taint for a node that is waiting for the lock.
+        ///
+        /// Honored: kured sets them. It taints only a node that finds the lock taken.
         PreferNoScheduleTaint = "prefer-no-schedule-taint",
         /// The command that reboots the node.
+        ///
+        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
         RebootCommand = "reboot-command",
         /// A command that reports whether a reboot is needed. It replaces the sentinel file.
+        ///
+        /// Honored, reported: `maint reboot` then needs action `pod`.
         RebootSentinelCommand = "reboot-sentinel-command",
         /// Stop waiting for a pod that has been terminating for this many seconds.
+        ///
+        /// Replaced: maint waits for a terminating pod until its drain times out.
         SkipWaitForDeleteTimeout = "skip-wait-for-delete-timeout",
         /// Whether to ignore pending alerts.
+        ///
+        /// Honored: It applies to the alerts of `[kured] prometheus`.
         AlertFiringOnly = "alert-firing-only",
         /// Time between drain and reboot.
+        ///
+        /// Honored, reported: kured waits after maint's drain, and maint adds that to `return_timeout_seconds`.
         RebootDelay = "reboot-delay",
         /// Log format.
+        ///
+        /// Honored: It affects only kured's log.
         LogFormat = "log-format",
         /// Name of the node that kured runs on.
+        ///
+        /// Honored: It must be the node's name.
         NodeId = "node-id",
         /// Node labels to set before the drain.
+        ///
+        /// Honored: kured sets them after maint's drain. To leave load balancers before it, use
+        /// [`[load_balancers]`](../guide/extend.md#run-a-script-before-or-after-a-reboot-hooks).
         PreRebootNodeLabels = "pre-reboot-node-labels",
         /// Node labels to set after the node returns.
+        ///
+        /// Honored: maint sets them with its uncordon.
         PostRebootNodeLabels = "post-reboot-node-labels",
         /// Notification text for an uncordon.
+        ///
+        /// Honored: kured sends its own messages, except the one for an uncordon, which it leaves to maint.
         MessageTemplateUncordon = "message-template-uncordon",
         /// Metrics port.
+        ///
+        /// Honored: maint reads the metric on that port to confirm a request.
         MetricsPort = "metrics-port",
         /// Whether only alerts that match the filter block a reboot.
+        ///
+        /// Replaced, reported: Every alert blocks that is not in `[kured] ignore_alerts`. A filter that
+        /// [hides maint's answer](../reasons/KuredFilterHidesAnswer.md) blocks.
         AlertFilterMatchOnly = "alert-filter-match-only",
         /// Number of nodes that may hold the lock at once.
+        ///
+        /// Honored: No more runs overlap than it allows.
         Concurrency = "concurrency",
         /// Selector for the pods to drain. Empty selects all.
+        ///
+        /// Replaced, reported: maint drains all pods, by its [drain rules](../guide/drain.md). A pod can
+        /// [stay](../../deploy/kured/README.md#pods-that-stay) only if the selector does not match it.
         DrainPodSelector = "drain-pod-selector",
         /// Metrics listen address.
+        ///
+        /// Honored: maint reads the metric on that port to confirm a request.
         MetricsHost = "metrics-host",
         /// Time between lock and drain.
+        ///
+        /// Honored, reported: kured waits after maint's drain, and maint adds that to `return_timeout_seconds`.
         DrainDelay = "drain-delay",
         /// Reboot method: command or signal.
+        ///
+        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
         RebootMethod = "reboot-method",
         /// The signal to send for the signal method.
+        ///
+        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
         RebootSignal = "reboot-signal",
     }
 }

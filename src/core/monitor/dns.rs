@@ -1,6 +1,10 @@
 //! Checks the DNS replicas and their autoscaler at any time of day, so that a fault is known before the next window.
 //!
 //! A fault is reported once two consecutive checks have found it. A run or a post-check reports DNS itself.
+//!
+//! The leader warns if the gates `coredns-replicas` and `coredns-hpa` find too few ready replicas or an inactive
+//! autoscaler twice in a row, outside a run. This needs no Prometheus. `maint report dns` shows the findings. With the
+//! policy `warn` for `coredns-hpa`, which `maint init` sets without a metrics server, the autoscaler is not checked.
 
 use std::collections::BTreeSet;
 

@@ -3,6 +3,17 @@
 //!
 //! A host is examined after each boot, at a shutdown, and otherwise once a day, or as often as `[requests] reboot_required`
 //! needs. The record is in `maint-state`, so a new leader continues with it.
+//!
+//! With `[action.pod] enabled`, the leader runs the pod that examines a host on each Ready node that is not ignored:
+//!
+//! - after a boot that no run has verified, and then with growing pauses of up to five minutes while something is
+//!   missing;
+//! - when a shutdown begins, which waits up to 15 seconds for the reports before it ends;
+//! - otherwise once after each boot and once a day, except during a run, a halt or in mode `observe`;
+//! - with `[requests] reboot_required`, more often, and also during a halt and in mode `observe`.
+//!
+//! The mounts and storage units are under `hosts` in ConfigMap `maint-state`. A report after a boot replaces the
+//! earlier one when the post-check has passed or was accepted. A large cluster is not examined.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,17 @@
 //! Selects the finished Maintenances and window reports that `[retention]` no longer keeps.
+//!
+//! maint keeps every finished run and window report unless you set `[retention] days`.
+//!
+//! A node keeps its last successful run and all later ones, whatever their age. Reports of other kinds, such as
+//! post-checks, are deleted once they are clear, except the newest 20 of each kind.
+//!
+//! Without retention, `maint doctor` warns from 2,000 runs and reports on. A long history does not stop the leader or
+//! raise its memory, but beyond 500 runs:
+//!
+//! - A new leader starts no run until it has read the history, and the metrics of finished runs appear only then.
+//! - Subcommands take longer.
+//! - The health verdict finds a problem that a run left behind only in the newest 100 runs and those of the last three
+//!   days.
 
 use std::collections::{BTreeMap, BTreeSet};
 

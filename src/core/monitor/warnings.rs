@@ -2,6 +2,19 @@
 //!
 //! A cause is reported once two consecutive forecasts have found it. A report of kind `forecast` stores the reported
 //! causes, so that no leader repeats one. There are no reminders, because each window's report names the waiting nodes.
+//!
+//! If a node needs a reboot and a blocker that does not resolve by itself will stop it, the leader warns you in the 24
+//! hours before the window. It uses the forecast of `maint status`, and `maint report forecast` shows the latest
+//! warning.
+//!
+//! - It warns between 09:00 and 21:00 in the window's zone, and at night only if the window opens before 09:00.
+//! - It warns once for each node and reason, and once for a problem of the whole cluster, also across windows and
+//!   leaders. A cause that returns within a day is reported once more.
+//! - It does not warn of a node that a hold, a skip, a halt or a missing approval keeps from starting anyway, or of a
+//!   problem that has its own notification.
+//!
+//! There is no warning in mode `observe`, or in a cluster of more than 250 nodes, whose pods might not fit in the
+//! leader's memory.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,19 @@
 //! Keeps a record of the workloads that work, from which a post-check knows what a boot has broken.
 //!
 //! The record stands still from the first sign of a stop until a post-check has passed or was accepted.
+//!
+//! Besides gates, the post-check has checks of its own. Once it is clear, the nodes are marked as verified. The service
+//! notifies you if it has not passed after ten minutes, or after 90 seconds if a workload is down with a lasting error.
+//!
+//! Every five minutes, the leader counts the working pods of each workload, and keeps the numbers under `working` in
+//! ConfigMap `maint-state`. A pod that has restarted counts only once it has stayed Ready for a while. maint lowers a
+//! stored number only after two counts in a row were lower. It does not update the record while a node is not Ready,
+//! and during a run, a shutdown or a post-check that nobody has accepted. It has at most 2,000 workloads, and a large
+//! cluster has none.
+//!
+//! A kubelet reports its new boot ID before the statuses of its pods. The record, and that of `maint shutdown`,
+//! therefore also have a digest of each pod's UID, restart count and start time. If a pod's digest has not changed
+//! since an earlier boot, its status is outdated, and the pod does not count as Ready.
 
 use std::collections::BTreeMap;
 

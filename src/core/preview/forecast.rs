@@ -6,6 +6,24 @@
 //!
 //! Windows, blackouts, the halt, holds, backoffs and kured's own window are evaluated for the time of the node's window.
 //! All other gates see the cluster as it is now.
+//!
+//! `maint status`, `maint plan` without a node, the status page, `--tonight` and notifications share one forecast of
+//! each pool's next or open window.
+//!
+//! It covers the nodes that have a request, or will get one from a trigger or as a retry. A node that kured has not
+//! asked about yet is not covered, even with kured's annotation.
+//!
+//! It expects a node to start if whatever blocks it ends in time or resolves by itself. It leaves a node out if a
+//! finding is unknown, is older than a day or may need you, or if an approval is missing.
+//!
+//! - The order and all limits apply as in the service. Runs of one `GROUP` overlap.
+//! - A duration is the median of the last nine runs of that scope that succeeded without being Held: those of the node,
+//!   or else of its pool, or else of any node. Without such runs it is `expected_duration_seconds`.
+//! - A manual request ignores the windows. It is expected to start if the halt, holds and other runs allow that before
+//!   its start timeout. In a rolling reboot, the timeout counts from the expected end of the previous run. A halt
+//!   delays that end.
+//! - The forecast assumes that the service is running, that every run succeeds and that pods stay where they are.
+//! - The line of each node and the exit code of `plan` describe the present, in which a closed window blocks.
 
 mod blocker;
 mod headline;

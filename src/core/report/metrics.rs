@@ -83,7 +83,7 @@ pub fn of_settings(settings: &Settings, now: Timestamp) -> Vec<Metric> {
         WindowState::Closed(closed) => (false, closed.next, closed.last),
     };
     vec![
-        Metric::gauge("mode_info", "The mode", [(label("mode", settings.mode.as_str()), 1)]),
+        Metric::gauge("mode_info", "The mode, as the label `mode`", [(label("mode", settings.mode.as_str()), 1)]),
         Metric::single("window_open", "Whether a window is open", Some(is_open)),
         Metric::time(
             "window_next_open_timestamp_seconds",
@@ -167,7 +167,7 @@ pub fn of_dns(dns: &DnsHealth) -> Vec<Metric> {
     let series = dns.results().map(|(gate, is_healthy)| (label("gate", gate), i64::from(is_healthy)));
     vec![Metric::gauge(
         "dns_healthy",
-        "Whether cluster DNS has enough ready replicas, and a working autoscaler",
+        "Whether cluster DNS has enough ready replicas, and a working autoscaler, by `gate`",
         series,
     )]
 }
@@ -181,7 +181,7 @@ pub fn of_reports(reports: &[MaintenanceReport]) -> Vec<Metric> {
     vec![
         Metric::gauge(
             "post_check_state",
-            "State of the open post-check, or clear if none is open",
+            "1 for the `state` of the post-check: `clear`, `running`, `blocked` or `unknown`",
             states.map(|state| (label("state", state), i64::from(state == present))),
         ),
         Metric::single(
@@ -208,7 +208,7 @@ pub fn of_matrix(matrix: &Matrix) -> Vec<Metric> {
     });
     vec![
         Metric::time("matrix_sweep_timestamp_seconds", "Start time of the last full sweep", Some(matrix.swept_at)),
-        Metric::gauge("matrix_cells", "Number of paths from API server to kubelet in the last full sweep", counts),
-        Metric::gauge("matrix_cell_up", "Whether the API server reached the kubelet in the last full sweep", paths),
+        Metric::gauge("matrix_cells", "Paths from API server to kubelet in the last full sweep, by `verdict`", counts),
+        Metric::gauge("matrix_cell_up", "Whether the `apiserver` reached the `node` in the last full sweep", paths),
     ]
 }

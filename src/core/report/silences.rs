@@ -1,4 +1,10 @@
 //! Decides which Alertmanager silences a run has. Alertmanager stores them, so a new leader needs no other state.
+//!
+//! The replicas of Alertmanager share their silences, so `[alerts] alertmanager` needs only the Service. A silence
+//! covers the alerts whose `node` or `instance` label (`node_labels`) is the node's name or one of its internal or
+//! external IP addresses at the start, with or without a port. An address that another node also has, as behind NAT, is
+//! left out. A silence lasts ten minutes and is renewed. maint lifts it when the run ends, is held or has lasted four
+//! hours. It never covers maint's own alerts, and gate `alerts` still counts the alerts that it covers.
 
 use std::net::IpAddr;
 

@@ -2,6 +2,11 @@
 //!
 //! Such a node always has a request, so it would take every window from the nodes behind it in the queue. It therefore
 //! goes last, until as many other runs have started as there are nodes.
+//!
+//! A node *repeats* if it had a new request within a day after each of its last two unattended runs: it keeps failing,
+//! or asks again after every reboot. maint reports it and puts it last in the queue, until there have been as many
+//! other runs as there are nodes. A manual run that succeeds clears this. No node is rebooted unattended more than
+//! three times in one window.
 
 #[cfg(test)]
 mod tests;

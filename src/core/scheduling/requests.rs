@@ -3,6 +3,24 @@
 //! A request is for one boot. While its cause lasts, a node without an active Maintenance gets a new one, so a run that
 //! backs out is tried again in the next window. A node with an active Maintenance gets none, regardless of who
 //! requested that one.
+//!
+//! - A node has one request at a time, and one reboot serves all causes. `maint reboot` replaces a pending request.
+//! - A request is for one boot. It ends as `WishWithdrawn` if the node reboots otherwise, or its trigger is gone before
+//!   the start.
+//! - A manual request ends as `StartTimeout` once `--wait` has passed since its creation, even if maint was down
+//!   meanwhile. That includes the examination of the host. If nothing blocks it, it has at least 15 seconds. In a
+//!   rolling reboot, the time counts from the node's turn.
+//! - If a block cannot resolve by itself, `maint reboot` and `maint run` do not wait, except with `--wait`, `--tonight`
+//!   or `--detach`, or for a roll's later nodes.
+//! - After a back-out, an unattended request returns for the next window.
+//! - After a run that did not reboot the node, its next request is held back, also kured's: ten minutes for each
+//!   attempt in this boot, from the creation of the last one, and at most two hours. `maint reboot` does not wait.
+//!   `maint status` expects the reboot until kured has not asked for 30 minutes and three of its periods, or for a week
+//!   if kured has a window of its own.
+//!
+//! `--tonight` exits with 3 in mode `observe` or without a window, and with 2 if no action can reboot the node. It also
+//! queues a blocked node, and then prints no start time. `--wait`, `--override` and action `external` are for manual
+//! runs only.
 
 mod action;
 mod after_end;

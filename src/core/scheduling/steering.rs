@@ -5,6 +5,28 @@
 //! enough other nodes take new pods, and only on the nodes that can follow in the open window or by a manual request,
 //! such as a roll, so that a fleet is not written again for each run. The rule needs no record: any leader finds
 //! the same changes in the cluster.
+//!
+//! Before a drain evicts its first pod, maint sets the taint `maint.dev/reboot-pending:PreferNoSchedule` on the other
+//! nodes that have a request, except those on hold or blocked until you act.
+//!
+//! A node loses the taint when its own drain begins. After a drain, so do the nodes that must wait for an approval or
+//! another window. All nodes lose it when no run follows, or when a run rolls back or is held or halted. They also lose
+//! it during each reboot, if fewer than five other nodes take new pods.
+//!
+//! The first node is the one with the fewest pods that cannot move without an outage: pods with a `ReadWriteOnce`
+//! volume, and single replicas that do not surge. Pools, zones and rolling reboots keep their order, and so do the
+//! leader's node and those with a database's primary.
+//!
+//! The taint outweighs the scheduler's spreading, so maint pauses steering while it could put the pods of a workload on
+//! one node or in one zone. The same applies to pods of a namespace that an anti-affinity or a topology spread
+//! constraint keeps apart.
+//!
+//! - Pods that move while no node is tainted may move again.
+//! - The taint also outweighs a preferred node affinity.
+//! - maint cannot foresee a rollout during a drain, which can still join replicas.
+//! - If the descheduler has `includePreferNoSchedule`, add `maint.dev/reboot-pending` to its `excludedTaints`.
+//! - If a taint cannot be written, the leader logs a warning and continues the run.
+//! - maint knows only of requests that exist. If kured first asks while a window is open, the first node to ask starts.
 
 mod replicas;
 #[cfg(test)]

@@ -3,6 +3,21 @@
 //! A role for each namespace names the pods, and belongs to the binding of the shutdown's policy. A second policy
 //! confines the service to the recorded nodes. The service cannot delete that one, so it also holds if the roles are
 //! orphaned.
+//!
+//! `maint shutdown` lets the service bind the replacements of the pods that it stops. For each of their namespaces, a
+//! ClusterRole `maint-shutdown-NAMESPACE` names them, and a RoleBinding grants it there. A tenant can neither change
+//! that role nor bind itself to it. The garbage collector removes both with the shutdown's policy. Until then, a stolen
+//! token can start these pods before the power-off. It can also keep the roles, by orphaning them when it removes that
+//! policy.
+//!
+//! In both cases the policy `maint-shutdown-service` limits the token. That policy stays until the next shutdown, and
+//! the token cannot remove it. It allows a pod only on a node on which the last shutdown has stopped a pod of that
+//! workload. It allows no annotation but maint's own in a Binding, and no label but those of the topology. It does not
+//! depend on `admissionPolicies.enabled`.
+//!
+//! The shutdown's policy also reads two keys of ConfigMap `maint-state`. With them, the service lets the scheduler
+//! place all pods but those that wait for their nodes. This gives the token nothing new, because it may also remove the
+//! policy. If the API server does not find that ConfigMap, the command uses a policy without these keys, and warns.
 
 use std::collections::{BTreeMap, BTreeSet};
 

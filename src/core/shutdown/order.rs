@@ -1,4 +1,32 @@
 //! The order in which a shutdown stops pods.
+//!
+//! An admission policy keeps new pods from being scheduled. No workload, budget or Node changes, so Flux has nothing to
+//! undo. maint cancels a run in flight. If its reboot can no longer be prevented, maint waits for it, and pauses the
+//! run's deadlines until the applications start. The command then deletes pods in waves, with their own grace periods:
+//!
+//! 1. The controllers of Flux and Argo CD, and the operators of databases.
+//! 2. Applications, and the pods of DaemonSets that hold data.
+//! 3. StatefulSets that hold data.
+//! 4. Databases, and then the standbys of CloudNativePG.
+//! 5. Pods with data in a spared namespace, once the other volumes have detached.
+//!
+//! A pod *holds data* if it has a claim or a network volume, or writes to a host path that is not one of the system's.
+//! The `order` of a drain rule applies. A pod that serves a volume, such as an NFS server, stops after the pods that
+//! mount it. An `OrderedReady` StatefulSet stops from its highest ordinal down. The command ends when no volume is
+//! attached.
+//!
+//! - The API server must admit each replacement pod. The plan creates one pod of each workload as a dry run, and names
+//!   the workloads whose pod is refused. It does not notice a quota that the running pods already exceed.
+//! - On a disk that is over 85% full, the kubelet can delete the images of the stopped pods. An imported image is then
+//!   lost. k3s keeps one whose archive is in `/var/lib/rancher/k3s/agent/images`.
+//! - A Job counts its deleted pod as a failure.
+//! - An `OrderedReady` StatefulSet may not start again if its first member needs peers to be Ready. Recreate such a set
+//!   with `podManagementPolicy: Parallel`.
+//! - An open connection from outside or from a spared pod keeps PostgreSQL up for its `smartShutdownTimeout`, 180
+//!   seconds by default.
+//!
+//! With `-o json`, the plan names each pod, host path and scratch directory. With `--yes`, the command prints only its
+//! warnings. It continues if its terminal closes. It prints a failed deletion at once, and only once for each cause.
 
 use std::collections::BTreeSet;
 

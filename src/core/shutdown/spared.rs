@@ -2,6 +2,22 @@
 //!
 //! A component such as a storage driver has more parts than maint can name. So its namespace is spared, except for the
 //! pods that hold data and are not known to be among those parts.
+//!
+//! | What | Keeps running |
+//! |---|---|
+//! | maint, Longhorn, Rook, network plugins, CSI drivers, kube-vip and MetalLB's speaker | wherever it is |
+//! | the backend of a webhook that changes pods, or that can refuse pods or maint's writes | wherever it is |
+//! | a receiver whose URL has the name of its Service, such as `alertmanager.monitoring` | unless it holds data; the plan then names the receiver that will get no notifications |
+//! | other pods in `kube-system`, or in the namespace of maint, DNS, a network plugin or a storage driver | unless they hold data, or belong to the first wave |
+//! | other pods in the namespace of a webhook for pods, if the webhook leaves out that namespace | unless they hold data, or belong to the first wave |
+//! | DaemonSets | unless they hold data |
+//! | a workload whose only writable storage is an `emptyDir` or an ephemeral volume, such as a Grafana without a claim | if it would stay in a drain, and does not belong to the first wave; with an ephemeral volume that stays attached, the shutdown does not succeed |
+//!
+//! Such a StatefulSet goes down with its node, as in a plain power cycle. Kubernetes still replaces its pod if that
+//! node returns more than five minutes after the others.
+//!
+//! A pod that is pending for a lack of room or of a host port stays pending, so that it does not take the room of a
+//! stopped one.
 
 use std::collections::{BTreeMap, BTreeSet};
 

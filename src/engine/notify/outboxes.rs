@@ -86,9 +86,13 @@ impl Delivery {
             }
         });
         [
-            Metric::gauge("notification_queue_length", "Notifications that a receiver has not accepted yet", lengths),
-            Metric::gauge("notification_oldest_age_seconds", "The age of the oldest of them, or 0", ages),
-            Metric::gauge("notification_failing", "Whether the last attempt failed", failing),
+            Metric::gauge(
+                "notification_queue_length",
+                "Notifications that the `receiver` has not accepted yet",
+                lengths,
+            ),
+            Metric::gauge("notification_oldest_age_seconds", "The age of the oldest that the `receiver` lacks", ages),
+            Metric::gauge("notification_failing", "Whether the last attempt for the `receiver` failed", failing),
         ]
     }
 

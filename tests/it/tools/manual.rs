@@ -41,7 +41,7 @@ fn values_of_the_first_night() -> String {
 #[test]
 #[ignore = "needs helm and python3"]
 fn a_setting_that_is_changed_after_the_first_night_takes_effect() {
-    let approval = block("runbooks/guide/approval.md", "mode");
+    let approval = block(FIRST_NIGHT, "mode = \"approve\"");
     let text = edited(&values_of_the_first_night(), &format!("  {approval}  days = [\"sat\"]"));
     let values: Value = serde_saphyr::from_str(&text).expect("YAML");
 
@@ -57,6 +57,20 @@ fn a_setting_that_is_changed_after_the_first_night_takes_effect() {
 fn the_settings_of_the_first_night_are_valid_alone() {
     let values: Value = serde_saphyr::from_str(&block(FIRST_NIGHT, "configToml:")).expect("YAML");
     Settings::parse(values["configToml"].as_str().expect("TOML"), FIRST_NIGHT).expect("valid");
+}
+
+#[test]
+fn ten_commands_lead_from_the_readme_to_mode_auto() {
+    let readme = read_text(&root().join("README.md"));
+    let installation = readme.split("\n## ").find(|section| section.starts_with("Install\n")).expect("the section");
+    let pages = format!("{installation}{}", read_text(&root().join(FIRST_NIGHT)));
+    let blocks = pages.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix("sh\n"));
+    let written = blocks.flat_map(str::lines).flat_map(|line| line.split(" && ")).count();
+
+    // `maint init` prints one to load the image, and two to connect kured. Case `readme` counts those on real nodes.
+    let commands = written + 3;
+    assert!((6..=10).contains(&commands), "{commands} commands");
+    println!("figure install.commands {commands} commands");
 }
 
 #[test]

@@ -34,12 +34,16 @@ block configToml: |
   python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
 block slack-url: | sed "s|https://hooks.*|https://$HUB_ADDRESS:8443/slack|" >>"$CHECKOUT/values.yaml"
 shorten_waits
-follow "maint notify test" "nightly.*delivered"
+as_user "$(block "helm upgrade")"
+follow "maint notify test" delivered
+expect 0 nightly as_user "maint windows"
 
 log "the first night: kured"
-as_user "$(block "maint init")" | tee "$CHECKOUT/screen"
-lacks "deploy/image/archive|--create-namespace" <"$CHECKOUT/screen"
 connect=$(printed_commands "Connect kured" kubectl <"$CHECKOUT/screen")
+assert_equal "$(grep -c '^ *kubectl ' <<<"$connect")" 2
+as_user "maint init --values > /dev/null" | tee "$CHECKOUT/screen"
+lacks "deploy/image/archive|--create-namespace" <"$CHECKOUT/screen"
+assert_equal "$(printed_commands "Connect kured" kubectl <"$CHECKOUT/screen")" "$connect"
 as_user "$connect"
 follow "maint doctor" READY
 
@@ -54,11 +58,11 @@ log "the first night: observe, and then auto"
 before=$(boot_id worker3)
 on worker3 touch /var/run/reboot-required
 wait_until 120 run_has worker3 '.phase == "Pending"'
-follow "maint check" "CLEAR worker1, worker2, worker3"
+expect 0 "CLEAR worker1, worker2, worker3" as_user "maint check --manual"
 assert_equal "$(boot_id worker3)" "$before"
 
 sed -i 's/mode = "observe"/mode = "auto"/' "$CHECKOUT/values.yaml"
-expect 0 "in mode auto" as_user "$(block "maint notify test" | grep ^helm)"
+follow "helm upgrade" "in mode auto"
 wait_until 120 has_setting '^mode = "auto"'
 wait_for_phase worker3 Succeeded
 was_verified worker3 "$before" kured
@@ -68,7 +72,7 @@ run_has worker3 '.matrix.before == "9/9" and .matrix.after == "9/9"'
 
 # A node that needs no reboot gets one on request.
 before=$(boot_id worker1)
-as_user "$(block --tonight | sed s/NODE/worker1/)"
+as_user "maint reboot worker1 --tonight --yes"
 wait_for_phase worker1 Succeeded
 has_rebooted worker1 "$before"
 

@@ -8,7 +8,7 @@ assert_equal "$(on "$UPS_NODE" grep ^SHUTDOWNCMD /etc/nut/upsmon.conf)" 'SHUTDOW
 install_nut_script
 start_nut
 
-timer_seconds=$(recipe automate-power-off CMDSCRIPT | awk '/START-TIMER/ { print $NF }')
+timer_seconds=$(recipe power-off CMDSCRIPT | awk '/START-TIMER/ { print $NF }')
 pods=$(placed_shop_pods)
 
 log "a short outage"

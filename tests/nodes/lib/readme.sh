@@ -82,8 +82,8 @@ build_and_load() {
   as_user "$(with_test_ca "$build")" | tee "$CHECKOUT/screen"
   cmp "$BUILT" "$STATE/home/.cargo/bin/maint"
 
-  load=$(printed_commands "Load the image" scp <"$CHECKOUT/screen")
-  assert_equal "$(grep -c '^ *scp ' <<<"$load")" "${#NODES[@]}"
+  load=$(printed_commands "Load the image" "(for" <"$CHECKOUT/screen")
+  assert_equal "$(grep -c "^ *(for node in ${NODES[*]};" <<<"$load")" 1
   as_user "$load"
 }
 

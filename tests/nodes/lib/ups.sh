@@ -80,7 +80,7 @@ on_controller() {
 # The script $UPS/after-maint, if it exists, runs after each command of maint.
 prepare_ansible() {
   [[ -x /usr/bin/ansible-playbook ]] || fail "Ansible is missing: .ci/run ups installs it"
-  recipe automate-power-off "hosts: cluster" >"$UPS/play.yaml"
+  recipe power-off "hosts: cluster" >"$UPS/play.yaml"
   printf '%s\n' "[cluster]" "${NODES[@]}" >"$UPS/inventory"
   logging_maint "$STATE/bin/maint" "$UPS/events" "[ ! -e $UPS/after-maint ] || sh $UPS/after-maint" | install -D /dev/stdin "$UPS/bin/maint"
 
@@ -128,9 +128,9 @@ configure_nut() {
   append_on "$UPS_NODE" /etc/nut/upsd.users <<<$'[tester]\npassword = test\nactions = SET\nupsmon primary'
   append_on "$UPS_NODE" /etc/nut/upsmon.conf <<<"MONITOR ups@127.0.0.1 1 tester test primary"
 
-  recipe automate-power-off NOTIFYCMD | append_on "$UPS_NODE" /etc/nut/upsmon.conf
-  recipe automate-power-off CMDSCRIPT | append_on "$UPS_NODE" /etc/nut/upssched.conf
-  recipe automate-power-off "upsmon -c fsd" >"$UPS/stop-cluster"
+  recipe power-off NOTIFYCMD | append_on "$UPS_NODE" /etc/nut/upsmon.conf
+  recipe power-off CMDSCRIPT | append_on "$UPS_NODE" /etc/nut/upssched.conf
+  recipe power-off "upsmon -c fsd" >"$UPS/stop-cluster"
 }
 
 # The guide's commands install the script, the kubeconfig and maint. Then maint gets a wrapper that logs its results.
@@ -143,7 +143,7 @@ user=root
 [ "$1" != -u ] || { user=$2 && shift 2; }
 exec runuser -u "$user" -- "$@"
 END
-  paste_on "$UPS_NODE" "cd $UPS"$'\n'"$(recipe automate-power-off "sudo -u nut")"
+  paste_on "$UPS_NODE" "cd $UPS"$'\n'"$(recipe power-off "sudo -u nut")"
 
   on "$UPS_NODE" mv /usr/local/bin/maint /usr/local/bin/real-maint
   logging_maint /usr/local/bin/real-maint /var/log/ups-events | stand_in "$UPS_NODE" maint

@@ -11,13 +11,13 @@ use crate::api::{Lenient, MessageKind, Time, names};
 names! {
     /// How soon a notification needs the user.
     Attention, "attention", {
-        /// The user has nothing to do.
+        /// You have nothing to do. The last line of the message has only the time.
         Never = "none",
-        /// The user has something to do, but nothing gets worse overnight.
+        /// "Tomorrow is soon enough.": you have something to do, but nothing gets worse overnight.
         Tomorrow = "tomorrow",
-        /// A reboot does not happen in the next window unless the user acts before.
+        /// "Act before the window.": a node does not reboot in the next window unless you act.
         BeforeWindow = "before-window",
-        /// The cluster is impaired, or a run waits for the user.
+        /// "This needs you now.": the cluster is impaired, or a run waits for you.
         Now = "now",
     }
 }

@@ -5,6 +5,26 @@
 //! (`setPrimaryOnSchedulableNode`). Budgets do not ensure this order: they can be disabled, and none selects the former
 //! primary during the switchover. An evicted primary refuses new connections until its last one closes, and only the
 //! operator recreates an instance and labels the new primary for the Service.
+//!
+//! The cordon makes the operator switch over, but not while a standby shares the primary's node.
+//!
+//! | Pod | Is evicted when |
+//! |---|---|
+//! | a standby | the database serves writes, and its other instances are Ready, except those that wait for this node |
+//! | the former primary | the standbys have left, and another instance is Ready and has the label `cnpg.io/instanceRole=primary` |
+//! | the operator, and the pods of its plugins | all instances have left the node and have a pod again, and no database is switching over |
+//!
+//! Instances leave one at a time. A drain rule with `force` does not end these waits.
+//!
+//! A primary is evicted without a switchover only in these cases. Gate `databases` reports each before the cordon.
+//!
+//! - No other instance can take over, and the cluster has no budget: DatabaseGoesDown.
+//! - The operator would not switch over because the cluster was unhealthy, fenced or not reconciled when the run
+//!   started, and you have overridden or exempted that.
+//!
+//! Nodes with the primary of a replicated database go last, even after the leader's node. This orders only requests
+//! that wait together, as they do when a window opens, and a node yields to at most as many runs as there are nodes.
+//! Pools, zones and rolling reboots keep their order.
 
 mod commits;
 mod successor;

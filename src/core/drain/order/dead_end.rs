@@ -1,4 +1,7 @@
 //! Recognizes a drain that cannot finish unless a user intervenes.
+//!
+//! A drain that only a user could finish, as when a pod has no controller or two budgets, fails as `DrainDeadline`
+//! after one minute. If you override the gate that checks this, you have until the timeout to move the pod.
 
 use jiff::Timestamp;
 

@@ -2,6 +2,17 @@
 //!
 //! Pods are counted directly, because a ReplicaSet's status lags behind evictions. StatefulSets need no guard: their
 //! pods already wait for each other.
+//!
+//! maint keeps the last Ready pod of a Deployment or ReplicaSet with two or more replicas until another is Ready on
+//! another node. If none becomes Ready, the drain fails at its deadline with that pod still running. It fails earlier
+//! if all other replicas have been crashing or unable to start for five minutes. DNS pods are evicted one at a time. A
+//! rule with `keep_last_replica = false` turns off both waits. `maint plan -v` marks the pod that waits (`waits` in
+//! JSON).
+//!
+//! With parallel runs, a replica does not count if another run is about to take its node down.
+//!
+//! maint does not wait where no replacement can start: if the pods can run only on this node, if they share a
+//! `ReadWriteOnce` volume, or if all replacements have been unschedulable for two minutes.
 
 use jiff::Timestamp;
 

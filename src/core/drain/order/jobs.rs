@@ -1,6 +1,21 @@
 //! Selects the Jobs that may finish before a drain begins.
 //!
 //! An eviction discards the work of a Job, and fails one that has no retries. Backups run at night too.
+//!
+//! After the cordon and the pre-hooks, and before any eviction, a run waits for each pod of a Job that:
+//!
+//! - is running or runs an init container, or has been starting for less than two minutes;
+//! - is less than two hours old, and has not come to the node despite the cordon;
+//! - has not restarted, and whose Job has no failed pod;
+//! - has no drain label, and no rule with `then`. Use `then = "evict"` to turn the wait off.
+//!
+//! The wait ends ten minutes after the start of Cordoning, and counts toward no timeout. An unattended run ends it
+//! earlier, so that `expected_duration_seconds` remain before the hard stop. That reserve is at least the drain's grace
+//! periods plus the hand-over timeout, and at most the timeouts of both. Strategy `cordon-only` and `maint shutdown` do
+//! not wait, and no run waits for the Job of a hook in this way.
+//!
+//! `maint plan` names these pods (`awaitedJobs` in JSON), and `maint status` the Jobs that a run waits for. The result
+//! warns of each Job that the drain has interrupted, or that was still on the node at its reboot.
 
 use jiff::Timestamp;
 

@@ -2,6 +2,11 @@
 //!
 //! A client cannot unmount the volume without the server, so it would not terminate, and the node might not shut down.
 //! Also finds the clients on other nodes, including those of a share that the node itself exports.
+//!
+//! A pod that serves a volume, such as a Longhorn share manager, is evicted after its clients on the node, whatever its
+//! wave or `order`. maint reads the server's address from an inline volume or a PersistentVolume: `nfs`, `iscsi`, or
+//! the CSI attribute `server`, `source`, `targetPortal`, `portal` or `portals`. The address can be that of a Service, a
+//! pod, or a host port on the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,9 @@
 //! Finds the images, data and devices that a pod leaves on its node. Its replacement stays where it is bound, also
 //! after the uncordon.
+//!
+//! A host path holds no data of the node if every node that admits the pod mounts the same writable NFS, SMB, CephFS,
+//! GlusterFS or SSHFS directory there. maint learns that from its daily examination of the hosts. Until it has examined
+//! them all, the path counts as local. A pod with a host path moves without a surge.
 
 use super::destination::{Destination, destinations};
 use crate::drain::model::view::{DrainView, PodEntry};

@@ -1,4 +1,16 @@
 //! Decides what happens to each pod when its node is drained.
+//!
+//! | Pod | Treatment |
+//! |---|---|
+//! | an ordinary one | evicted when its budget allows it; its scratch space is lost |
+//! | static, DaemonSet or finished | stays |
+//! | one that a move would harm | stays if it can |
+//! | without a controller, or its DaemonSet is gone | blocks the run, unless you allow its eviction |
+//! | under two budgets, or one that never allows an eviction | blocks the run |
+//! | under a budget that an operator lifts (CloudNativePG, Longhorn, KubeVirt, Rook, Strimzi, Zalando) | waits for the operator; blocks the run if the operator cannot move it |
+//! | can run only on this node | evicted last; blocks the run if more such pods share a budget or StatefulSet than may be down |
+//! | terminating, ten minutes past its grace period | blocks the run |
+//! | of a StatefulSet without a budget | evicted one at a time, when the set's pods on other nodes are Ready |
 
 use super::loss::Loss;
 use super::obstacle::Obstacle;

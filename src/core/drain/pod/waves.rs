@@ -1,4 +1,19 @@
 //! The order in which pods are evicted.
+//!
+//! Pods leave in *waves*. A wave starts when the previous one is empty or waits only for budgets, surges and databases.
+//! The `order` of a rule takes precedence, except for maint's own pod.
+//!
+//! 1. Ordinary pods, lower priorities first.
+//! 2. Databases (CloudNativePG, Strimzi, Zalando).
+//! 3. System-critical pods, such as DNS.
+//! 4. Pinned pods, which no other node admits, in the same three groups. They stay down until the node returns.
+//! 5. Storage (Longhorn instance managers, Ceph OSDs), which the earlier pods still use. An instance manager stays
+//!    while its volumes are not healthy elsewhere.
+//! 6. maint's own pod, after all others are gone. Without `[run] allow_self` it is a standby, and leaves just before
+//!    any pinned pods.
+//!
+//! A pinned pod is not postponed on a single node, if it returns at once, or if a pod that moves needs its
+//! `ReadWriteOnce` volume. A pod that only lacks room on the other nodes does not count as pinned.
 
 use std::cmp::Ordering;
 

@@ -1,4 +1,18 @@
 //! Predicts which workloads a run leaves without a Ready pod, and which databases without a primary.
+//!
+//! | Text | `downtime[].until` in JSON | Applies to a workload whose Ready pods, or primary, are on the node, and |
+//! |---|---|---|
+//! | refuses writes during a switchover | `switched-over` | belong to a database, and another instance can take over |
+//! | briefly down | `replaced` | are evicted before a replacement is Ready |
+//! | down until the node returns | `node-returns` | fit no other node, or stay during the reboot, as with strategy `cordon-only` |
+//! | down until you intervene | `repaired` | have no controller, fit no node at all, or lack their image on every other node |
+//! | may be down | `unknown` | or may be, because maint cannot count its pods on other nodes |
+//!
+//! A workload that mounts a share of the node is down until the node returns, wherever it runs. Its pods can stay Ready
+//! while they hang, so the run may measure no downtime.
+//!
+//! A workload is not listed if it is already down, or if the drain starts its replacement first or keeps its last
+//! replica. In JSON, `downtime` is `null` if the node's pods cannot be read.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -116,20 +116,21 @@ impl Runs {
             Some((label("phase", phase), in_phase(*phase).filter_map(|run| run.entered).min()?.as_second()))
         });
         let totals = [
-            Metric::gauge("runs", "Finished runs and requests", results).counter(),
+            Metric::gauge("runs", "Finished runs and requests, by `result`", results).counter(),
             Metric::single("evictions", "Pods that finished runs evicted", Some(self.evicted)).counter(),
             Metric::time("run_last_success_timestamp_seconds", "When a run last succeeded", self.last_success),
         ];
-        let mut metrics =
-            vec![Metric::gauge("decisions", "Changes of the decision whether to start a request", decisions).counter()];
+        let mut metrics = vec![
+            Metric::gauge("decisions", "Changes of the `decision` about a request, by `reason`", decisions).counter(),
+        ];
         metrics.extend(totals.into_iter().filter(|_| !self.is_incomplete));
         metrics.extend([
             Metric::gauge(
                 "run_phase",
-                "Runs and requests in each phase",
+                "Runs and requests in each `phase`",
                 phases.iter().map(|phase| (label("phase", phase), count(in_phase(*phase)))),
             ),
-            Metric::gauge("run_phase_since_timestamp_seconds", "When the oldest of them entered the phase", entered),
+            Metric::gauge("run_phase_since_timestamp_seconds", "When the oldest run entered the `phase`", entered),
         ]);
         metrics.extend(self.gates(settings));
         metrics.extend(self.backlog(settings, now));
@@ -152,8 +153,8 @@ impl Runs {
             Some((label("gate", gate), blocking.filter_map(|(.., since)| *since).min()?.as_second()))
         });
         [
-            Metric::gauge("gate_state", "Whether a gate has this state for any run or request", states),
-            Metric::gauge("gate_block_since_timestamp_seconds", "Since when a gate has blocked", since),
+            Metric::gauge("gate_state", "Whether the `gate` has this `state` for any run or request", states),
+            Metric::gauge("gate_block_since_timestamp_seconds", "Since when the `gate` has blocked", since),
         ]
     }
 
@@ -169,11 +170,11 @@ impl Runs {
         let age = waiting.first().map_or(0, |(since, _)| now.duration_since(*since).as_secs());
         [
             Metric::single("reboot_backlog", "Nodes that wait for an unattended reboot", Some(waiting.len())),
-            Metric::single("reboot_backlog_age_seconds", "How long the first of them has waited, or 0", Some(age)),
-            Metric::single("reboots_overdue", "Those that have waited beyond `overdue_days`", Some(count(overdue))),
+            Metric::single("reboot_backlog_age_seconds", "How long the first node has waited, or 0", Some(age)),
+            Metric::single("reboots_overdue", "Nodes that have waited beyond `overdue_days`", Some(count(overdue))),
             Metric::gauge(
                 "node_reboot_required_since_timestamp_seconds",
-                "Since when a node has waited, for the nodes that have waited longest",
+                "Since when the `node` has waited, for the nodes that have waited longest",
                 waiting.iter().take(MAX_LABELED_NODES).map(|(since, node)| (label("node", node), since.as_second())),
             ),
         ]

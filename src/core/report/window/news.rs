@@ -1,4 +1,8 @@
 //! What a window report adds to the notifications that the receivers already have.
+//!
+//! A hold, a result, a failed post-check or a window report does not alert a chat that has accepted an alert for each
+//! of its problems in the last 36 hours. After that time, it is a reminder. Of the window reports with nothing new, a
+//! chat gets the first of each week. Webhooks, heartbeats and Alertmanager get every notification unchanged.
 
 use std::collections::BTreeSet;
 

@@ -2,6 +2,21 @@
 //!
 //! What a chat still lacks follows from the stored runs and reports alone, and not from the windows. So a result is told
 //! even after a change of the leader or of the settings.
+//!
+//! In mode `auto`, a chat gets neither `started` nor `finished` for an unattended run, with these exceptions:
+//!
+//! | Sent at once | When |
+//! |---|---|
+//! | `started` | the run has a warning, or takes the API or maint's only replica down |
+//! | `finished` | the run had a warning, a skipped check or any other notification, or something is wrong now |
+//!
+//! The other results go into one message of kind `night`, within two minutes after the last run. It waits while a
+//! request can still start, for at most 12 hours. A request cannot if the window is full, stopped or too short, if
+//! maint is halted, or if its blocker does not resolve by itself. A node that reboots after that gets another message.
+//! Each is stored as a report of kind `night`.
+//!
+//! The chat then gets the window's report only if that needs you, or has a run that no such message had. If the window
+//! closes first, its report has the results. Webhooks, heartbeats and Alertmanager get no `night`, and everything else.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,15 @@
 //! Determines why a pod of the run has failed, was rejected or cannot start.
+//!
+//! `status.actionFailure` keeps the exit code and the last 1,024 characters of the pod's output. The output of a
+//! `maint run` command stays in your terminal.
+//!
+//! | Failure | What maint does |
+//! |---|---|
+//! | The command fails, its pod cannot start for 20 seconds, or you run `maint done NAME --failed` | holds the run as `ActionFailed` and notifies |
+//! | A reboot command is killed or exits with 124, 129, 137, 141, 143 or 255 | keeps waiting and says so, because a reboot causes these too |
+//! | kured exits while it reboots the node | notifies; kured gets one more attempt after its restart |
+//!
+//! ActionFailed says how to retry or give up.
 
 use std::ops::ControlFlow::Continue;
 

@@ -1,4 +1,9 @@
 //! Whether an operator can abort or retry an action.
+//!
+//! A Held run counts against the limit, but reserves neither its zone nor the cluster. If `maint resume` retries its
+//! reboot, the run stays Held until the runs that it may not overlap with have ended or are Held too. No new such run
+//! starts meanwhile. maint drops the resume if it has waited for the sum of the drain, hand-over, return, verify and
+//! settle timeouts, or if you put the node on hold.
 
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Outcome, Phase};

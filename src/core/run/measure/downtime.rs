@@ -3,6 +3,25 @@
 //!
 //! The leader measures in memory, and the figures are stored with the next other change of the status. The pods of other
 //! nodes are read only while a workload has no known Ready pod, now and then after that, and at the end of the run.
+//!
+//! A window report adds up each workload's time over its runs.
+//!
+//! | Text | Meaning |
+//! |---|---|
+//! | `12s` | the time from the deletion or failure of the last Ready pod until another was Ready |
+//! | `9s (switchover)` | the time in which no Ready pod had the label of the primary. It is measured from the cordon |
+//! | `25s to 1m15s`, `unknown (at most 40s)` | part or all of the time is unknown, as when a pod vanished while maint had no leader, or a clock was set back |
+//! | `and still down when last observed` | it had not recovered when the run ended or became held |
+//! | `(incomplete)` | a run has not ended, did not measure, or lost its measurement because a clock was set back |
+//! | nothing | no run measured: it ended before the drain |
+//!
+//! A workload is measured even if it was already down, unless it is a DaemonSet or a bare pod. If you delete it or
+//! scale it to zero during a run, its time without a pod counts until the run ends, but it is not reported as still
+//! down.
+//!
+//! The times come from the pods' Ready conditions and deletions, so they are accurate to about a second if the clocks
+//! agree. A pod keeps its Ready condition for a while after its node goes down. For one that stays on the node, the
+//! time from the commit until Kubernetes marks it is therefore unknown.
 
 mod account;
 

@@ -3,6 +3,19 @@
 //! The leader binds each new `spec.approved` to the current boot, and to the window in which the request can start
 //! next. The approval is valid for as long as both stay the same. Its timestamp can only shorten that: an approval
 //! whose window passed before a leader read it is for no window.
+//!
+//! - An approval is for the node's current boot and for one window: the open one if the run can still start in it, and
+//!   otherwise the next one.
+//! - It lapses when the node reboots, or when that window is full, stopped or too short for the run. A run that fails
+//!   uses it up.
+//! - maint asks once for each window. After the first time it asks between 09:00 and 21:00 in the window's zone, unless
+//!   the window opens before. It does not ask during a halt, for a node on hold, or while the breaker is open.
+//! - The notification's expected start assumes that you approve all requests. Above 250 nodes it has none.
+//! - Requests from `maint reboot` need an approval only with `--tonight`.
+//! - `maint cancel` ends a request. To withdraw only the approval, remove `spec.approved` before the run starts.
+//!
+//! You can also set `spec.approved: {by: NAME, at: TIME}` with kubectl. The same rules apply, and `status.approval`
+//! shows the result. The approval is ignored if `at` is not an RFC 3339 time, or if a window has passed since then.
 
 use jiff::Timestamp;
 

@@ -2,6 +2,16 @@
 //!
 //! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of
 //! the run notifies at its deadline, because it cannot know whether another one is alive.
+//!
+//! A replica waits for the API and changes nothing meanwhile. The run continues within seconds of the API's return, or
+//! after 30 seconds if the leader has restarted. A replica that knew of the run notifies you without the API.
+//!
+//! The leader sends a critical notification when it loses its Lease, unless the gates predicted the outage, as with a
+//! single server. Each replica sends one if the API is still away at the run's deadline, then reminders, and a last one
+//! when the API is back.
+//!
+//! The deadline is that of the run's phase, or `return_timeout_seconds` after the start of the outage if the commit was
+//! not seen. After an outage, the node has at least a minute to report its new boot.
 
 use jiff::Timestamp;
 

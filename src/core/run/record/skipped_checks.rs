@@ -1,4 +1,21 @@
 //! Records the checks that a run goes without although they are enabled. Its headline and `maint status` name them.
+//!
+//! A check is skipped quietly only if it is off, or the node lacks its subject. If it fails, the run waits. In these
+//! cases waiting would never end, so the run continues. Its headline says `not checked`, `status.skippedChecks` has the
+//! cause, and `maint status` warns.
+//!
+//! | Check | Cause |
+//! |---|---|
+//! | `host` | a host that the pod cannot enter, or that has no `systemctl`; a service outside a pod; more mounts than a report holds |
+//! | `host` | the only node, after three failed examinations |
+//! | `host`, `preflight` | an override let the run start on a node that is not Ready or could not be examined |
+//! | `canary` | its pod was refused, or did not pass before the cordon |
+//! | `pre-pull` | its pod was refused, no node had room for it, the pulls exceed their limits, or the node's pods could not be read |
+//! | `other workloads` | their pods could not be read at the cordon or at the end, or more than 100 were failing before |
+//! | any gate | a read failed that only refines the gate, or the gate's policy is `warn` |
+//! | `kured` | the drain evicted the Prometheus of `[kured] prometheus`; kured's flags are unknown, and it is not the action |
+//!
+//! The probe of the matrix is never skipped.
 
 use crate::api::v1alpha1::SkippedCheck;
 use crate::api::{CRD_REMEDY, Finding, GateId, Moment, Reason, Status};

@@ -1,6 +1,16 @@
 //! Uncordons a node ahead of its verification, for the applications that can run nowhere else.
 //!
 //! The run stays in Verifying. The post-hooks, the mark of the boot and the next node still wait for all sweeps.
+//!
+//! After a drain, maint uncordons the node before the sweeps have passed if a workload that worked is down, and its pod
+//! can be scheduled only there. A database counts as down without its primary. All other gates, the host and the canary
+//! must pass first, and a halt or a hold keeps the cordon.
+//!
+//! The canary then starts as soon as the node and its network agent are Ready, beside the examination of the host. If
+//! it fails, it is repeated once those checks have passed, and again after the sweeps.
+//!
+//! The run stays in Verifying. Post-hooks and the next node still wait for all sweeps, and a broken path still holds
+//! the run.
 
 use std::ops::ControlFlow::Continue;
 

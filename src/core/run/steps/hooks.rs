@@ -3,6 +3,23 @@
 //!
 //! Every way out of a run passes [`must_revert`]. A post step that has failed for good holds the run, also from
 //! BackingOut. The other post steps run first.
+//!
+//! Pre-hooks run in order after the cordon, also with strategy `cordon-only`.
+//!
+//! Once a pre-hook has started, its post-hook runs, in reverse order. A hook without a pre step counts as started when
+//! its turn comes.
+//!
+//! | The run | Post-hooks run | Result |
+//! |---|---|---|
+//! | verifies the node, also after an unexpected reboot | after the uncordon, before the wait for a healthy cluster | `verified` |
+//! | rolls back, or is cancelled or deleted before the reboot | after the uncordon, once the pre-hook has stopped | `rolled-back` |
+//! | is accepted with `--accept`, or loses its Node after the reboot | after the uncordon | `unverified` |
+//! | is held | when it continues | |
+//! | is halted | after `maint unhalt`, or `maint cancel` before the reboot; a step that has started finishes | |
+//!
+//! The timeout of an attempt includes its image pull. Attempts of a post step are 30s, 60s, 90s and so on apart. If a
+//! post-hook fails at every attempt or is no longer configured, the other post-hooks still run. Then the run is held as
+//! `PostHookFailed`. Do not rename or remove a hook while a run uses it.
 
 mod attempt;
 mod job;

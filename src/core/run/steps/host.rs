@@ -6,6 +6,22 @@
 //!
 //! A run goes without examinations if they are off or the host has no systemd. It also does so, with a warning, on a
 //! host that the pod cannot enter. Any other failure is an unknown.
+//!
+//! When a request's turn has come, and again before a reboot, maint waits for a shutdown inhibitor or a package
+//! manager. A request waits in the queue meanwhile, so other nodes go first. If one makes the reboot command fail, the
+//! run waits again and retries: twice with action `pod`, once with kured. Before the uncordon, it looks for a mount
+//! that is gone or read-only, a failed unit, and a newer kernel than the one that runs.
+//!
+//! The examination also finds pods without their data. It compares each container's mounts with the host's, and reads
+//! whether up to 20 data directories are empty. It leaves out shares, directories with a name such as `cache` or `tmp`,
+//! and one that was cleared after the first pod of the boot had started. It cannot tell that a directory was emptied if
+//! the directory itself has survived and the application has already written to it again.
+//!
+//! A failed examination blocks and is repeated. A host without systemd is not examined.
+//!
+//! A report has at most 4 KiB, which is room for about 130 units. Beyond that it omits timers and sockets first, and
+//! the result says `only the first`. An automount counts as mounted. The only node is uncordoned unverified if three
+//! examinations in a row fail, because their pod may need a webhook.
 
 pub mod examined;
 pub mod removable;

@@ -1,6 +1,12 @@
 //! Warns of the workloads that the run did not move, and that worked before it and do not after it.
 //!
 //! They hold nothing, because any tenant could otherwise stop the maintenance of the cluster.
+//!
+//! The times cover only the workloads with a pod on the node. Except in a large cluster, the end of a run also compares
+//! the others with their state at the cordon. If a pod from before the run has stopped working, such as a client that
+//! does not reconnect, the result's headline names its workload (`status.otherWorkloads`). It also names a database of
+//! CloudNativePG that has only standbys left. That holds no run. DaemonSets, Jobs, pods that were created or deleted
+//! since, and workloads that already had a failing pod are not compared.
 
 use crate::api::Moment;
 use crate::api::v1alpha1::OtherWorkloads;

@@ -1,4 +1,10 @@
 //! Records what a run leaves worse than it found it. The outcome stays the same, but the result needs the user.
+//!
+//! A run compares its end with its start. Whatever a gate only warns about, but is new or worse, makes the result a
+//! warning that names the problem and its remedy. For example, a detached Longhorn volume loses a replica if a job uses
+//! it while the node is down. The outcome and the exit code stay the same; scripts can read `status.regressions`. A run
+//! that rolls back or leaves its node cordoned does not wait for a recovery, so it reports only volumes that cannot
+//! recover by themselves.
 
 use super::drain::storage;
 use super::{acceptance, addresses};

@@ -1,4 +1,10 @@
 //! The return of the node, and the conditions of its verification.
+//!
+//! If the node reboots again before the run has ended, maint verifies it from the start, with a new deadline. An
+//! acceptance of the earlier boot no longer applies. The third such boot holds the run as `NotVerified`.
+//!
+//! After the uncordon, maint does not cordon the node again, and repeats no hook. The gates at `verify` then run
+//! without the effects of the pre-hooks, and a hold on the node holds the run.
 
 use std::ops::ControlFlow::Continue;
 

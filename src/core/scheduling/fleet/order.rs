@@ -4,6 +4,37 @@
 //! then takes the zones by name, starting over after the last. A node that requests another reboot before its zone is
 //! finished waits for the other zones, so that none of them starves. A node that keeps failing is last of all, because
 //! its failure ends the window.
+//!
+//! Manual requests go before unattended ones. A rolling reboot has an order of its own.
+//!
+//! Unattended requests start in this order:
+//!
+//! 1. All nodes that are not listed below, the oldest request first. With steering, the node with the fewest outages
+//!    goes before one with an older request.
+//! 2. The node of maint's leader.
+//! 3. Nodes that rebooted unattended while another node waited, and asked again before that node had its turn. The
+//!    leader's node has no special place among these.
+//! 4. Nodes with a database's primary.
+//! 5. Nodes that keep needing a reboot.
+//!
+//! maint skips a request that its own gates block.
+//!
+//! A kernel that does not boot would take the API with a control-plane node. So the first worker whose request can
+//! start goes before those nodes, and tries the new software. That happens once: no further worker passes the requests
+//! that were waiting then. A worker that keeps needing a reboot stays last.
+//!
+//! With pools, the nodes go in these groups, and the order above applies within a zone or a group:
+//!
+//! 1. Workers in pools. A pool finishes the zone of its latest run, then takes the next zone by name.
+//! 2. Other workers.
+//! 3. Control-plane nodes.
+//! 4. Nodes that keep needing a reboot.
+//!
+//! A later group gets no turn while the earlier ones fill every window, so leave room for all nodes between two
+//! updates.
+//!
+//! In a pool without a limit per window, the order is only approximate while more than ten requests wait. A request in
+//! a pool that was skipped gets its turn after the other zones.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,6 +3,26 @@
 //! maint removes its own annotation after the reboot. Conditions and labels belong to other clients and can outlive a
 //! reboot, and a label has no timestamp. The annotation `maint.dev/triggers` therefore records the boot in which each
 //! was first seen. It counts only in that boot, and again after it was cleared.
+//!
+//! `max_uptime` counts from the annotation `maint.dev/proven`, which a run or the post-check writes. A boot without it
+//! is never requested. The condition `kured.dev/reboot-required` comes from the prototype of kured 2, and
+//! `KernelDeadlock` from node-problem-detector.
+//!
+//! maint changes no condition or label. One that stays set causes one reboot, which maint records in the node
+//! annotation `maint.dev/triggers`. The leader sees changes at each poll (`monitor.look_seconds`); leave a label off
+//! for longer than that before you set it again.
+//!
+//! For `reboot_required`, the leader examines the hosts, and stores the file's modification time under `hosts` in
+//! ConfigMap `maint-state`.
+//!
+//! maint looks every six hours, a quarter of an hour before each window, and every hour while one is open. It does not
+//! look during a run, or on a node that is off or ignored. The run checks the file once more before it starts.
+//!
+//! `maint status` and the window's report name a node that cannot be read. `maint status` also warns of a file that has
+//! survived the reboot. If the file is there again at the start of every boot, maint reboots the node at most twice. A
+//! file that appears later counts as an update, so a job that writes it every day causes a reboot in every window.
+//!
+//! `action` in `[requests]` chooses the action of a trigger, and also that of `--tonight`.
 
 use std::collections::BTreeMap;
 

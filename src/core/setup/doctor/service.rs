@@ -49,7 +49,8 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 
 fn check_probe(live: &Live) -> Option<CheckResult> {
     let risk = "the service's token can run a command in any pod";
-    let remedy = "install again with the admission policies (deploy/README.md), or set the chart's podLog.enabled";
+    let remedy =
+        "install again with the admission policies (runbooks/guide/security.md), or set the chart's podLog.enabled";
     check_policy(names::PROBE_ACCOUNT, "the probe", &live.is_probe_unconfined, risk, remedy)
 }
 

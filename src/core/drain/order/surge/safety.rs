@@ -1,4 +1,28 @@
 //! Decides whether it is known to be safe to release a pod, and to run a second one beside it.
+//!
+//! The JSON of `maint plan NODE` has `surge` or `noSurge` for each pod. The rule for all pods surges only what is known
+//! to be safe. If two pods of a workload can run at once, *opt it in* with a rule whose `pods` names a label value. A
+//! rule with only `namespaces`, or one that only excludes pods, opts nothing in.
+//!
+//! | The pod has | It surges |
+//! |---|---|
+//! | an `emptyDir` or ephemeral volume for which it stays | no |
+//! | other `emptyDir`, `configMap`, `secret`, `downwardAPI`, `projected`, `image`, `gitRepo` or `ephemeral` volumes, or inline CSI volumes of Secrets Store, cert-manager or SPIFFE | yes |
+//! | a claim, or a CSI, file system, iSCSI, Fibre Channel or RBD volume, with `readOnly` in `spec.volumes` | yes |
+//! | a shared file system that every container mounts read-only | yes |
+//! | a shared file system that it can write to | if opted in; do not opt in SQLite or other data for one writer |
+//! | any other block device, volume type or CSI driver | never |
+//! | a Multus network, `hostNetwork`, `hostname`, or a fixed `TS_KUBE_SECRET` for Tailscale | if opted in |
+//! | an annotation that requests an IP or MAC address from Multus, Calico, Cilium, Antrea or Kube-OVN | never |
+//! | a Deployment with a `maxUnavailable` of at least 1 or 100%, whose rollout does not wait for the new pod | if opted in |
+//!
+//! The shared file systems are NFS, SMB, CephFS, GlusterFS, Longhorn's `ReadWriteMany`, EFS, Azure Files, Filestore,
+//! JuiceFS and SeaweedFS. maint recognizes a CSI driver by its name or `fsType`.
+//!
+//! A pod never surges if it has a `ReadWriteOnce` claim, a `hostPath` volume, a host port, a device or privileges, or
+//! if no other node can take it. Neither does one whose Deployment has the strategy `Recreate` or `maxSurge: 0`, or is
+//! paused or in a rollout. A budget with `maxUnavailable: 0` or `minAvailable: 100%` still blocks the node.
+//! `maint plan NODE -v` names these and the rarer obstacles. At most 100 pods of a node surge.
 
 use jiff::Timestamp;
 

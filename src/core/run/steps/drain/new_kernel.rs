@@ -2,6 +2,18 @@
 //!
 //! A bad kernel or runtime can show only as an application that crashes. Without this wait, the application would lose its last
 //! working node before anything had noticed. The wait precedes the eviction of the pinned pods, so it costs them no downtime.
+//!
+//! If a workload worked at the cordon, and its replacement is on a node with another kernel, kubelet, container runtime
+//! or architecture, the drain waits until that pod has been Ready for 30 seconds, or for `settle_for_seconds` if that
+//! is shorter. Pinned pods keep running meanwhile. `status.drain.kernelWait` and the result have the added time.
+//!
+//! The wait ends after ten minutes, or half the drain's timeout if that is shorter, so an application has that long to
+//! reach a slow database. A replacement that still crashes then ends the run as ReplacementCrashed, and only then
+//! alerts. The drain waits only 20 seconds for a pod to be scheduled, and two minutes for one that is Pending. It does
+//! not wait for a pod that lacks its image or a Secret, or while another workload of its namespace cannot be scheduled.
+//!
+//! A node runs *newer software* if its kubelet or its runtime is newer, or its kernel is newer and has the same flavor
+//! and architecture. maint blames an update only then.
 
 use std::collections::BTreeMap;
 

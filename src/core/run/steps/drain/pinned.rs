@@ -1,6 +1,16 @@
 //! Keeps the pinned pods running while the hand-over would have to wait, because they are down for all of that time.
 //!
 //! This only changes the order. The wait has a limit, and the hand-over evaluates all gates again.
+//!
+//! Pinned pods keep running while the action would have to wait for something else:
+//!
+//! - the examination of the host, whose result the hand-over then uses for 45 seconds;
+//! - the hand-over's checks of gates `coredns-replicas`, `coredns-spread`, `kubelet-reachability`, `network-agent`,
+//!   `static-pods`, `longhorn-system`, `backups`, `upgrades`, `gitops` and `alerts`;
+//! - kured's first query after the cordon, if kured has queried before.
+//!
+//! This wait ends after `handover_timeout_seconds`, or when half of the drain's timeout has passed. The hand-over
+//! evaluates all gates again. A host that stays busy ends the run with the pinned pods still running.
 
 use crate::api::v1alpha1::{MaintenanceStatus, PinnedWait};
 use crate::api::{Action, Finding, GateId, Moment, Policy, SourceId, Time, after};

@@ -1,5 +1,23 @@
 //! Releases the pods that surge, and restores those that the drain has not evicted. [`crate::drain`] decides which pods
 //! surge and when their replacements serve.
+//!
+//! If a drain ends without evicting a released pod, maint *restores* it by setting `pod-template-hash` again. The
+//! ReplicaSet adopts the pod and deletes the one that it has too many of. The leader removes maint's label only after
+//! that, so it still finds a pod whose ReplicaSet was deleted in between.
+//!
+//! | During a surge | Result |
+//! |---|---|
+//! | no replacement serves within `progressDeadlineSeconds` (by default ten minutes, at least one), or the drain times out | fails as `DrainDeadline` |
+//! | maint may not change the label, the CRD is outdated, a new budget forbids evictions, or a new controller adopts the pod | fails as `EvictionsRefused` |
+//! | a halt | restores the pod, and releases it again after the halt |
+//! | a rollout, or more replicas | any pod of the Deployment counts as the replacement |
+//! | a rollout without an available pod has scaled the pod's ReplicaSet to zero | keeps the pod released and serving, with a warning, and blocks its node until the rollout has one; a drain evicts it once it has not been Ready for ten minutes, if its budget allows |
+//! | the Deployment is deleted | evicts the pod, but not during a halt; if a budget refuses that for ever, the node is blocked until you delete the pod |
+//!
+//! The next run tries a failed surge again. `plan` and the forecast warn of that (`failedSurges` in JSON).
+//!
+//! The leader also restores released pods that no run is responsible for. It evicts one that has finished or whose
+//! ReplicaSet is gone.
 
 use super::progress::DrainState;
 use crate::api::names::{ANNOTATION_SURGE, LABEL_RELEASED};

@@ -1,4 +1,12 @@
 //! Reads the Job of an attempt and its pods. Messages never quote a pod's output, which may contain a secret.
+//!
+//! - The pod never runs on the node under maintenance, so the cluster needs another schedulable node. It tolerates the
+//!   taints of dedicated servers: `node-role.kubernetes.io/control-plane`, `node-role.kubernetes.io/etcd` and
+//!   `CriticalAddonsOnly`.
+//! - A new leader does not repeat a Job.
+//! - A finished Job and its log stay for a day. maint does not copy the log, which may contain secrets.
+//! - maint deletes a Job that has timed out, and waits at least a minute and until its pod has ended. If the pod is
+//!   still there after five minutes, the run is held.
 
 use crate::api::names::HOOKS;
 use crate::code;

@@ -2,6 +2,11 @@
 //!
 //! maint writes an annotation in the same request as the label, and removes only a label that has it. kubeadm sets the
 //! same label on control-plane nodes.
+//!
+//! With `[load_balancers] exclude`, maint sets the label `node.kubernetes.io/exclude-from-external-load-balancers`
+//! after the cordon and waits, before any pre-hook. It removes the label after the uncordon, however the run ends. The
+//! annotation `maint.dev/excluded-from-load-balancers` marks the label as maint's. If the node already has the label,
+//! as kubeadm's control-plane nodes do, maint leaves it and does not wait.
 
 use std::ops::ControlFlow::Continue;
 
