@@ -15,7 +15,7 @@ use crate::facts::{DaemonSet, Facts, Node, Pod, RunRecord};
 use crate::gates::accepted::covering;
 use crate::gates::recovery::{Key, Workload, live_pods};
 use crate::text::hash;
-use crate::working::{Crash, is_proven, is_working};
+use crate::working::{Crash, is_proven, is_working, readiness_changed};
 
 /// How long a workload is watched in any case, and must not have crashed before its run.
 const DAY_SECONDS: i64 = 86_400;
@@ -94,14 +94,16 @@ pub(crate) fn suspect<'a>(
     (is_watched && !is_explained && !has_other_run).then_some((pod, node))
 }
 
-/// A DaemonSet runs on both versions at once, and so can show that the update is not to blame.
+/// A DaemonSet runs on both versions at once, and so can show that the update is not to blame. A pod that was
+/// failing before the run shows nothing.
 fn is_daemon_set_failing_on_old_software(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'_>) -> bool {
     let is_on_old_software = |pod: &Pod| {
         let node = pod.node_name.as_deref().and_then(|name| input.facts.nodes.named(name));
         node.is_some_and(|node| node.is_ready() && !node.software().is_newer_than(&run.software_before))
     };
+    let has_begun_to_fail = |pod: &Pod| !is_working(pod, input.now) && readiness_changed(pod) >= run.started;
     workload.kind == "DaemonSet"
-        && live_pods(workload, input.facts).iter().any(|pod| is_on_old_software(pod) && !is_working(pod, input.now))
+        && live_pods(workload, input.facts).iter().any(|pod| is_on_old_software(pod) && has_begun_to_fail(pod))
 }
 
 /// Whether a workload that has failed works again, or needs no pod. Neither a new image nor the end of the watch is enough.
@@ -112,18 +114,32 @@ pub(crate) fn has_recovered(
     input: &Input<'_>,
 ) -> bool {
     if workload.kind == "DaemonSet" {
-        // Its other pods work all along, so the deletion of the failing one must not count as a recovery.
-        let proven: i64 = live_pods(workload, input.facts).iter().map(|pod| i64::from(is_proven(pod, input.now))).sum();
-        let is_it =
-            |set: &&DaemonSet| set.metadata.namespace == workload.namespace && set.metadata.name == workload.name;
-        let sets = &input.facts.daemon_sets;
-        return sets.valid().find(is_it).map_or(sets.is_complete(), |set| proven >= set.desired);
+        return has_daemon_set_recovered(workload, run, input);
     }
 
     let absent = Workload::default();
     let current = all.iter().find(|(key, _)| **key == workload.key()).map_or(&absent, |(_, current)| current);
     let works = current.count(|pod| is_proven(pod, input.now)) > 0 && failing_pod(workload, run, input).is_none();
     works || current.wanted(&workload.kind) == Some(0)
+}
+
+/// Its pods on the old software work all along or were failing before, so they decide only if it needs no others.
+fn has_daemon_set_recovered(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'_>) -> bool {
+    let mut proven = 0;
+    for pod in live_pods(workload, input.facts).into_iter().filter(|pod| is_proven(pod, input.now)) {
+        let node = pod.node_name.as_deref().and_then(|name| input.facts.nodes.named(name));
+        // The run's own node may have gone back to its old kernel.
+        if node
+            .is_some_and(|node| node.metadata.name == run.node || node.software().is_newer_than(&run.software_before))
+        {
+            return true;
+        }
+        proven += 1;
+    }
+
+    let is_it = |set: &&DaemonSet| set.metadata.namespace == workload.namespace && set.metadata.name == workload.name;
+    let sets = &input.facts.daemon_sets;
+    sets.valid().find(is_it).map_or(sets.is_complete(), |set| proven >= set.desired)
 }
 
 /// Whether the node has booted again, so that a run or a post-check is examining its pods.

@@ -282,10 +282,18 @@ fn a_daemon_set_is_watched_unless_it_also_fails_without_the_update() {
             pod["metadata"]["ownerReferences"][0]["name"] = json!("agent");
         }
     });
-    for (crashes, fails) in [(2, true), (3, false)] {
+    // How many pods crash, whether the one on the old kernel was failing before the run, and whether that is a failure.
+    for (crashes, was_failing, fails) in [(2, false, true), (3, false, false), (2, true, true)] {
         let (mut sim, web) = verified.clone();
-        let agents = agents(&mut sim);
-        let failing = [crashing(&sim, &agents[..crashes]), agents[crashes..].to_vec(), web.clone()].concat();
+        let mut agents = agents(&mut sim);
+        if was_failing {
+            agents[2]["status"]["conditions"][0]["status"] = json!("False");
+            agents[2]["status"]["conditions"][0]["lastTransitionTime"] = json!(later(sim.scene.now, -DAY));
+        }
+        let mut failing = [crashing(&sim, &agents[..crashes]), agents[crashes..].to_vec(), web.clone()].concat();
+        for pod in &mut failing[..crashes] {
+            pod["status"]["conditions"][0]["lastTransitionTime"] = json!(sim.scene.now);
+        }
         set_pods(&mut sim, &failing);
         assert_eq!(is_noticed(&mut sim), fails);
         advance_for(&mut sim, 700);
@@ -298,7 +306,9 @@ fn a_daemon_set_is_watched_unless_it_also_fails_without_the_update() {
 
         set_pods(&mut sim, &[agents, web].concat());
         advance_for(&mut sim, 120);
-        let expected = ["agent has only 1 of 3 pods since worker2 rebooted, so reboots wait", "agent works again"];
+        let state = if was_failing { "has crashed" } else { "has only 1 of 3 pods" };
+        let alert = format!("agent {state} since worker2 rebooted, so reboots wait");
+        let expected = [alert.as_str(), "agent works again"];
         assert_eq!(headlines(&sim, MessageKind::Incident), if fails { &expected[..] } else { &[] });
     }
 }
