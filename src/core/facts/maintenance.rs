@@ -73,7 +73,7 @@ pub struct MaintenanceSummary {
     pub workload_namespaces: BTreeSet<String>,
     /// `status.unrecovered`
     pub unrecovered: Vec<Unrecovered>,
-    /// What the list of failures needs. No gate depends on it, so an invalid status does not make the run unreadable.
+    /// What the list of failures needs. No lasting block depends on it, so an invalid status does not make the run unreadable.
     pub record: Option<Box<RunRecord>>,
     /// `status.acceptedFaults`
     pub accepted_faults: Option<Box<AcceptedFaults>>,

@@ -166,6 +166,27 @@ fn a_late_failure_keeps_only_the_nodes_waiting_that_lack_the_software() {
 }
 
 #[test]
+fn no_node_gets_the_software_while_a_crash_is_too_young_to_be_a_failure() {
+    for (crashes, kernel, starts) in [(true, "6.1.0", false), (true, "6.1.1", true), (false, "6.1.0", true)] {
+        let (mut sim, pods) = verified_after(|_| {});
+        crash_for(&mut sim, &pods, 120);
+        if !crashes {
+            set_pods(&mut sim, &pods);
+            advance_for(&mut sim, 60);
+        }
+        assert_eq!(sim.status().unrecovered, []);
+
+        let mut finished = json!(sim.scene.maintenance);
+        json_patch::merge(&mut finished, &json!({"metadata": {"name": "earlier", "uid": "earlier"}}));
+        let mut next = Simulation::new(manual());
+        next.scene.find("worker2").unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!(kernel);
+        next.scene.others.push(finished);
+        advance_for(&mut next, 30);
+        assert_eq!(next.phases.contains(&Draining), starts, "{crashes}, {kernel}: {}", next.describe());
+    }
+}
+
+#[test]
 fn a_late_failure_outlasts_the_watch_and_a_new_image_and_has_reminders() {
     let (mut sim, mut pods) = verified_after(|_| {});
     crash_for(&mut sim, &pods, 700);
