@@ -184,6 +184,16 @@ fn a_drain_that_never_ends() {
         "desiredHealthy: 2\n    disruptionsAllowed: 0",
     );
     assert_run!("plan_never_drains", maint(&["plan", "worker2", "--from", &path]).without(&path));
+
+    // Another cause that `check` names first also leads the plan.
+    let file = format!("{path}/nodes.json");
+    let mut nodes: serde_json::Value = serde_json::from_str(&fs::read_to_string(&file).expect("read")).expect("JSON");
+    nodes["items"][0]["spec"]["unschedulable"] = true.into();
+    fs::write(file, nodes.to_string()).expect("written");
+    for command in ["check", "plan"] {
+        let run = maint(&[command, "worker2", "--manual", "--from", &path]);
+        assert!(run.stdout.starts_with("worker2 BLOCKED by exclusive (TooManyUnavailable)"), "{run}");
+    }
 }
 
 #[test]

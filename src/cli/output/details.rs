@@ -92,17 +92,27 @@ fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Times
         let _ = write!(line, " for {}", format_age(started, now));
     }
     let message = explanation.map_or(&status.message, |explanation| &explanation.headline);
-    if !message.is_empty() {
+    if is_down_again(maintenance) {
+        let _ = write!(line, ": {} has returned, but is down again", maintenance.spec.node_name);
+    } else if !message.is_empty() {
         let _ = write!(line, ": {message}");
     }
     sanitize(&line)
+}
+
+/// Whether the run still waits for a node that it has seen go down again. Its message is from before that.
+fn is_down_again(maintenance: &Maintenance) -> bool {
+    let mut incidents = maintenance.status.iter().flat_map(|status| &status.incidents);
+    matches!(maintenance.phase(), Phase::Verifying | Phase::Uncordoning | Phase::Settling)
+        && incidents.any(|incident| incident.node == maintenance.spec.node_name && incident.ended_at.is_none())
 }
 
 /// Returns the status that determines the mark and color of the verdict line.
 pub fn severity_of(maintenance: &Maintenance) -> Status {
     let warned = maintenance.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
     match maintenance.phase() {
-        Phase::Succeeded if !warned => Status::Pass,
+        _ if is_down_again(maintenance) => Status::Block,
+        Phase::Succeeded if !warned && maintenance.unrecovered().is_empty() => Status::Pass,
         Phase::Succeeded | Phase::Cancelled => Status::Warn,
         Phase::Held | Phase::Failed => Status::Block,
         _ => Status::NotApplicable,
@@ -155,6 +165,9 @@ fn push_next_steps(text: &mut String, maintenance: &Maintenance) {
 
 fn next_steps(maintenance: &Maintenance) -> Vec<NextStep> {
     let mut steps = maintenance.next_steps();
+    if is_down_again(maintenance) {
+        steps.insert(0, NextStep::required("Check the node's power and network; see", command!("maint status")));
+    }
     if kured::still_holds_lock(maintenance) {
         let advice = "maint keeps kured's lock until it has denied kured's next query; see";
         steps.push(NextStep::optional(advice, command!("maint lock show")));
@@ -588,6 +601,26 @@ notifications
         let mut text = String::new();
         progress(&mut text, &serde_json::from_value(status).expect("a status"));
         assert!(text.contains("before the halt: shop/web-1 waits"), "{text}");
+    }
+
+    #[test]
+    fn a_run_does_not_look_well_beside_a_node_or_a_workload_that_is_down() {
+        let show = |status: serde_json::Value| {
+            let mut run = maintenance("Pending", |_| {});
+            run.status = Some(serde_json::from_value(status).expect("a status"));
+            (severity_of(&run), plain(&details(&run, Style::PLAIN, at("01:30:00"))).into_owned())
+        };
+
+        let incident =
+            serde_json::json!({"kind": "NodeNotReady", "node": "worker2", "startedAt": "2026-11-30T01:20:00Z"});
+        let (mark, text) =
+            show(serde_json::json!({"phase": "Verifying", "message": "it is Ready", "incidents": [incident]}));
+        assert!(mark == Status::Block && text.contains("worker2 has returned, but is down again"), "{text}");
+        assert!(!text.contains("it is Ready") && !text.contains("action required: none"), "{text}");
+
+        let workload =
+            serde_json::json!({"object": "Deployment shop/web", "reason": "WorkloadNotRecovered", "message": "m"});
+        assert_eq!(show(serde_json::json!({"phase": "Succeeded", "unrecovered": [workload]})).0, Status::Warn);
     }
 
     #[test]

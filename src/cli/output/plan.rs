@@ -457,7 +457,7 @@ fn headline(preview: &Preview) -> (Status, String) {
         };
         let also = tally.first(Status::Block).map(|first| format!("; also blocked by {first}")).unwrap_or_default();
         (Status::Block, format!("BLOCKED: {what}{also}"))
-    } else if never > 0 {
+    } else if never > 0 && Finding::first_cause(&preview.findings).is_none_or(|first| covered_by_drain(first.gate)) {
         let others: Vec<String> = findings
             .iter()
             .filter(|finding| finding.status == Status::Block && !covered_by_drain(finding.gate))

@@ -89,7 +89,7 @@ macro_rules! reason_table {
             "the other nodes to be Ready and uncordoned, and their runs to finish";
         /// The node may not be down together with the node of another run.
         ParallelRunConflict: Cluster, Yes, Protected, [HoldsQueue], "the other run to finish";
-        /// Another node holds kured's lock.
+        /// Another node or a user holds kured's lock.
         KuredLockHeld: Cluster, Perhaps, Protected, [HoldsQueue], "the holder to release the lock";
         /// kured's lock annotation cannot be read.
         KuredLockUnreadable: Cluster, No, Protected, [],

@@ -108,6 +108,18 @@ fn records_name_the_workloads_and_the_pods_say_how_they_are() {
 }
 
 #[test]
+fn a_failure_is_neither_as_old_as_its_run_nor_as_young_as_its_acceptance() {
+    let since = |change: fn(&mut World)| list(change).0.iter().next().expect("a failure").since;
+    let after_reboot = since(|world| {
+        status(world)["timeline"] = json!([{"phase": "Cordoning", "at": ago(1_200)}]);
+        world.of(WorkloadPods)[0]["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(700));
+    });
+
+    assert_eq!(after_reboot, Some(crate::api::after(now(), -700)));
+    assert_eq!(since(accept), None);
+}
+
+#[test]
 fn a_held_run_hides_no_second_victim() {
     let (failures, _) = list(|world| {
         let mut pod = crashing("hobby-0");

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use super::records::{self, Record, Suspect};
 use super::{Excuse, Failure, Input, Object, State, cause, machines, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
@@ -13,7 +15,7 @@ use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::host_data::was_moved_by_user;
 use crate::text::few;
-use crate::working::{Fault, is_stable};
+use crate::working::{Fault, is_stable, readiness_changed};
 
 /// How long the record of a finished run counts if the pods cannot be read.
 const UNCHECKED_SECONDS: i64 = 86_400;
@@ -176,7 +178,7 @@ impl<'a> Cluster<'a> {
         let failure = Failure {
             object: Object::Workload(name.clone()),
             state,
-            since: suspect.since,
+            since: since(suspect, pod),
             event: event(suspect, pod),
             cause,
             details: pod.map(|pod| cause::details(name, pod, suspect.run, now)).unwrap_or_default(),
@@ -261,6 +263,19 @@ const fn kind_of(suspect: &Suspect<'_>) -> Option<HarmKind> {
 
 fn name_of((namespace, kind, name): Key<'_>) -> WorkloadName {
     WorkloadName { namespace: namespace.to_owned(), kind: kind.to_owned(), name: name.to_owned() }
+}
+
+/// When the failure began, as far as that is known.
+fn since(suspect: &Suspect<'_>, pod: Option<&Pod>) -> Option<Timestamp> {
+    match suspect.record {
+        // It has only the time of the acceptance.
+        Record::Acceptance => None,
+        // The run has not seen the beginning, and the pod may have worked until its reboot.
+        Record::Run { .. } if suspect.since == suspect.run.and_then(|run| run.started) => {
+            suspect.since.max(pod.and_then(readiness_changed))
+        }
+        _ => suspect.since,
+    }
 }
 
 /// What happened before the failure.

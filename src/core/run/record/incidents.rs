@@ -20,8 +20,9 @@ use crate::run::transition::Flow;
 const MAX_INCIDENTS: usize = 10;
 /// How long the kubelet gets to report after an outage. Until it has, its Node shows the state from before the reboot.
 const REPORT_SECONDS: i64 = 60;
-/// How long the run's node must be down again. Kubernetes has taken up to 50 seconds to notice, and a restart takes less.
-const DOWN_AGAIN_SECONDS: i64 = 60;
+/// How long the run's node must be down again. A restart takes less. Kubernetes takes about a minute to notice, and
+/// the user should know within two.
+const DOWN_AGAIN_SECONDS: i64 = 50;
 /// How long another API server must keep failing to become an incident.
 const CONFIRM_SECONDS: i64 = 5;
 
