@@ -90,7 +90,7 @@ fn an_everyday_word_leads_to_its_guide() {
         ("pause", "schedule"),
         ("UPS", "power-off"),
         ("upgrade k3s", "updates"),
-        ("slack", "notifications"),
+        ("slack", "first-night"),
         ("pre-pull", "drain"),
         ("hostPath", "drain"),
         ("vacation", "schedule"),
