@@ -107,9 +107,14 @@ fn status_tells_a_stuck_pod_once_and_its_cause_first() {
 #[test]
 #[ignore = "needs script"]
 fn the_answer_comes_first_and_fits_on_a_screen() {
+    // Settings that a user has given cause warnings.
+    let warned = with_kubeconfig("", &format!("maint check worker1 --from {DUMP} --config config/maint.toml"));
+    let (block, warning) = warned.find("× LonghornLastReplicaOnTarget").zip(warned.find("‼ ")).expect("both");
+    assert!(height(&warned) <= 24 && block < warning, "{warned}");
+
     let check = with_kubeconfig("", &format!("maint check worker1 --from {DUMP}"));
     let line_of = |part: &str| check.lines().position(|line| line.contains(part)).unwrap_or_else(|| panic!("{check}"));
-    assert!(height(&check) <= 24 && line_of("× LonghornLastReplicaOnTarget") < line_of("‼ "), "{check}");
+    assert!(height(&check) <= 24 && !check.contains("‼ "), "{check}");
     let command = check.lines().nth(line_of("kubectl ")).expect("a line").trim();
     let volume = "volumes.longhorn.io pvc-4f1c9d52-6d1e-4c2b-9a8b-0c8e7d6f5b02";
     assert_eq!(
