@@ -6,6 +6,18 @@
 //!
 //! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
 //! setup) and `workloads` (it needs data from a run).
+//!
+//! A node without a real-time clock boots with a wrong time. Gate `nodes-ready` and check `clocks` block while it stays
+//! wrong, but the times that it wrote at the boot remain in the statuses.
+//!
+//! | What is judged | How |
+//! |---|---|
+//! | whether a status is from an earlier boot | by the digests; only without a record, by the time of the last verification |
+//! | the wait after a shutdown | by the time that leaders have observed |
+//! | what an unclean stop has done | by the containers that the restart terminated; everything since the last record counts until a post-check passes |
+//! | whether a pod has outlasted a crash | by its times, unless they are in the future |
+//! | a run's downtime | by the pods' times, unless they are before the pod's creation |
+//! | whether a boot broke a workload that no record has | by its pods' times, which a wrong clock falsifies; if they do not tell, maint only warns |
 
 mod boot;
 mod broken;

@@ -2,6 +2,12 @@
 //!
 //! It stops the window occurrence in which it started. It also stops the open period in which it failed, which may
 //! consist of several windows, for at most a day. That limit lets a window that never closes recover.
+//!
+//! Deleting a Maintenance permits nothing that keeping it would not. Before a run gives up its finalizer, maint stores
+//! it in the ConfigMap `maint-state`, as the key `run.UID`. There it still stops or fills its window, soaks, and delays
+//! its node's next attempt. It also ends an earlier request of `--tonight`. A later run removes it once its node has
+//! rebooted, and a day, its window and its soak have passed. At most 256 runs are kept, and the oldest successes go
+//! first. To reboot a node regardless, run `maint reboot NODE`.
 
 use jiff::Timestamp;
 
