@@ -111,7 +111,7 @@ fn records_name_the_workloads_and_the_pods_say_how_they_are() {
 fn a_failure_is_neither_as_old_as_its_run_nor_as_young_as_its_acceptance() {
     let since = |change: fn(&mut World)| list(change).0.iter().next().expect("a failure").since;
     let after_reboot = since(|world| {
-        status(world)["timeline"] = json!([{"phase": "Cordoning", "at": ago(1_200)}]);
+        status(world)["timeline"] = json!([{"phase": "Cordoning", "at": ago(1_200), "message": ""}]);
         world.of(WorkloadPods)[0]["status"]["conditions"][0]["lastTransitionTime"] = json!(ago(700));
     });
 
