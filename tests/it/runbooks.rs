@@ -42,6 +42,7 @@ fn arguments(line: &str, server: &str, config: &str) -> Vec<String> {
             (Some("--nodes" | "--holder"), _) | (_, "NODE" | "$node" | "worker1" | "worker2") => node,
             (Some("--from"), _) => DUMP,
             (Some("--context"), _) => "maint-demo",
+            (Some("--image"), _) => "maint.invalid/maint:new",
             (_, "NAME") if arguments[0] == "explain" => "Held",
             (_, "NAME") => "n1",
             (Some("--server"), _) => server,
