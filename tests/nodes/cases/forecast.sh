@@ -1,5 +1,7 @@
 # All nodes are queued for a window, one is skipped and one is cancelled. Exactly what the forecast says happens.
 readonly ROLLOUT_AND_COMMANDS=360 SEVERAL_POLLS_OF_A_REQUEST=70
+# A node that earlier cases have rebooted twice would be reported as one that keeps asking, and its result sent at once.
+forget_runs
 opens=$((($(date +%s) + ROLLOUT_AND_COMMANDS) / 60 * 60))
 reconfigure "s/^name = \"always\"/name = \"night\"/; s/^duration = \"24h\"/duration = \"1h\"/
   s/^start = \"00:00\"/start = \"$(date -u -d "@$opens" +%H:%M)\"/"
