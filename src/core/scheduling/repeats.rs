@@ -5,8 +5,8 @@
 //!
 //! A node *repeats* if it had a new request within a day after each of its last two unattended runs: it keeps failing,
 //! or asks again after every reboot. maint reports it and puts it last in the queue, until there have been as many
-//! other runs as there are nodes. A manual run that succeeds clears this. No node is rebooted unattended more than
-//! three times in one window.
+//! other runs as there are nodes. A manual run that succeeds clears this, and so does a user's own request after a
+//! successful run. No node is rebooted unattended more than three times in one window.
 
 #[cfg(test)]
 mod tests;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::api::{NextStep, Phase, Trigger, after};
+use crate::api::{NextStep, Phase, RequestCause, Trigger, after};
 use crate::command::Command;
 use crate::facts::{Facts, MaintenanceSummary};
 
@@ -100,16 +100,20 @@ impl<'a> Repeats<'a> {
 /// Follows a node's records back in time for as long as each is soon followed by the next.
 fn in_vain(mut maintenances: Vec<&MaintenanceSummary>, now: Timestamp) -> Vec<&MaintenanceSummary> {
     maintenances.sort_by_key(|maintenance| std::cmp::Reverse(maintenance.created));
-    let (mut found, mut next) = (Vec::new(), now);
+    let (mut found, mut next, mut is_next_by_user) = (Vec::new(), now, false);
     for maintenance in maintenances {
         if let Some(ended) = maintenance.ended() {
-            let is_recovered = maintenance.trigger == Trigger::Manual && maintenance.phase == Phase::Succeeded;
+            // A user's request does not show that the node needs another reboot.
+            let is_recovered =
+                maintenance.phase == Phase::Succeeded && (maintenance.trigger == Trigger::Manual || is_next_by_user);
             if is_recovered || next > after(ended, SOON_SECONDS) {
                 break;
             }
             found.extend(maintenance.is_unattended_run().then_some(maintenance));
         }
         next = maintenance.created.unwrap_or(next);
+        is_next_by_user =
+            maintenance.trigger == Trigger::Manual || maintenance.request.cause == Some(RequestCause::User);
     }
     found
 }

@@ -6,18 +6,20 @@ use super::*;
 use crate::gates::testing::{NODES, ago, node, now, valid};
 
 /// The phase of a record, and how many hours ago it was created and entered that phase. `Manual` is a manual run that
-/// succeeded, and `Withdrawn` is a request that never started.
+/// succeeded, and `Withdrawn` is a request that never started. `Tonight` is a user's pending request.
 type Row = (&'static str, i64, i64);
 
 fn maintenance(node: &str, &(phase, created, entered): &Row) -> Value {
+    let cause = (phase == "Tonight").then_some("user");
     let (phase, trigger, has_started) = match phase {
+        "Tonight" => ("Pending", "unattended", false),
         "Manual" => ("Succeeded", "manual", true),
         "Withdrawn" => ("Cancelled", "unattended", false),
         phase => (phase, "unattended", phase != "Pending"),
     };
     json!({
         "metadata": {"name": format!("{node}-{created}"), "creationTimestamp": ago(created * 3_600)},
-        "spec": {"nodeName": node, "trigger": trigger},
+        "spec": {"nodeName": node, "trigger": trigger, "cause": cause},
         "status": {"phase": phase, "outcome": "Why", "stepStartedAt": ago(entered * 3_600),
             "node": has_started.then(|| json!({}))},
     })
@@ -34,7 +36,9 @@ const FAILS: &[Row] = &[("Failed", 60, 48), ("Failed", 47, 24), ("Pending", 23, 
 fn a_node_repeats_after_two_runs_in_vain() {
     let failing = Some("still needs its reboot after 2 runs; the last one ended with Why");
     let again = Some("requests a reboot again after each of its last 2 runs");
-    let rows: [(&str, &[Row], Option<&str>); 9] = [
+    let rows: [(&str, &[Row], Option<&str>); 11] = [
+        ("a user asks for a third", &[("Succeeded", 60, 48), ("Succeeded", 47, 24), ("Tonight", 23, 23)], None),
+        ("a user asks after two failures", &[("Failed", 60, 48), ("Failed", 47, 24), ("Tonight", 23, 23)], failing),
         ("one failure", &FAILS[1..], None),
         ("two failures", FAILS, failing),
         ("weekly windows", &[("Failed", 400, 336), ("Failed", 335, 168), ("Pending", 167, 167)], failing),
