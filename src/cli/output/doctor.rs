@@ -113,10 +113,12 @@ fn headline(report: &DoctorReport, style: Style) -> String {
     let (blocks, unknowns, warnings) =
         (report.count(Status::Block), report.count(Status::Unknown), report.count(Status::Warn));
 
+    let needs_user = report.checks.iter().flat_map(|check| &check.findings).any(|finding| finding.needs_user);
     let (status, label) = match report.verdict {
         Verdict::Blocked => (Status::Block, "NOT READY"),
         Verdict::Unknown => (Status::Unknown, "UNKNOWN"),
         Verdict::Clear if report.stage == Stage::BeforeInstall => (Status::Pass, "INSTALLABLE"),
+        Verdict::Clear if needs_user => (Status::Warn, "WAITING for you"),
         Verdict::Clear => (Status::Pass, "READY"),
     };
     let parts: Vec<String> = [
@@ -171,7 +173,17 @@ mod tests {
             remedy: vec![],
             hint: None,
             blocks_every_node: false,
+            needs_user: false,
         }
+    }
+
+    #[test]
+    fn a_cluster_whose_reboots_wait_for_the_user_is_not_called_ready() {
+        let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };
+        let (now, cordon) = (Timestamp::UNIX_EPOCH, CheckResult { needs_user: true, ..result(Status::Warn) });
+        let report = DoctorReport::new(now, now, origin, Stage::Installed, None, vec![(&FAMILIES[0], vec![cordon])]);
+
+        assert!(doctor(&report, Style::PLAIN).starts_with("WAITING for you: 1 warning\n"));
     }
 
     #[test]

@@ -36,6 +36,9 @@ pub struct Obstacle {
     /// Whether it is known to stay until a user changes the cluster or the configuration.
     #[serde(skip)]
     pub is_lasting: bool,
+    /// Whether it blocks now, and has status `unknown` only because a run in flight may be its cause.
+    #[serde(skip)]
+    pub is_during_run: bool,
     /// The nodes for which that is not known, although it is for others.
     #[serde(skip)]
     temporary_on: Vec<String>,
@@ -90,6 +93,7 @@ impl Obstacle {
             fix,
             objects: Vec::new(),
             is_lasting: true,
+            is_during_run: false,
             temporary_on: Vec::new(),
             resolution: None,
             since: None,
@@ -115,6 +119,7 @@ impl Obstacle {
             fix,
             objects,
             is_lasting,
+            is_during_run: false,
             temporary_on: if is_lasting { Vec::new() } else { vec![node.to_owned()] },
             resolution: can_wait.then(|| part.outlook.resolution()),
             since: part.since,

@@ -176,6 +176,9 @@ pub struct CheckResult {
     /// Whether it keeps every node from rebooting, whatever the gates say.
     #[serde(skip)]
     pub blocks_every_node: bool,
+    /// Whether reboots wait until the user acts, even if the check only warns.
+    #[serde(skip)]
+    pub needs_user: bool,
 }
 
 impl CheckResult {
@@ -188,6 +191,7 @@ impl CheckResult {
             remedy: Vec::new(),
             hint: reason.map(Command::explain),
             blocks_every_node: false,
+            needs_user: false,
         }
     }
 

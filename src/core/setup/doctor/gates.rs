@@ -31,9 +31,11 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         let verb = match obstacle.status {
             Status::Block => "blocks",
             Status::Warn => "after the first reboot, blocks",
+            _ if obstacle.is_during_run => "blocks",
             _ => "may block",
         };
-        let message = format!("{verb} {}", obstacle.where_it_blocks());
+        let when = if obstacle.is_during_run { " now, and may still do so after the present run" } else { "" };
+        let message = format!("{verb} {}{when}", obstacle.where_it_blocks());
         CheckResult { remedy: lines(obstacle), ..CheckResult::new(status, Some(obstacle.reason), message) }
     };
     let bypass = |message: &String| CheckResult::new(Status::Warn, Some(Reason::UpgradeNotGated), message);

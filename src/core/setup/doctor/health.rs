@@ -29,6 +29,8 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 fn result_of(problem: &Problem) -> CheckResult {
     let mut result = CheckResult::new(problem.level.status(), None, &problem.summary);
     result.remedy.clone_from(&problem.details);
+    result.needs_user =
+        problem.next.required && matches!(problem.kind, ProblemKind::NodeUnavailable | ProblemKind::WaitsForUser);
     let steps = [&problem.next].into_iter().chain(&problem.accept);
     result.remedy.extend(steps.filter(|step| step.command != command!("maint doctor")).map(ToString::to_string));
     result

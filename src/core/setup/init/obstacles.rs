@@ -133,9 +133,12 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
             if is_run_in_flight && part.status == Status::Warn {
                 continue;
             }
-
-            let status = if is_run_in_flight && part.status == Status::Block { Status::Unknown } else { part.status };
-            Obstacle::add(&mut found, node, &Problem { status, ..part });
+            Obstacle::add(&mut found, node, &part);
+        }
+    }
+    if is_run_in_flight {
+        for obstacle in found.iter_mut().filter(|one| one.status == Status::Block && !covered.contains(&one.reason)) {
+            (obstacle.status, obstacle.is_during_run) = (Status::Unknown, true);
         }
     }
     Obstacle::generalize(&mut found, nodes.len());

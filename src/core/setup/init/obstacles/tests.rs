@@ -59,6 +59,7 @@ fn a_run_in_flight_is_not_said_to_block_every_night() {
     let found = obstacles(&mut case.facts, &case.settings, now());
     assert!(found.iter().any(|obstacle| obstacle.reason == Reason::TooManyUnavailable), "{found:?}");
     assert!(found.iter().all(|obstacle| obstacle.status == Status::Unknown), "{found:?}");
+    assert!(found.iter().all(|obstacle| obstacle.is_during_run), "{found:?}");
 }
 
 #[test]
