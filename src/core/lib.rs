@@ -39,6 +39,7 @@ pub mod windows;
 pub mod failures;
 mod host_data;
 mod messages;
+mod window_results;
 
 // Procedures, with their stored state and their previews.
 pub mod monitor;

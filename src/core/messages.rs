@@ -17,6 +17,7 @@ pub(crate) mod shutdown;
 #[cfg(test)]
 mod tests;
 pub(crate) mod waiting;
+pub(crate) mod window;
 
 use jiff::Timestamp;
 

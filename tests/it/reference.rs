@@ -232,7 +232,7 @@ fn fields() {
         table("Labels, annotations and ConfigMaps", &names),
         fields_of_records(),
         table("Kinds in `status.incidents`", &values("core/api/v1alpha1/incident.rs", "IncidentKind")),
-        table("Verdicts of a window's report", &values("core/report/window.rs", "WindowVerdict")),
+        table("Verdicts of a window's report", &values("core/window_results.rs", "WindowVerdict")),
         table("Values of `settingsSource.origin`", &values("core/state/installation.rs", "SettingsOrigin")),
         table("Values of `kured` in a status", &values("core/kured/gating.rs", "Gating")),
         table("Values of `expected` in a forecast", &values("core/preview/forecast.rs", "Expectation")),

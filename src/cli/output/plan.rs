@@ -448,9 +448,11 @@ fn headline(preview: &Preview) -> (Status, String) {
     let mut findings: Vec<&Finding> = preview.findings.iter().collect();
     findings.sort_by_key(|finding| finding.standing().precedence());
     let tally = Tally(findings.iter().map(|finding| (finding.status, finding.gate, finding.reason)).collect());
+    let mut is_unsaid = lacks_action(preview) && preview.in_flight.is_none();
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
     } else if let Some(problem) = preview.readiness.problem.as_ref().filter(|_| preview.readiness.blocks) {
+        is_unsaid &= !matches!(problem, Problem::NoAction(_));
         let what = match problem {
             Problem::NoAction(_) => NO_ACTION,
             Problem::NoImage(_) => "a pod of the run can never get its image",
@@ -481,6 +483,7 @@ fn headline(preview: &Preview) -> (Status, String) {
         // Unknown settings may have an action.
         let none = if lacks_action(preview) { NO_ACTION } else { "no action is known that can reboot it" };
         let action = preview.acts.action.is_none().then(|| none.to_owned());
+        is_unsaid &= action.is_none();
         let image = preview.readiness.missing_images.first().map(|_| "it seems to lack an image".to_owned());
         let doubts: Vec<String> = [action, image, budgets].into_iter().flatten().collect();
         if doubts.is_empty() {
@@ -489,7 +492,6 @@ fn headline(preview: &Preview) -> (Status, String) {
             (Status::Warn, format!("CLEAR for {}, but {}", preview.scope.name, doubts.join(", and ")))
         }
     };
-    let is_unsaid = lacks_action(preview) && preview.in_flight.is_none() && !line.contains(NO_ACTION);
     let also = if is_unsaid { format!("; {NO_ACTION}") } else { String::new() };
     (status, format!("{line}{}{also}", tally.warnings()))
 }

@@ -111,6 +111,12 @@ impl Maintenance {
 }
 
 impl MaintenanceStatus {
+    /// Why the run ended without its action, in a few words.
+    pub(crate) fn failure(&self) -> String {
+        let outcome = self.outcome.known();
+        failure(outcome, cause_of(self, outcome).as_ref()).to_owned()
+    }
+
     /// The message with which a held run entered that phase.
     pub(crate) fn held_because(&self) -> Option<&str> {
         let at = self.held_at.as_ref().filter(|_| self.phase == Phase::Held)?;
@@ -136,7 +142,7 @@ pub(crate) fn explain_run(
     let finding = cause_of(status, outcome);
     let step = next_steps(name, spec, status).into_iter().next();
     let headline = match (&finding, is_held) {
-        (_, false) => format!("{node} was not maintained: {}", failure(outcome, finding.as_ref())),
+        (_, false) => format!("{node} was not maintained: {}", status.failure()),
         (Some(finding), true) => {
             // `n1 rebooted, but API server n2 cannot reach it`
             let but = finding.headline.strip_suffix(&format!(" {node}")).map(|start| format!("{start} it"));

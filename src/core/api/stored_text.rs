@@ -8,9 +8,9 @@ mod evidence;
 mod tests;
 
 use crate::api::Time;
-use crate::api::v1alpha1::{MaintenanceStatus, TimelineEntry};
+use crate::api::v1alpha1::{Content, MaintenanceStatus, TimelineEntry};
 
-pub(crate) use evidence::{Observed, add_missing};
+pub(crate) use evidence::{Observed, add_missing, path_field, server_of_path};
 
 /// The start of the warnings about a cordon that a rollback leaves.
 pub(crate) const STAYS_CORDONED: &str = "the node stays cordoned";
@@ -48,4 +48,20 @@ pub(crate) fn has_announced_surge(status: &MaintenanceStatus) -> bool {
 /// A headline without [`REMINDER`].
 pub(crate) fn without_reminder(headline: &str) -> &str {
     headline.strip_suffix(REMINDER).unwrap_or(headline)
+}
+
+/// The statements of a notification's headline, the most important first.
+pub(crate) fn statements(content: &Content) -> impl Iterator<Item = &str> {
+    without_reminder(&content.headline).split("; ")
+}
+
+/// The number of a notification's lines before its advice, which leads to the command and must stay last.
+pub(crate) fn lines_before_advice(content: &Content) -> usize {
+    content.lines.len() - usize::from(content.lines.last().is_some_and(|line| line.ends_with(':')))
+}
+
+/// The cause with which a finding's message begins, and the advice with which it ends, if it has more than a cause.
+pub(crate) fn cause_and_advice(message: &str) -> impl Iterator<Item = &str> {
+    let mut parts = message.split("; ").filter(|part| !part.starts_with("and "));
+    parts.next().into_iter().chain(parts.last())
 }

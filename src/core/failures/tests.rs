@@ -181,13 +181,14 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
 fn a_new_failure_leads_its_alert_and_hides_nothing() {
     let others = [
         ("", "volume data may lack its last writes"),
-        ("", "API server worker3 does not respond"),
+        ("Node worker3", "API server worker3 does not respond"),
+        ("Deployment shop/worker3", "worker3 has not recovered"),
         ("", "web has crashed"),
     ];
     let lines = told(|world| world.switch_off_worker("worker3"), &others);
 
     assert_eq!(lines[0], "web has crashed, and worker3 is down");
-    assert_eq!(lines[2], "Also: volume data may lack its last writes.");
+    assert_eq!(lines[2], "Also: volume data may lack its last writes, worker3 has not recovered.");
     assert_eq!(lines[3], "See why: kubectl -n shop logs deploy/web --previous");
     assert_eq!(lines[5], "See more (worker3): kubectl describe node worker3");
 }

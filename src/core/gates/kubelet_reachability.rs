@@ -22,6 +22,7 @@ use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use crate::api::stored_text::path_field;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Facts, Node, Observation};
 use crate::matrix::classify::DialFailure;
@@ -89,7 +90,7 @@ impl ExpectedPath<'_> {
 
     fn evidence(&self) -> Evidence {
         let object = format!("Node {}", self.node.metadata.name);
-        Evidence::new(object, format!("kubelet through API server {}", self.server.name), self.detail(), "green")
+        Evidence::new(object, path_field(&self.server.name), self.detail(), "green")
     }
 
     fn touches(&self, node: &str) -> bool {

@@ -1,9 +1,11 @@
 //! Words what stops a reboot as the first line of an alert: the object and its state, and not the gate.
 
+use crate::api::stored_text::{cause_and_advice, server_of_path};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
 use crate::api::{Circumstances, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
 use crate::command;
-use crate::messages::SUBJECT_CHARACTERS;
+use crate::failures::Object;
+use crate::messages::{OtherProblem, SUBJECT_CHARACTERS};
 use crate::text::{quoted, uppercase_first};
 
 /// The subject for a problem. `object` is that of its evidence, and `node` is the node that it keeps from rebooting, or
@@ -82,9 +84,21 @@ pub(crate) fn of_finding(finding: &FindingStatus, node: &str) -> ShortForm {
         return ShortForm::new(subject).line(explanation.cause).line(remedy);
     }
 
-    // A gate's message begins with the cause and ends with the advice. Between them are details.
-    let mut parts = finding.message.split("; ").filter(|part| !part.starts_with("and ")).map(str::to_owned);
-    ShortForm::new(subject).lines(parts.next()).lines(parts.last()).line(remedy)
+    ShortForm::new(subject).lines(cause_and_advice(&finding.message).map(str::to_owned)).line(remedy)
+}
+
+/// A finding that an alert names beside its subject. `node` is the one that was examined, if any.
+pub(super) fn other_problem(finding: &FindingStatus, node: &str) -> OtherProblem {
+    let evidence = finding.evidence.first();
+    let object = evidence.map_or("", |evidence| &evidence.object);
+    // The evidence of a server that is down is about the kubelets that it cannot reach.
+    let server = evidence.filter(|_| finding.reason == Reason::APIServerUnreachable);
+    let object = match server.and_then(|evidence| server_of_path(&evidence.field)) {
+        Some(server) => Object::Node(server.to_owned()).to_string(),
+        None if object.starts_with(char::is_uppercase) => object.to_owned(),
+        None => Object::Node(node.to_owned()).to_string(),
+    };
+    OtherProblem { object, subject: of_finding(finding, node).subject }
 }
 
 /// Adds the command with which a user lets a request go on, if its blocker has one.
@@ -106,14 +120,6 @@ pub(crate) fn of_regression(problem: &Regression, node: &str) -> ShortForm {
         .step(&step.advice, &step.command)
 }
 
-/// In a long headline, the cause after the colon is a clause, which is left out if it does not fit.
-fn of_run_headline(headline: &str) -> ShortForm {
-    match headline.split_once(": ").filter(|_| headline.chars().count() > SUBJECT_CHARACTERS) {
-        Some((result, cause)) => ShortForm::new(result).clause(format!(": {cause}")),
-        None => ShortForm::new(headline),
-    }
-}
-
 /// The short form for a run that is held or has failed.
 pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[FindingStatus]) -> ShortForm {
     let (node, is_held) = (&run.spec.node_name, status.phase == Phase::Held);
@@ -123,10 +129,16 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
     let mut short = match status.stopping_finding(current) {
         Some(finding) if is_held => of_finding(finding, node).clause(", so reboots wait"),
         Some(finding) => of_finding(finding, node).clause(format!(", so {node} was not maintained")),
-        None => {
-            let cause = status.held_because().unwrap_or(&explanation.cause);
-            of_run_headline(&explanation.headline).line(cause)
+        None if is_held => {
+            ShortForm::new(&explanation.headline).line(status.held_because().unwrap_or(&explanation.cause))
         }
+        None if explanation.headline.chars().count() <= SUBJECT_CHARACTERS => {
+            ShortForm::new(&explanation.headline).line(&explanation.cause)
+        }
+        // As a clause, the cause is left out if it does not fit.
+        None => ShortForm::new(format!("{node} was not maintained"))
+            .clause(format!(": {}", status.failure()))
+            .line(&explanation.cause),
     };
     // The reason's page adds little to its remedy, which the lines have.
     if let Some(step) =
@@ -141,6 +153,23 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
 mod tests {
     use super::*;
     use crate::api::v1alpha1::MaintenanceSpec;
+    use crate::api::{Evidence, GateId, Status};
+
+    #[test]
+    fn a_finding_is_about_the_node_whose_failure_explains_it() {
+        let path = crate::api::stored_text::path_field("server1");
+        let rows = [
+            (Reason::APIServerUnreachable, "Node worker1", path.as_str(), "Node server1"),
+            (Reason::KubeletUnreachable, "Node worker1", &path, "Node worker1"),
+            (Reason::ObservationFailed, "host", "read", "Node worker2"),
+            (Reason::WorkloadNotRecovered, "Deployment shop/worker1", "recovered", "Deployment shop/worker1"),
+        ];
+        for (reason, object, field, expected) in rows {
+            let evidence = vec![Evidence::new(object, field, "", "")];
+            let finding = crate::testing::finding(GateId::Target, Status::Block, reason, evidence);
+            assert_eq!(other_problem(&FindingStatus::from(&finding), "worker2").object, expected, "{reason}");
+        }
+    }
 
     #[test]
     fn the_subject_of_a_failed_run_fits_whatever_its_reason() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Notification, OtherProblem, ProblemKey, SUBJECT_CHARACTERS};
+use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::ShortForm;
 use crate::api::{Attention, MessageKind, NextStep, Reason};
 use crate::config::Severity;
@@ -23,7 +24,7 @@ impl Failure {
         format!("{} {}", self.name(), self.predicate())
     }
 
-    fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         match &self.object {
             Object::Node(name) => name.clone(),
             Object::Volume(name) => format!("volume {}", name.rsplit('/').next().unwrap_or(name)),
@@ -73,13 +74,22 @@ impl Failure {
         }
     }
 
+    fn is_daemon_set(&self) -> bool {
+        matches!(&self.object, Object::Workload(workload) if workload.kind == "DaemonSet")
+    }
+
+    /// Why maint does not wait for it, if so. The last working pod of a DaemonSet still keeps its node from rebooting.
+    pub(crate) fn excuse(&self) -> Option<String> {
+        let what = if self.is_daemon_set() { "its failing pods" } else { "it" };
+        Some(format!("maint does not wait for {what}: {}", self.accepted.as_ref()?.description))
+    }
+
     /// The step that accepts it, if there is one.
     pub(crate) fn way_out(&self) -> Option<NextStep> {
-        let is_daemon_set = matches!(&self.object, Object::Workload(workload) if workload.kind == "DaemonSet");
         let advice = match self.state {
             State::AwayFromData => "If the data is not needed, accept the move",
             State::LostAddress => "If no client uses that address",
-            _ if is_daemon_set => "Go on without it, also on other nodes",
+            _ if self.is_daemon_set() => "Go on without it, also on other nodes",
             _ if self.stops_reboots => "Go on without it",
             _ => "To accept that",
         };
@@ -145,12 +155,7 @@ impl Failures {
         let is_in_title = |failure: &Failure| Some(failure) == lead || (both.is_some() && Some(failure) == second);
 
         // Many checks fail for a node that is down, and would leave no room for the applications.
-        let is_listed = |other: &OtherProblem| {
-            self.iter().any(|failure| match &failure.object {
-                Object::Node(name) => other.subject.split([' ', ':']).any(|word| word == name),
-                _ => failure.has_object_of(&other.object),
-            })
-        };
+        let is_listed = |other: &OtherProblem| self.iter().any(|failure| failure.has_object_of(&other.object));
         let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !is_listed(other));
         let listed = self.iter().filter(|one| !is_in_title(one)).map(Failure::statement_in_list);
         let mut others: Vec<String> = unlisted.map(|other| other.subject).chain(listed).collect();
@@ -190,11 +195,9 @@ impl Failures {
         }
 
         // The last line can lead to the command, and a long notification loses those before it.
-        let lines = &mut notification.content.lines;
-        let end = lines.len() - usize::from(lines.last().is_some_and(|line| line.ends_with(':')));
-        let at = end.min(LINES_BEFORE);
+        let at = lines_before_advice(&notification.content).min(LINES_BEFORE);
         let described = self.iter().take(1 + MAX_OTHERS).map(|failure| format!("now: {}", failure.statement()));
-        lines.splice(at..at, described);
+        notification.content.lines.splice(at..at, described);
         notification.short(short)
     }
 }

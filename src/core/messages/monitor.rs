@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 
-use super::{Notification, OtherProblem, blockers};
+use super::{Notification, blockers};
 use crate::api::v1alpha1::{FindingStatus, ShortForm};
 use crate::api::{Attention, Author, GateId, Halt, MessageKind, NextStep, Reason, UnreadableDocument};
 use crate::command;
@@ -39,11 +39,7 @@ impl Notification {
         let Some((worst, others)) = findings.split_first() else {
             return self.next_step(NextStep::optional("Details", details));
         };
-        for finding in others {
-            let subject = blockers::of_finding(finding, node).subject;
-            let object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
-            self.others.push(OtherProblem { object, subject });
-        }
+        self.others.extend(others.iter().map(|finding| blockers::other_problem(finding, node)));
 
         let line = |finding: &FindingStatus| format!("also {}: {}", finding.reason, finding.cause());
         self.short(blockers::of_finding(worst, node).step("Details", &details))

@@ -1,6 +1,7 @@
 //! Writes the short form of an alert, and keeps it within the size of a phone's notification.
 
 use super::Notification;
+use crate::api::stored_text::{lines_before_advice, statements};
 use crate::api::v1alpha1::{Content, Remedy, ShortForm};
 use crate::command::{Command, plain};
 use crate::text::{redact_urls, sanitize, shorten, uppercase_first};
@@ -60,18 +61,18 @@ impl ShortForm {
     }
 
     /// The first statement of a headline is the subject, and the others are clauses.
-    pub(crate) fn of_headline(headline: &str) -> Self {
-        let mut parts = headline.split("; ");
+    pub(crate) fn of_headline(content: &Content) -> Self {
+        let mut parts = statements(content);
         let subject = Self::new(parts.next().unwrap_or_default());
         parts.fold(subject, |short, part| short.clause(format!("; {part}")))
     }
 
     /// The short form of a notification whose headline and first lines suit a phone.
     pub(crate) fn of(content: &Content) -> Self {
-        let mut short = Self::of_headline(crate::api::stored_text::without_reminder(&content.headline));
+        let mut short = Self::of_headline(content);
+        let (lines, advice) = content.lines.split_at(lines_before_advice(content));
         // The first line of a reminder is only its age.
-        let mut lines: Vec<String> = content.lines.iter().skip(content.reminder.into()).cloned().collect();
-        let advice = lines.pop_if(|line| line.ends_with(':'));
+        let lines = lines.iter().skip(content.reminder.into()).cloned();
         short = match &content.explanation {
             Some(explanation) => short.line(&explanation.cause).line(&explanation.remedy),
             None => short.lines(lines),
@@ -80,7 +81,7 @@ impl ShortForm {
         if content.command.is_empty() {
             return short;
         }
-        let advice = advice.as_deref().map_or("Details", |advice| advice.trim_end_matches(':'));
+        let advice = advice.first().map_or("Details", |advice| advice.trim_end_matches(':'));
         short.steps.push(Remedy { advice: advice.to_owned(), command: content.command.clone() });
         short
     }

@@ -9,124 +9,33 @@ mod news;
 pub mod night;
 pub mod schedule;
 mod skipped;
-mod state;
-mod summary;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{
-    DowntimeStatus, Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan,
-};
-use crate::api::{Outcome, Phase, SourceId, Time, Trigger};
-use crate::config::{Mode, Settings};
-use crate::facts::Facts;
-use crate::facts::RunRecord;
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
+use crate::api::{Phase, SourceId, Time, Trigger};
+use crate::config::Settings;
+use crate::facts::{Facts, RunRecord};
 use crate::failures::{self, Failures, WORKLOAD_SOURCES};
 use crate::gates::host::unread_hosts;
 use crate::gates::other_pods::is_small_cluster;
-use crate::mutant;
-use crate::windows::Occurrence;
+use crate::messages;
+use crate::window_results::{NodeResult, Results, WindowRun};
 
+pub use crate::window_results::{WindowInput, WindowVerdict, window_report_name};
 pub use databases::{WINDOW_READS, shared_nodes};
-use skipped::Skipped;
 
 /// Maximum number of runs, and of waiting nodes, that a report lists.
 const MAX_LISTED: usize = 50;
-/// Maximum number of workloads that a report lists.
-const MAX_WORKLOADS: usize = 100;
-
-crate::api::names! {
-    /// The overall result of a window.
-    WindowVerdict, "verdict", {
-        /// No maintenance was requested.
-        Quiet = "quiet",
-        /// All requested nodes were maintained and verified.
-        Done = "done",
-        /// Some nodes were not maintained, or a run is still in progress.
-        Waiting = "waiting",
-        /// The mode is `observe`, so no runs were started.
-        Observed = "observed",
-        /// A node's last run is held, failed or ended without verification, or the cluster is shut down.
-        Attention = "attention",
-    }
-}
-
-/// The input of a window report.
-#[derive(Debug, Clone, Copy)]
-pub struct WindowInput<'a> {
-    /// The window occurrence.
-    pub span: &'a WindowSpan,
-    /// The settings.
-    pub settings: &'a Settings,
-    /// All Maintenances, in any order.
-    pub maintenances: &'a [Maintenance],
-    /// The leader's term.
-    pub term: i64,
-    /// The current time.
-    pub now: Timestamp,
-}
 
 impl WindowInput<'_> {
-    fn next_window(&self) -> Option<Occurrence> {
-        self.settings.schedule().next(self.now, 1).pop()
-    }
-
     /// What is wrong now. `earlier` has the stored reports of all kinds.
     fn failures(&self, earlier: &[MaintenanceReport], facts: &Facts) -> Failures {
         let (runs, Self { settings, now, .. }) = (RunRecord::all(facts), *self);
         Failures::of(&failures::Input { facts, settings, runs: &runs, reports: earlier, now })
     }
-}
-
-/// What a window did to a node, worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum NodeResult {
-    Held,
-    Failed,
-    Unverified,
-    Cancelled,
-    InProgress,
-    Verified,
-    WouldHaveStarted,
-    Waiting,
-}
-
-impl NodeResult {
-    fn of(run: &ReportedRun) -> Self {
-        let phase = run.phase.effective();
-        mutant!(ReportsAllVerified if phase.is_terminal() => return Self::Verified);
-        match phase {
-            Phase::Held => Self::Held,
-            Phase::Failed => Self::Failed,
-            _ if run.outcome == Outcome::AcceptedUnproven.as_str() => Self::Unverified,
-            Phase::Cancelled => Self::Cancelled,
-            Phase::Succeeded => Self::Verified,
-            _ => Self::InProgress,
-        }
-    }
-}
-
-/// A run of the window, and its Maintenance.
-struct WindowRun<'a> {
-    reported: ReportedRun,
-    maintenance: &'a Maintenance,
-}
-
-/// What happened in a window.
-struct Results<'a> {
-    /// In start order.
-    runs: Vec<WindowRun<'a>>,
-    /// Oldest first.
-    skipped: Vec<Skipped>,
-    notes: Vec<String>,
-    /// The applications are stopped, so that no result is good news.
-    is_shut_down: bool,
-    /// Some pods wait for their nodes after a shutdown, and the others run.
-    is_starting: bool,
-    /// The nodes of which it is unknown whether an update needs their reboot, each with the reason.
-    unread: Vec<(String, String)>,
 }
 
 impl<'a> Results<'a> {
@@ -147,7 +56,7 @@ impl<'a> Results<'a> {
         let verdict = self.verdict(input.settings.mode);
         MaintenanceReportStatus {
             verdict: verdict.as_str().to_owned(),
-            message: summary::verdict_line(input, self, verdict),
+            message: messages::window::verdict_line(input, self, verdict),
             term: input.term,
             made_at: Time::from(input.now),
             mode: input.settings.mode.as_str().to_owned(),
@@ -159,37 +68,6 @@ impl<'a> Results<'a> {
             notes: self.notes.clone(),
             check: None,
             outbox: Vec::new(),
-        }
-    }
-
-    /// The last run of each node, in start order.
-    fn last_runs(&self) -> Vec<&WindowRun<'a>> {
-        let mut seen = BTreeSet::new();
-        let mut last: Vec<_> = self.runs.iter().rev().filter(|run| seen.insert(run.reported.node.clone())).collect();
-        last.reverse();
-        last
-    }
-
-    /// The downtime of all runs. One that did not get past the cordon stopped no pod.
-    fn downtime(&self) -> Option<DowntimeStatus> {
-        let is_early = |phase| matches!(phase, Phase::Pending | Phase::Cordoning | Phase::BackingOut);
-        let statuses = self.runs.iter().filter_map(|run| run.maintenance.status.as_ref()).filter(|status| {
-            let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
-            status.downtime.is_some() || phases.any(|phase| phase.is_in_flight() && !is_early(phase))
-        });
-        DowntimeStatus::total(statuses.map(crate::api::v1alpha1::MaintenanceStatus::reported_downtime))
-            .map(|all| all.truncated(MAX_WORKLOADS))
-    }
-
-    fn verdict(&self, mode: Mode) -> WindowVerdict {
-        match self.last_runs().iter().map(|run| NodeResult::of(&run.reported)).min() {
-            Some(NodeResult::Held | NodeResult::Failed | NodeResult::Unverified) => WindowVerdict::Attention,
-            _ if self.is_shut_down || self.is_starting => WindowVerdict::Attention,
-            _ if mode == Mode::Observe => WindowVerdict::Observed,
-            _ if !self.unread.is_empty() => WindowVerdict::Waiting,
-            None if self.skipped.is_empty() => WindowVerdict::Quiet,
-            Some(NodeResult::Verified) if self.skipped.is_empty() => WindowVerdict::Done,
-            _ => WindowVerdict::Waiting,
         }
     }
 }
@@ -239,8 +117,7 @@ pub fn window_report(
     facts: &Facts,
 ) -> MaintenanceReportStatus {
     let (results, failures) = (Results::of(input, runs(input), facts), input.failures(earlier, facts));
-    let notification = summary::notification(input, &results, &window_report_name(input.span));
-    let notification = state::add(notification, input, &results, &failures, facts);
+    let notification = messages::window::report(input, &results, &failures, facts);
 
     let (mut status, uid) = (results.status(input), report.metadata.uid.as_deref().unwrap_or_default());
     news::mark(notification, input, &results, earlier, &failures).queue(&mut status.outbox, uid, input.now);
@@ -304,11 +181,6 @@ fn run(input: &WindowInput<'_>, maintenance: &Maintenance) -> ReportedRun {
         message: status.message,
         dns: status.dns,
     }
-}
-
-/// Returns the name of the report for an occurrence. It is deterministic, so that each occurrence has only one report.
-pub fn window_report_name(span: &WindowSpan) -> String {
-    format!("window-{}", span.occurrence)
 }
 
 #[cfg(test)]

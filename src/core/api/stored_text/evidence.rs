@@ -3,6 +3,7 @@
 use crate::api::Evidence;
 
 const MISSING: &str = " replicas missing";
+const PATH: &str = "kubelet through API server ";
 
 /// What a piece of evidence shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +54,16 @@ pub(crate) fn add_missing(evidence: &mut Evidence, missing: usize) {
     if missing > 1 {
         evidence.value = format!("{}, {missing}{MISSING}", evidence.value);
     }
+}
+
+/// The field of the evidence about the path from this API server to a kubelet.
+pub(crate) fn path_field(server: &str) -> String {
+    format!("{PATH}{server}")
+}
+
+/// The API server of a [`path_field`].
+pub(crate) fn server_of_path(field: &str) -> Option<&str> {
+    field.strip_prefix(PATH)
 }
 
 #[cfg(test)]

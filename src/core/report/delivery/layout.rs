@@ -1,7 +1,7 @@
 //! Lays out a notification: what happened, the details, the commands, whether to act, and the time.
 
 use super::title::{Title, attention, urgency_sentence};
-use crate::api::stored_text::without_reminder;
+use crate::api::stored_text::{lines_before_advice, without_reminder};
 use crate::api::v1alpha1::OutboxEntry;
 use crate::config::{Settings, Zone};
 use crate::text::sanitize;
@@ -62,11 +62,10 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
     let content = entry.content.clone().unwrap_or_default();
     let (headline, command) = (content.headline.as_str(), content.command.as_str());
     let mut lines: Vec<&str> = content.lines.iter().map(String::as_str).collect();
-    if resolved && lines.last().is_some_and(|line| line.ends_with(':')) {
-        // The line introduces the command.
-        lines.pop();
+    if resolved {
+        lines.truncate(lines_before_advice(&content));
     }
-    let title = Title::of(entry, headline, &origin.cluster, resolved);
+    let title = Title::of(entry, &content, &origin.cluster, resolved);
     if !title.text.contains(&inert(without_reminder(headline))) {
         lines.insert(0, headline);
     }

@@ -1,7 +1,7 @@
 //! The first line of a notification: the cluster, and what has failed or happened. The last line says whether to get up.
 
 use super::{needs_action, urgency};
-use crate::api::v1alpha1::{OutboxEntry, ShortForm};
+use crate::api::v1alpha1::{Content, OutboxEntry, ShortForm};
 use crate::api::{Attention, MessageKind, Outcome, Property, Reason};
 use crate::config::Severity;
 use crate::text::{shorten, shorten_name};
@@ -52,10 +52,9 @@ pub(super) struct Title {
 impl Title {
     /// `is_outdated` is whether a newer notification replaces this one. What does not fit is left out clause by clause, so
     /// only a subject with very long names is cut.
-    pub(super) fn of(entry: &OutboxEntry, headline: &str, cluster: &str, is_outdated: bool) -> Self {
-        let stored = entry.content.as_ref().and_then(|content| content.short.as_deref());
-        let of_headline = ShortForm::of_headline(crate::api::stored_text::without_reminder(headline));
-        let ShortForm { subject, clauses, .. } = stored.unwrap_or(&of_headline);
+    pub(super) fn of(entry: &OutboxEntry, content: &Content, cluster: &str, is_outdated: bool) -> Self {
+        let of_headline = ShortForm::of_headline(content);
+        let ShortForm { subject, clauses, .. } = content.short.as_deref().unwrap_or(&of_headline);
 
         let fits = |text: &String| text.chars().count() <= TITLE_CHARACTERS;
         let start = format!("{}{}", label(entry, is_outdated), inert(subject));
@@ -92,7 +91,6 @@ fn label(entry: &OutboxEntry, is_outdated: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::api::migration::tests::decoded;
-    use crate::api::v1alpha1::Content;
     use crate::config::Zone;
     use crate::report::delivery::{Origin, layout};
 

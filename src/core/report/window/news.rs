@@ -9,14 +9,15 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use jiff::civil::Weekday;
 
-use super::skipped::Skipped;
 use super::{NodeResult, Results, WindowInput, belongs_to, night};
+use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
 use crate::api::{Phase, Reason, ReportKind};
 use crate::config::{Severity, Zone};
 use crate::failures::Failures;
 use crate::host::REBOOT_REQUIRED;
 use crate::messages::{Calls, Notification, ProblemKey};
+use crate::window_results::Skipped;
 
 /// Marks the receivers that the report does not call again, and the chats that do not need it at all.
 pub(super) fn mark(
@@ -56,8 +57,7 @@ fn announce_next(content: &mut Content, input: &WindowInput<'_>) {
     let day = next.ends_at.to_zoned(zone.rules().clone()).strftime("%a %Y-%m-%d").to_string();
     let line = format!("the next message is due by {day}");
     content.short.iter_mut().for_each(|short| short.lines.insert(short.lines.len().min(2), line.clone()));
-    let end = content.lines.len() - usize::from(content.lines.last().is_some_and(|line| line.ends_with(':')));
-    content.lines.insert(end, line);
+    content.lines.insert(lines_before_advice(content), line);
 }
 
 /// Everything for which the report can need the user.

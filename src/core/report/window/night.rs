@@ -23,17 +23,15 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{MAX_LISTED, Results, WindowInput, WindowRun, schedule, state, summary};
+use super::{MAX_LISTED, Results, WindowInput, WindowRun, schedule};
 use crate::api::v1alpha1::{
     FindingStatus, GIVE_UP_SECONDS, Maintenance, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus,
     WindowSpan,
 };
-use crate::api::{Lenient, MessageKind, Phase, Reason, ReportKind, Time, Trigger, after};
-use crate::config::{Settings, Severity};
+use crate::api::{MessageKind, Phase, Reason, ReportKind, Time, Trigger, after};
+use crate::config::Settings;
 use crate::facts::Facts;
-use crate::mutant;
-use crate::text::few;
-use crate::text::plural;
+use crate::{messages, mutant};
 
 /// The time after a result in which each waiting request is evaluated again.
 const REEVALUATION_SECONDS: i64 = 45;
@@ -138,32 +136,13 @@ impl<'a> Night<'a> {
     ) -> MaintenanceReportStatus {
         let runs =
             self.runs.iter().map(|maintenance| WindowRun { reported: super::run(input, maintenance), maintenance });
-        let mut results = Results::of(input, runs.collect(), facts);
+        let results = Results::of(input, runs.collect(), facts);
         let mut status = results.status(input);
-        let mut message = summary::notification(input, &results, report.metadata.name.as_deref().unwrap_or_default());
 
-        // Calling the user is left to the alerts and the window's report, which all receivers get.
-        let has_problem = message.severity != Severity::Info || message.content.needs_action;
-        (message.kind, message.severity) = (MessageKind::Night, Severity::Info);
-        (message.content.headline, message.content.needs_action) = (self.headline(), false);
-
-        // A node that only waits for its turn is no reason to withhold "no action needed".
-        results.skipped.clear();
-        let mut message = state::add(message, input, &results, &input.failures(earlier, facts), facts);
-        if has_problem {
-            message.content.attention = Lenient::default();
-        }
+        let name = report.metadata.name.as_deref().unwrap_or_default();
+        let message = messages::window::night(input, results, name, &input.failures(earlier, facts), facts);
         message.queue(&mut status.outbox, report.metadata.uid.as_deref().unwrap_or_default(), input.now);
         status
-    }
-
-    fn headline(&self) -> String {
-        let mut nodes: Vec<&String> = self.runs.iter().map(|run| &run.spec.node_name).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        let have_rebooted = self.runs.iter().flat_map(|run| &run.status).all(|status| status.reboots);
-        let verb = if have_rebooted { "rebooted" } else { "maintained" };
-        format!("{} {} {verb} and verified", few(&nodes), plural(nodes.len(), "is", "are"))
     }
 }
 

@@ -5,17 +5,7 @@ use crate::api::v1alpha1::{Maintenance, SkippedNode, WaitStatus};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
 use crate::facts::Facts;
 use crate::scheduling::backlog;
-
-/// A waiting node.
-pub(super) struct Skipped {
-    pub(super) reported: SkippedNode,
-    /// What the cause is about. Nodes with the same reason and object share their cause.
-    pub(super) object: String,
-    /// The cause does not resolve by itself.
-    pub(super) is_stuck: bool,
-    /// The node has waited too long, and no user has decided that.
-    pub(super) is_overdue: bool,
-}
+use crate::window_results::Skipped;
 
 /// The unattended requests that are still pending, oldest first.
 pub(super) fn find(input: &WindowInput<'_>, facts: &Facts) -> Vec<Skipped> {

@@ -2,7 +2,9 @@
 
 use super::super::testing::{at, maintenance};
 use super::*;
-use crate::api::v1alpha1::{NodeStatus, Roll, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime};
+use crate::api::v1alpha1::{
+    DowntimeStatus, NodeStatus, Roll, TimelineEntry, WaitStatus, WindowStatus, WorkloadDowntime,
+};
 use crate::api::{MessageKind, after};
 use crate::config::Severity;
 use crate::messages::Notification;

@@ -22,7 +22,7 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{ApprovalStatus, OperatorCommand, WindowSpan};
 use crate::api::{Finding, GateId, MessageKind, Moment, Reason, Status, Strategy, Time, Trigger};
 use crate::config::Mode;
-use crate::drain::{DrainInput, DrainPlan, DrainView, StayInput};
+use crate::drain::{DrainInput, DrainPlan, DrainView, StayInput, WarningKind};
 use crate::facts::Node;
 use crate::gates;
 use crate::messages::run::ApprovalPlan;
@@ -188,9 +188,12 @@ fn plan<'a>(run: &Run<'_>, findings: &'a [Finding]) -> ApprovalPlan<'a> {
 
     let mut warnings = Vec::new();
     if let Some(Ok(drain)) = &drain {
-        // A gate reports some of the drain's warnings too.
-        let is_new = |message: &str| !findings.iter().any(|finding| finding.message.contains(message));
-        let own = drain.other_warnings().filter(|warning| is_new(&warning.message));
+        // A gate reports a long grace period too, unless it has a worse problem.
+        let long_grace = findings.iter().find(|finding| finding.reason == Reason::GraceTooLong);
+        let reported = long_grace.and_then(|finding| finding.evidence.first()).map(|evidence| &evidence.object);
+        let own = drain
+            .other_warnings()
+            .filter(|warning| warning.kind != WarningKind::LongGrace || Some(&warning.object) != reported);
         warnings.extend(own.map(|warning| format!("{} {}", warning.object, warning.message)));
     }
     ApprovalPlan { strategy, drain, findings: found, warnings }

@@ -4,6 +4,7 @@ use super::super::tests::{in_window, request, settings, span, started_run};
 use super::super::window_report;
 use super::*;
 use crate::api::v1alpha1::{OutboxEntry, RemediationStatus};
+use crate::config::Severity;
 use crate::messages::Notification;
 use crate::report::delivery::{self, Attempt, Next, Origin, Subscription, verbatim};
 use crate::report::testing::at;

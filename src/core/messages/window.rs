@@ -1,17 +1,20 @@
-//! The verdict line and the notification of a window report.
+//! The verdict line and the notification of a window report, and the message of a night.
+
+mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::skipped::Skipped;
-use super::{NodeResult, Results, WindowInput, WindowRun, WindowVerdict};
+use super::{Notification, host_data, shutdown};
 use crate::api::v1alpha1::Regression;
-use crate::api::{Attention, MessageKind, NextStep, Outcome, Reason, accept_command, approve_command};
+use crate::api::{Attention, Lenient, MessageKind, NextStep, Outcome, Reason, accept_command, approve_command};
 use crate::command;
 use crate::command::Command;
 use crate::config::Severity;
+use crate::facts::Facts;
+use crate::failures::Failures;
 use crate::host::REBOOT_REQUIRED;
-use crate::messages::Notification;
-use crate::text::{count, duration, list, quoted, sanitize};
+use crate::text::{count, duration, few, list, plural, quoted, sanitize};
+use crate::window_results::{NodeResult, Results, Skipped, WindowInput, WindowRun, WindowVerdict, window_report_name};
 use crate::windows::{self, Occurrence};
 
 /// Maximum number of names in a list, and of lines about nodes. A notification must be readable on a phone.
@@ -20,8 +23,6 @@ const MAX_NOTIFIED: usize = 8;
 const MAX_HEADLINE_CHARS: usize = 60;
 const SHUT_DOWN: &str = "the cluster is shut down";
 const STARTING: &str = "not all applications have started since the shutdown";
-/// The headline of a window without a request, unless the state of the cluster replaces it.
-pub(super) const QUIET: &str = "window report: nothing to do";
 
 impl NodeResult {
     const fn label(self) -> &'static str {
@@ -56,7 +57,7 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
 }
 
 /// What the runs left worse than they found it, with the node of each run.
-pub(super) fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
+fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
     results.runs.iter().flat_map(|run| {
         let found =
             run.maintenance.status.iter().flat_map(|status| status.unrecovered.iter().chain(&status.regressions));
@@ -65,7 +66,7 @@ pub(super) fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = 
 }
 
 /// The verdict line of the status.
-pub(super) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdict: WindowVerdict) -> String {
+pub(crate) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdict: WindowVerdict) -> String {
     let part = |(result, nodes): (NodeResult, Vec<&str>)| {
         let label = if result == NodeResult::Verified { "maintained and verified" } else { result.label() };
         format!("{} {label} ({})", count(nodes.len(), "node"), list(&nodes, MAX_NOTIFIED))
@@ -105,15 +106,57 @@ fn headline(results: &Results<'_>) -> String {
         _ if results.is_shut_down => format!("window report: {SHUT_DOWN}"),
         _ if results.is_starting => format!("window report: {STARTING}"),
         _ if groups.is_empty() => {
-            unread(results).map_or_else(|| QUIET.to_owned(), |unread| format!("window report: {unread}"))
+            format!("window report: {}", unread(results).as_deref().unwrap_or("nothing to do"))
         }
         named if named.chars().count() <= MAX_HEADLINE_CHARS => named,
         _ => with(|nodes| nodes.len().to_string()),
     }
 }
 
+/// The notification of a window's report.
+pub(crate) fn report(
+    input: &WindowInput<'_>,
+    results: &Results<'_>,
+    failures: &Failures,
+    facts: &Facts,
+) -> Notification {
+    let report = notification(input, results, &window_report_name(input.span));
+    state::add(report, input, results, failures, facts)
+}
+
+/// The chat's message about runs that have all succeeded. `name` is that of its report.
+pub(crate) fn night(
+    input: &WindowInput<'_>,
+    mut results: Results<'_>,
+    name: &str,
+    failures: &Failures,
+    facts: &Facts,
+) -> Notification {
+    let mut message = notification(input, &results, name);
+
+    // Calling the user is left to the alerts and the window's report, which all receivers get.
+    let has_problem = message.severity != Severity::Info || message.content.needs_action;
+    (message.kind, message.severity) = (MessageKind::Night, Severity::Info);
+    (message.content.headline, message.content.needs_action) = (night_headline(&results.runs), false);
+
+    // A node that only waits for its turn is no reason to withhold "no action needed".
+    results.skipped.clear();
+    let mut message = state::add(message, input, &results, failures, facts);
+    if has_problem {
+        message.content.attention = Lenient::default();
+    }
+    message
+}
+
+fn night_headline(runs: &[WindowRun<'_>]) -> String {
+    let nodes = Vec::from_iter(runs.iter().map(|run| &run.reported.node).collect::<BTreeSet<_>>());
+    let have_rebooted = runs.iter().flat_map(|run| &run.maintenance.status).all(|status| status.reboots);
+    let verb = if have_rebooted { "rebooted" } else { "maintained" };
+    format!("{} {} {verb} and verified", few(&nodes), plural(nodes.len(), "is", "are"))
+}
+
 /// One line for each node that had a run and for each cause of waiting, then the backlog and the next window.
-pub(super) fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &str) -> Notification {
+fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &str) -> Notification {
     let verdict = results.verdict(input.settings.mode);
     let mut runs = results.last_runs();
     runs.sort_by_key(|run| NodeResult::of(&run.reported));
@@ -152,7 +195,7 @@ pub(super) fn notification(input: &WindowInput<'_>, results: &Results<'_>, repor
     let step = step.into_iter().chain(repair).chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let away = regressions(results).filter(|(_, one)| one.is_away_from_data()).map(|(_, one)| one.object.clone());
-    let away = crate::messages::host_data::headline(away).map_or_else(String::new, |away| format!("; {away}"));
+    let away = host_data::headline(away).map_or_else(String::new, |away| format!("; {away}"));
     let report = Notification::new(MessageKind::Report, severity, headline(results) + &away)
         .lines(lines)
         .downtime(results.downtime().as_ref())
@@ -165,9 +208,7 @@ pub(super) fn notification(input: &WindowInput<'_>, results: &Results<'_>, repor
     };
     let report = if others.iter().any(is_stranded) { report.attention(Attention::Now) } else { report };
     match step {
-        _ if results.is_shut_down => report
-            .reason(Reason::ClusterShutDown.as_str())
-            .next_step(NextStep::required("To start the applications", command!("maint start"))),
+        _ if results.is_shut_down => report.reason(Reason::ClusterShutDown.as_str()).next_step(shutdown::start_step()),
         _ if results.is_starting => {
             report.next_step(NextStep::required("To see which pods wait", command!("maint status")))
         }

@@ -1,18 +1,17 @@
 //! Adds the present state of the cluster to a window's notification: a halt, what is down, and the kernels that are old.
 //! None of it makes the report call, but the report never says that all is well beside it.
 
-use super::summary::{QUIET, regressions};
-use super::{NodeResult, Results, WindowInput};
+use super::regressions;
 use crate::api::v1alpha1::ShortForm;
 use crate::api::{Attention, Reason};
 use crate::command;
 use crate::facts::Facts;
 use crate::facts::kernels::Kernels;
 use crate::failures::{Failure, Failures, State};
-use crate::messages::Notification;
-use crate::messages::blockers;
-use crate::text::few;
-use crate::text::{list, plural};
+use crate::messages::waiting::overdue_subject;
+use crate::messages::{Notification, blockers};
+use crate::text::{few, list};
+use crate::window_results::{NodeResult, Results, WindowInput, WindowRun, window_report_name};
 
 /// The most nodes that a line names.
 const MAX_NAMES: usize = 8;
@@ -38,13 +37,13 @@ pub(super) fn add(
     report.content.lines.splice(..0, lines.clone());
 
     let is_fine = failures.allow_no_action(facts, settings, now) && old.is_empty();
-    if report.content.headline == QUIET && !is_fine {
+    if results.is_empty() && !is_fine {
         let state = failures.open().next().map(Failure::subject).or_else(|| halt.map(|_| "maint is halted".to_owned()));
         report.content.headline = format!("window report: {}", state.as_deref().unwrap_or("no reboot was requested"));
     }
 
     if !report.content.needs_action {
-        let is_verified = |run: &&super::WindowRun<'_>| NodeResult::of(&run.reported) == NodeResult::Verified;
+        let is_verified = |run: &&WindowRun<'_>| NodeResult::of(&run.reported) == NodeResult::Verified;
         if is_fine && results.skipped.is_empty() && results.last_runs().iter().all(is_verified) {
             report = report.attention(Attention::Never);
         }
@@ -54,7 +53,7 @@ pub(super) fn add(
     let is_start = |failure: &Failure| results.is_starting && failure.state == State::Stopped;
     let mut short = short_form(results).unwrap_or_else(|| report.take_short());
     short.lines.extend(lines);
-    let short = short.step("Details", &command!("maint report {}", super::window_report_name(input.span)));
+    let short = short.step("Details", &command!("maint report {}", window_report_name(input.span)));
     let is_of_window = |failure: &Failure| results.runs.iter().any(|run| failure.is_of_run(run.maintenance.name()));
     failures.tell(report.short(short), |failure| {
         failure.stops_reboots && !failure.is_machine() || is_of_window(failure) || is_start(failure)
@@ -90,9 +89,8 @@ fn short_form(results: &Results<'_>) -> Option<ShortForm> {
     let late: Vec<_> =
         results.skipped.iter().filter(|request| request.is_overdue).map(|request| &request.reported).collect();
     if let Some(first) = late.first() {
-        let nodes: Vec<&String> = late.iter().map(|request| &request.node).collect();
-        let state = plural(nodes.len(), "is overdue for its reboot", "are overdue for their reboots");
-        return Some(ShortForm::new(format!("{} {state}", few(&nodes))).line(&first.message));
+        let nodes: Vec<&str> = late.iter().map(|request| request.node.as_str()).collect();
+        return Some(ShortForm::new(overdue_subject(&nodes)).line(&first.message));
     }
 
     if let Some((node, problem)) = regressions(results).next() {
