@@ -32,7 +32,7 @@ use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{NextStep, SourceId, WorkloadName};
 use crate::command::Command;
 use crate::config::{Mode, Settings};
-use crate::facts::{Facts, RunRecord};
+use crate::facts::{Facts, HarmKind, RunRecord};
 use crate::scheduling::breaker::Breaker;
 use crate::working::Fault;
 
@@ -147,6 +147,11 @@ impl Failure {
     /// Whether this run has recorded it.
     pub(crate) fn is_of_run(&self, name: &str) -> bool {
         matches!(&self.record, Some(Record::Run { name: own, .. }) if own == name)
+    }
+
+    /// Whether a run is held for it.
+    pub(crate) const fn holds_run(&self) -> bool {
+        matches!(self.record, Some(Record::Run { kind: HarmKind::Hold, .. }))
     }
 
     /// Identifies it across alerts. A workload that loses its last pod gets another key.

@@ -174,7 +174,7 @@ pub struct Problem {
     pub summary: String,
     /// The cause, one statement per line.
     pub details: Vec<String>,
-    /// The parts of a problem that a run or a finding explains. `details` contains them too.
+    /// The parts of a problem that a run or a finding explains. `details` has those that no other problem tells.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
     /// When the problem started, if known.
@@ -190,7 +190,7 @@ pub struct Problem {
     /// The nodes and the reason, if the problem is that a gate blocks their requests.
     #[serde(skip)]
     pub blocked: Vec<(String, Reason)>,
-    /// Whether it is a node or a volume whose failure can explain other problems.
+    /// Whether it can explain other problems: a node, a volume, or a workload that holds a run.
     #[serde(skip)]
     pub is_cause: bool,
 }
@@ -298,9 +298,10 @@ pub fn further_sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
 
 /// Finds everything that is wrong.
 pub fn assess(input: &HealthInput<'_>) -> Health {
-    let mut problems = runs::problems(input);
+    let found = failures::find(input);
+    let mut problems = runs::problems(input, &found);
     let (failures, known): (Vec<_>, Vec<_>) =
-        failures::problems(input).into_iter().partition(|problem| problem.level > Level::Warning);
+        failures::problems(input, &found).into_iter().partition(|problem| problem.level > Level::Warning);
     let names_broken = failures.iter().any(|problem| problem.kind == ProblemKind::CheckFailed);
     problems.extend(failures);
     problems.extend(service::problems(input, names_broken));

@@ -36,11 +36,14 @@ pub(super) fn called_by_runs(input: &HealthInput<'_>) -> Vec<Object> {
     calls.flat_map(|calls| calls.failures).filter_map(|key| Object::of_key(&key)).collect()
 }
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn find(input: &HealthInput<'_>) -> Failures {
+    with_input(input, Failures::of)
+}
+
+pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
     // Outside a run, `nodes` tells a node that is down from one that kured reboots.
     let has_run =
         |name: &String| input.maintenances.iter().any(|run| run.spec.node_name == *name && run.phase().is_in_flight());
-    let failures = with_input(input, Failures::of);
     let shown = failures.iter().filter(|failure| !matches!(&failure.object, Object::Node(name) if !has_run(name)));
     let called = called_by_runs(input);
     shown.map(|failure| problem(failure, called.contains(&failure.object))).collect()
@@ -72,15 +75,9 @@ fn problem(failure: &Failure, is_called: bool) -> Problem {
     let next = NextStep { required: failure.accepted.is_none(), ..failure.next.clone() };
     let problem = Problem::new(kind, level, format!("{label}: {}", failure.headline()), next)
         .detail(&failure.cause)
-        .detail(
-            failure
-                .accepted
-                .as_ref()
-                .map(|why| format!("maint does not wait for it: {}", why.description))
-                .unwrap_or_default(),
-        )
+        .detail(failure.excuse().unwrap_or_default())
         .since(failure.since);
-    Problem { accept: failure.way_out(), is_cause: failure.is_machine(), ..problem }
+    Problem { accept: failure.way_out(), is_cause: failure.is_machine() || failure.holds_run(), ..problem }
 }
 
 /// An exemption or a policy has excused a regression. What cannot be checked again may be over.

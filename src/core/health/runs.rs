@@ -13,17 +13,18 @@ use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Skippe
 use crate::api::{NextStep, Phase, Time, Trigger, accept_command};
 use crate::command::Command;
 use crate::config::Mode;
+use crate::failures::{Failure, Failures};
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
 use crate::text::{about, count, list, quoted};
 use crate::{code, command};
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
     for maintenance in input.maintenances {
         by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance);
     }
-    let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(unfinished).collect();
+    let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(|run| unfinished(run, failures)).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
     problems.extend(overdue(input));
     problems
@@ -34,8 +35,11 @@ fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
     maintenance.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
 }
 
+fn show(maintenance: &Maintenance) -> NextStep {
+    NextStep::required("For details", command!("maint show {}", quoted(maintenance.name())))
+}
+
 fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
-    let show = || NextStep::required("For details", command!("maint show {}", quoted(maintenance.name())));
     let (mut steps, mut explanation) = (maintenance.next_steps(), maintenance.explain());
     // Each workload that a failed run has left down is a problem of its own, which offers to accept it.
     if kind == ProblemKind::RunFailed
@@ -46,7 +50,7 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
             explanation.remedy = steps.first().map(NextStep::as_remedy).unwrap_or_default();
         }
     }
-    let next = steps.into_iter().next().unwrap_or_else(show);
+    let next = steps.into_iter().next().unwrap_or_else(|| show(maintenance));
     let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
         let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
         match &explanation {
@@ -66,14 +70,33 @@ fn summary(label: &str, maintenance: &Maintenance) -> String {
     format!("{label} {node}: {}", headline.as_deref().unwrap_or("it needs you"))
 }
 
-fn unfinished(maintenance: &Maintenance) -> Option<Problem> {
+fn unfinished(maintenance: &Maintenance, failures: &Failures) -> Option<Problem> {
     let node = &maintenance.spec.node_name;
     match maintenance.phase() {
-        Phase::Held => Some(of_run(ProblemKind::RunHeld, Level::Attention, summary("HELD", maintenance), maintenance)),
+        Phase::Held => Some(held(maintenance, failures)),
         Phase::Returning if maintenance.next_steps().iter().any(|step| step.required) => {
             Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), maintenance))
         }
         _ => held_cause_returned(maintenance),
+    }
+}
+
+/// A workload that holds the run is a problem of its own, with the cause and the remedy. That leaves only the effect.
+fn held(maintenance: &Maintenance, failures: &Failures) -> Problem {
+    let whole = of_run(ProblemKind::RunHeld, Level::Attention, summary("HELD", maintenance), maintenance);
+    let finding = maintenance.status.as_ref().and_then(|status| status.stopping_finding(&[]));
+    let is_for_workloads = finding.is_some_and(|finding| finding.failing_workloads().next().is_some());
+    let awaited = failures.open().filter(|failure| failure.holds_run() && failure.is_of_run(maintenance.name()));
+    let awaited = list(awaited.map(Failure::name), MAX_NAMES);
+    if !is_for_workloads || awaited.is_empty() {
+        return whole;
+    }
+
+    Problem {
+        summary: format!("HELD {}: its run waits for {awaited}", maintenance.spec.node_name),
+        details: whole.explanation.iter().map(|explanation| format!("{}.", explanation.effect)).collect(),
+        next: show(maintenance),
+        ..whole
     }
 }
 

@@ -654,6 +654,21 @@ fn a_run_that_has_left_its_hold_needs_attention_while_the_same_cause_blocks() {
 }
 
 #[test]
+fn a_workload_that_holds_a_run_is_told_once_and_first() {
+    let evidence = json!({"object": "Deployment shop/web", "field": "", "value": "0", "wanted": "1"});
+    let mut cluster = Cluster::healthy();
+    let status = cluster.run("Held", "NotSettled", 60);
+    status["stoppedBy"] = json!({"gate": "workloads", "reason": "WorkloadNotRecovered"});
+    status["findings"] = json!([{"gate": "workloads", "status": "block", "reason": "WorkloadNotRecovered",
+        "message": "shop/web is down", "evidence": [evidence]}]);
+
+    let [cause, hold] = &cluster.assess().problems[..] else { panic!("{:#?}", cluster.assess()) };
+    assert!(cause.summary.starts_with("NOT RECOVERED: web") && cause.accept.is_some(), "{cause:?}");
+    assert_eq!(hold.summary, "HELD worker2: its run waits for web");
+    assert_eq!(hold.details, ["worker2 stays cordoned. No other node reboots until this is resolved."]);
+}
+
+#[test]
 fn a_workload_for_which_a_post_check_waits_is_named_at_once() {
     for (told, level) in [(json!([]), Level::Warning), (json!(["broken workloads"]), Level::Broken)] {
         let finding =

@@ -13,6 +13,7 @@ use crate::api::{
 use crate::config::{Mode, Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
+use crate::failures::{Object, State};
 use crate::messages::run::{Ending, SLOW_CLOSING};
 use crate::messages::{self, Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
@@ -88,7 +89,14 @@ impl Run<'_> {
         let current: Vec<_> =
             self.evaluated.iter().flat_map(|(_, findings)| findings).map(FindingStatus::from).collect();
         let open = self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go));
-        let held = self.messages().held(severity, &current, &self.failures()).resolves(open);
+        let failures = self.failures();
+        let held = self.messages().held(severity, &current, &failures).resolves(open);
+        // The node has gone down again, which has an alert of its own and explains what the gates report.
+        let own_node = Object::Node(self.node_name().to_owned());
+        if failures.open().any(|failure| failure.object == own_node && failure.state != State::NotReturned) {
+            let causes = failures.open().filter(|failure| !failure.is_effect);
+            return held.about(causes.map(|failure| ProblemKey::of_failure(failure.key())));
+        }
         // Any other hold leaves the node cordoned or has a cause besides its findings, which is news.
         if self.status.outcome != Outcome::NotSettled {
             return held;

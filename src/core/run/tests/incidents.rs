@@ -188,13 +188,13 @@ fn one_failed_probe_of_another_api_server_is_no_incident() {
     }
 }
 
+fn set_ready(sim: &mut Simulation, status: &str) {
+    let ready = serde_json::json!({"type": "Ready", "status": status, "lastTransitionTime": sim.scene.now});
+    sim.scene.find("worker2").unwrap()["status"]["conditions"][0] = ready;
+}
+
 #[test]
 fn a_node_that_dies_again_during_its_run_is_reported_unless_it_only_restarts() {
-    fn set_ready(sim: &mut Simulation, status: &str) {
-        let ready = serde_json::json!({"type": "Ready", "status": status, "lastTransitionTime": sim.scene.now});
-        sim.scene.find("worker2").unwrap()["status"]["conditions"][0] = ready;
-    }
-
     for (seconds, is_reported) in [(45, false), (70, true)] {
         let mut sim = Simulation::new(reboot());
         sim.scene.settings.run.verify_timeout_seconds = 900;
@@ -210,5 +210,23 @@ fn a_node_that_dies_again_during_its_run_is_reported_unless_it_only_restarts() {
         sim.run();
         let expected = ["worker2 became NotReady during its run", "worker2 is Ready again"];
         assert_eq!(headlines(&sim, MessageKind::Incident), if is_reported { &expected[..] } else { &[] });
+    }
+}
+
+#[test]
+fn the_hold_of_a_node_that_has_died_again_calls_only_those_who_do_not_know() {
+    for receivers in [vec!["chat".to_owned()], Vec::new()] {
+        let mut sim = Simulation::new(reboot());
+        sim.run_until(Verifying, 0);
+        set_ready(&mut sim, "Unknown");
+        advance_for(&mut sim, 70);
+        for entry in &mut sim.scene.maintenance.as_mut().unwrap().status.as_mut().unwrap().outbox {
+            entry.delivered_to.clone_from(&receivers);
+        }
+
+        sim.run_until(crate::api::Phase::Held, 0);
+        let hold = sim.status().outbox.into_iter().find(|entry| entry.kind == "held").unwrap().content.unwrap();
+        assert_eq!(hold.short.unwrap().subject, "worker2 is down");
+        assert_eq!(hold.known_to, receivers, "{}", sim.describe());
     }
 }
