@@ -177,6 +177,11 @@ impl MaintenanceStatus {
         let first = blocking().find(|finding| finding.gate == by.gate);
         first.or_else(|| blocking().next().filter(|_| self.phase == Phase::Held))
     }
+
+    /// Whether that finding is about workloads that lack pods.
+    pub(crate) fn is_stopped_by_workloads(&self, current: &[FindingStatus]) -> bool {
+        self.stopping_finding(current).is_some_and(|finding| finding.failing_workloads().next().is_some())
+    }
 }
 
 /// A run, with its name and its node's name as shell words.

@@ -10,7 +10,7 @@ mod tests;
 use crate::api::Time;
 use crate::api::v1alpha1::{Content, MaintenanceStatus, TimelineEntry};
 
-pub(crate) use evidence::{Observed, add_missing, path_field, server_of_path};
+pub(crate) use evidence::{Observed, add_missing, failed_server, path_field, server_object};
 
 /// The start of the warnings about a cordon that a rollback leaves.
 pub(crate) const STAYS_CORDONED: &str = "the node stays cordoned";

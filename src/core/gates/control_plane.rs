@@ -21,6 +21,7 @@ use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use crate::api::stored_text::server_object;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
@@ -172,7 +173,7 @@ fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     let note = if on_target { "; this does not block, because it runs on the target" } else { "" };
     let (name, address) = (&server.name, &server.address);
     let message = format!("API server {name} ({address}) is {value}{note}");
-    let evidence = Evidence::new(format!("API server {name}"), "/readyz", value, "ready");
+    let evidence = Evidence::new(server_object(name), "/readyz", value, "ready");
     draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
 }
 

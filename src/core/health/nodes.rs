@@ -37,8 +37,9 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         let (level, label, what) = state.text();
         let is_called = nodes.iter().any(|(name, _)| called.contains(&Object::Node((*name).to_owned())));
         let level = if is_called && state == State::NotReady { Level::Attention } else { level };
-        let summary =
-            format!("{label} {}: {what}other nodes wait", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
+        // Parallel runs can tolerate an unavailable worker.
+        let effect = if input.settings.is_parallel() { "other nodes may wait" } else { "other nodes wait" };
+        let summary = format!("{label} {}: {what}{effect}", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
         let problem = Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
         Some(Problem { is_cause: state == State::NotReady, ..problem })
     };

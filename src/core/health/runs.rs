@@ -12,7 +12,7 @@ use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
 use crate::api::{NextStep, Phase, Time, Trigger, accept_command};
 use crate::command::Command;
-use crate::config::Mode;
+use crate::config::{Mode, WhenHealed};
 use crate::failures::{Failure, Failures};
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
@@ -24,7 +24,8 @@ pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Prob
     for maintenance in input.maintenances {
         by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance);
     }
-    let mut problems: Vec<Problem> = input.maintenances.iter().filter_map(|run| unfinished(run, failures)).collect();
+    let mut problems: Vec<Problem> =
+        input.maintenances.iter().filter_map(|run| unfinished(input, run, failures)).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
     problems.extend(overdue(input));
     problems
@@ -70,10 +71,10 @@ fn summary(label: &str, maintenance: &Maintenance) -> String {
     format!("{label} {node}: {}", headline.as_deref().unwrap_or("it needs you"))
 }
 
-fn unfinished(maintenance: &Maintenance, failures: &Failures) -> Option<Problem> {
+fn unfinished(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> Option<Problem> {
     let node = &maintenance.spec.node_name;
     match maintenance.phase() {
-        Phase::Held => Some(held(maintenance, failures)),
+        Phase::Held => Some(held(input, maintenance, failures)),
         Phase::Returning if maintenance.next_steps().iter().any(|step| step.required) => {
             Some(of_run(ProblemKind::WaitsForUser, Level::Warning, format!("WAITING for you on {node}"), maintenance))
         }
@@ -82,19 +83,24 @@ fn unfinished(maintenance: &Maintenance, failures: &Failures) -> Option<Problem>
 }
 
 /// A workload that holds the run is a problem of its own, with the cause and the remedy. That leaves only the effect.
-fn held(maintenance: &Maintenance, failures: &Failures) -> Problem {
+fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> Problem {
     let whole = of_run(ProblemKind::RunHeld, Level::Attention, summary("HELD", maintenance), maintenance);
-    let finding = maintenance.status.as_ref().and_then(|status| status.stopping_finding(&[]));
-    let is_for_workloads = finding.is_some_and(|finding| finding.failing_workloads().next().is_some());
+    let is_for_workloads = maintenance.status.as_ref().is_some_and(|status| status.is_stopped_by_workloads(&[]));
     let awaited = failures.open().filter(|failure| failure.holds_run() && failure.is_of_run(maintenance.name()));
     let awaited = list(awaited.map(Failure::name), MAX_NAMES);
     if !is_for_workloads || awaited.is_empty() {
         return whole;
     }
 
+    let afterward = if input.settings.run.when_healed == WhenHealed::Finish {
+        "After the recovery, the run continues by itself.".to_owned()
+    } else {
+        format!("After the recovery, run {}.", code!("maint resume {}", quoted(maintenance.name())))
+    };
+    let effect = whole.explanation.iter().map(|explanation| format!("{}.", explanation.effect));
     Problem {
         summary: format!("HELD {}: its run waits for {awaited}", maintenance.spec.node_name),
-        details: whole.explanation.iter().map(|explanation| format!("{}.", explanation.effect)).collect(),
+        details: effect.chain([afterward]).collect(),
         next: show(maintenance),
         ..whole
     }

@@ -665,7 +665,7 @@ fn a_workload_that_holds_a_run_is_told_once_and_first() {
     let [cause, hold] = &cluster.assess().problems[..] else { panic!("{:#?}", cluster.assess()) };
     assert!(cause.summary.starts_with("NOT RECOVERED: web") && cause.accept.is_some(), "{cause:?}");
     assert_eq!(hold.summary, "HELD worker2: its run waits for web");
-    assert_eq!(hold.details, ["worker2 stays cordoned. No other node reboots until this is resolved."]);
+    assert!(hold.details[0].starts_with("worker2 stays cordoned") && hold.details[1].ends_with("by itself."));
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Words what stops a reboot as the first line of an alert: the object and its state, and not the gate.
 
-use crate::api::stored_text::{cause_and_advice, server_of_path};
+use crate::api::stored_text::{cause_and_advice, failed_server};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
-use crate::api::{Circumstances, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
+use crate::api::{Circumstances, GateId, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
 use crate::command;
 use crate::failures::Object;
 use crate::messages::{OtherProblem, SUBJECT_CHARACTERS};
@@ -89,14 +89,10 @@ pub(crate) fn of_finding(finding: &FindingStatus, node: &str) -> ShortForm {
 
 /// A finding that an alert names beside its subject. `node` is the one that was examined, if any.
 pub(super) fn other_problem(finding: &FindingStatus, node: &str) -> OtherProblem {
-    let evidence = finding.evidence.first();
-    let object = evidence.map_or("", |evidence| &evidence.object);
-    // The evidence of a server that is down is about the kubelets that it cannot reach.
-    let server = evidence.filter(|_| finding.reason == Reason::APIServerUnreachable);
-    let object = match server.and_then(|evidence| server_of_path(&evidence.field)) {
+    let object = match failed_server(finding) {
         Some(server) => Object::Node(server.to_owned()).to_string(),
-        None if object.starts_with(char::is_uppercase) => object.to_owned(),
-        None => Object::Node(node.to_owned()).to_string(),
+        None if finding.gate == GateId::Host.as_str() => Object::Node(node.to_owned()).to_string(),
+        None => finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default(),
     };
     OtherProblem { object, subject: of_finding(finding, node).subject }
 }
@@ -153,7 +149,7 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
 mod tests {
     use super::*;
     use crate::api::v1alpha1::MaintenanceSpec;
-    use crate::api::{Evidence, GateId, Status};
+    use crate::api::{Evidence, Status};
 
     #[test]
     fn a_finding_is_about_the_node_whose_failure_explains_it() {
@@ -161,12 +157,15 @@ mod tests {
         let rows = [
             (Reason::APIServerUnreachable, "Node worker1", path.as_str(), "Node server1"),
             (Reason::KubeletUnreachable, "Node worker1", &path, "Node worker1"),
-            (Reason::ObservationFailed, "host", "read", "Node worker2"),
+            (Reason::APIServerNotReady, "API server server1", "/readyz", "Node server1"),
+            (Reason::HostMountMissing, "Mount /data", "mounted", "Node worker2"),
+            (Reason::KuredLockUnreadable, "kured's DaemonSets", "read", "kured's DaemonSets"),
             (Reason::WorkloadNotRecovered, "Deployment shop/worker1", "recovered", "Deployment shop/worker1"),
         ];
         for (reason, object, field, expected) in rows {
             let evidence = vec![Evidence::new(object, field, "", "")];
-            let finding = crate::testing::finding(GateId::Target, Status::Block, reason, evidence);
+            let gate = if reason == Reason::HostMountMissing { GateId::Host } else { GateId::Target };
+            let finding = crate::testing::finding(gate, Status::Block, reason, evidence);
             assert_eq!(other_problem(&FindingStatus::from(&finding), "worker2").object, expected, "{reason}");
         }
     }

@@ -91,9 +91,11 @@ impl Run<'_> {
         let open = self.open_notifications(MessageKind::Held).chain(self.open_notifications(MessageKind::Go));
         let failures = self.failures();
         let held = self.messages().held(severity, &current, &failures).resolves(open);
-        // The node has gone down again, which has an alert of its own and explains what the gates report.
+        // A node that has gone down again has an alert of its own. That covers the hold if the node's return ends it.
         let own_node = Object::Node(self.node_name().to_owned());
-        if failures.open().any(|failure| failure.object == own_node && failure.state != State::NotReturned) {
+        let is_down = failures.open().any(|failure| failure.object == own_node && failure.state != State::NotReturned);
+        let is_by_gate = self.status.stopped_by.is_some() && self.status.held_from.is_none();
+        if is_down && is_by_gate && self.settings().when_healed == WhenHealed::Finish {
             let causes = failures.open().filter(|failure| !failure.is_effect);
             return held.about(causes.map(|failure| ProblemKey::of_failure(failure.key())));
         }

@@ -1,8 +1,10 @@
 //! Reads evidence, whose observed and expected values a run's baseline stores as text.
 
-use crate::api::Evidence;
+use crate::api::v1alpha1::FindingStatus;
+use crate::api::{Evidence, Reason};
 
 const MISSING: &str = " replicas missing";
+const SERVER: &str = "API server ";
 const PATH: &str = "kubelet through API server ";
 
 /// What a piece of evidence shows.
@@ -61,9 +63,16 @@ pub(crate) fn path_field(server: &str) -> String {
     format!("{PATH}{server}")
 }
 
-/// The API server of a [`path_field`].
-pub(crate) fn server_of_path(field: &str) -> Option<&str> {
-    field.strip_prefix(PATH)
+/// The object of the evidence about an API server itself.
+pub(crate) fn server_object(server: &str) -> String {
+    format!("{SERVER}{server}")
+}
+
+/// The API server that a finding is about. The evidence of one that is down names the kubelets that it cannot reach.
+pub(crate) fn failed_server(finding: &FindingStatus) -> Option<&str> {
+    let evidence = finding.evidence.first()?;
+    let of_path = evidence.field.strip_prefix(PATH).filter(|_| finding.reason == Reason::APIServerUnreachable);
+    of_path.or_else(|| evidence.object.strip_prefix(SERVER))
 }
 
 #[cfg(test)]

@@ -70,8 +70,7 @@ impl RunMessages<'_> {
         let explanation = self.status.explanation.clone().unwrap_or_default();
         let held = self.explained(MessageKind::Held, severity, explanation).needs_action(true);
 
-        let finding = self.status.stopping_finding(current);
-        let is_for_workloads = finding.is_some_and(|finding| finding.failing_workloads().next().is_some());
+        let is_for_workloads = self.status.is_stopped_by_workloads(current);
         let is_away = self.status.outcome == Outcome::NodeNotBack;
         failures.tell(held.short(blockers::of_run(self.run, self.status, current)), |failure| match &failure.object {
             Object::Node(name) => is_away && name == self.node(),

@@ -215,8 +215,13 @@ fn a_node_that_dies_again_during_its_run_is_reported_unless_it_only_restarts() {
 
 #[test]
 fn the_hold_of_a_node_that_has_died_again_calls_only_those_who_do_not_know() {
-    for receivers in [vec!["chat".to_owned()], Vec::new()] {
+    for (receivers, continues) in
+        [(vec!["chat".to_owned()], true), (vec!["chat".to_owned()], false), (Vec::new(), true)]
+    {
         let mut sim = Simulation::new(reboot());
+        if !continues {
+            sim.scene.settings.run.when_healed = crate::config::WhenHealed::Wait;
+        }
         sim.run_until(Verifying, 0);
         set_ready(&mut sim, "Unknown");
         advance_for(&mut sim, 70);
@@ -227,6 +232,11 @@ fn the_hold_of_a_node_that_has_died_again_calls_only_those_who_do_not_know() {
         sim.run_until(crate::api::Phase::Held, 0);
         let hold = sim.status().outbox.into_iter().find(|entry| entry.kind == "held").unwrap().content.unwrap();
         assert_eq!(hold.short.unwrap().subject, "worker2 is down");
-        assert_eq!(hold.known_to, receivers, "{}", sim.describe());
+        assert_eq!(hold.known_to, if continues { receivers } else { Vec::new() }, "{}", sim.describe());
+
+        if continues {
+            set_ready(&mut sim, "True");
+            sim.run_until(crate::api::Phase::Succeeded, 0);
+        }
     }
 }

@@ -34,7 +34,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
             _ if obstacle.is_during_run => "blocks",
             _ => "may block",
         };
-        let when = if obstacle.is_during_run { " now, and may still do so after the present run" } else { "" };
+        let when = if obstacle.is_during_run { " now, while a run is in progress" } else { "" };
         let message = format!("{verb} {}{when}", obstacle.where_it_blocks());
         CheckResult { remedy: lines(obstacle), ..CheckResult::new(status, Some(obstacle.reason), message) }
     };
