@@ -24,7 +24,7 @@ jobs:
     timeout-minutes: 90
     container:
       # .ci/run installs Debian's packages. The version is that of deploy/image/Dockerfile.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The control-plane cases create network namespaces.
       options: --privileged --init
     steps:

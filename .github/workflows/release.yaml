@@ -18,7 +18,7 @@ env:
   PUBLISHES: ${{ github.event_name == 'push' }}
   REGISTRY: ghcr.io
   # The version of deploy/image/Dockerfile.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   check:
@@ -69,15 +69,15 @@ jobs:
           docker push "$TAG"
 
   # Not static: on a workstation, glibc loads the shared libraries that nsswitch.conf names. The binary needs at
-  # most the glibc that it is built with, so Linux builds in a container with 2.31.
+  # most the glibc that it is built with, so Linux builds in a container with 2.31, where rustup adds the toolchain.
   cli:
     needs: check
     strategy:
       fail-fast: false
       matrix:
         include:
-          - {name: linux-amd64, runner: ubuntu-24.04, container: "rust:1.95-bullseye"}
-          - {name: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1.95-bullseye"}
+          - {name: linux-amd64, runner: ubuntu-24.04, container: "rust:1-bullseye"}
+          - {name: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1-bullseye"}
           - {name: darwin-arm64, runner: macos-15, container: ""}
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}

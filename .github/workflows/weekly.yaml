@@ -22,7 +22,7 @@ jobs:
     timeout-minutes: 340
     # The container of ci.yaml.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4

@@ -1,7 +1,7 @@
 # A static maint binary in an otherwise empty image. From the repository root:
 #   docker build -f deploy/image/Dockerfile -t registry.example/maint:0.8.0 .
 # Pin the builder image by digest for reproducible builds. config.json has the same settings for `archive`.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /maint
 COPY . .
 RUN binary=$(deploy/image/build) && cp "$binary" /usr/local/bin/maint

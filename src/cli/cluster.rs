@@ -188,7 +188,7 @@ impl Session {
 
     /// The cluster's name, if it has one, and its source.
     pub fn cluster(&self) -> String {
-        let name = self.settings.cluster_name.as_ref().map(|name| format!("{name}, ")).unwrap_or_default();
+        let name = self.settings.cluster_name.as_ref().map_or_default(|name| format!("{name}, "));
         format!("{name}{}", self.source())
     }
 

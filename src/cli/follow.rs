@@ -240,7 +240,7 @@ impl<'a> Watcher<'a> {
 /// A value that changes whenever the leader advances the run.
 fn status_fingerprint(maintenance: &Maintenance) -> String {
     let Some(status) = &maintenance.status else { return String::new() };
-    let last = status.timeline.last().map(|entry| format!("{} {}", entry.at, entry.message)).unwrap_or_default();
+    let last = status.timeline.last().map_or_default(|entry| format!("{} {}", entry.at, entry.message));
     format!("{} {:?} {last}", status.phase, status.step_started_at)
 }
 

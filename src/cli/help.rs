@@ -159,7 +159,7 @@ fn groups(command: &Command, groups: &[(&str, &[&str])]) -> String {
     for (title, names) in groups {
         let _ = writeln!(text, "{}", heading(&format!("{title}:")));
         for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
-            let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = subcommand.get_about().map_or_default(ToString::to_string);
             let about = about.trim_end_matches(" (read-only)").trim_end_matches(" (needs no cluster)");
             let _ = writeln!(text, "  {:width$}  {about}", subcommand.get_name());
         }
@@ -178,7 +178,7 @@ fn with_examples(command: Command) -> Command {
 }
 
 fn with_own_text(command: Command) -> Command {
-    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let text = command.get_after_help().map_or_default(ToString::to_string);
     with_text(command, &text)
 }
 

@@ -92,7 +92,7 @@ impl Input {
         if choice.named_namespace().is_none() {
             choice.namespace = dump.snapshot().map(|snapshot| snapshot.namespace.clone());
         }
-        let now = self.clock(&dump).map(|(now, _)| now).unwrap_or_default();
+        let now = self.clock(&dump).map_or_default(|(now, _)| now);
         let installation = Installation::find(&dump.search(now), &choice, now)
             .map_err(|ambiguous| Failure::usage(ambiguous.to_string()))?;
         common.announce(&installation)?;

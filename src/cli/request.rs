@@ -90,7 +90,7 @@ impl RequestArgs {
         Ok(MaintenanceSpec {
             node_name: node.to_owned(),
             scope: scope.name.clone(),
-            action: action.map(Into::into).unwrap_or_default(),
+            action: action.map_or_default(Into::into),
             trigger: Trigger::Manual.into(),
             reason: self.reason.clone(),
             strategy: self.strategy.map(Into::into),

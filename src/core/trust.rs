@@ -215,7 +215,7 @@ pub fn look_alikes(facts: &Facts) -> Vec<LookAlikes> {
 /// The namespaces in separated facts that evidence alone shows to run kured or a network agent.
 pub fn proven_namespaces(facts: &Facts, settings: &Settings) -> BTreeSet<String> {
     // Without pods, a claim may have been accepted for lack of evidence against it.
-    let all = facts.target_pods.known().map(|_| candidates(facts, Stage::Components)).unwrap_or_default();
+    let all = facts.target_pods.known().map_or_default(|_| candidates(facts, Stage::Components));
     let accepted = all.into_iter().filter(|candidate| !candidate.is_untrusted).map(|candidate| candidate.claim);
     accepted
         .filter(|claim| matches!(claim.component, Component::Kured | Component::NetworkAgent))

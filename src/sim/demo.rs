@@ -315,5 +315,5 @@ fn windows(from: Timestamp, duration: SignedDuration) -> Vec<Window> {
         "expected_duration_seconds = 300\nwindows = [{{ name = \"night\", days = [\"{day}\"], start = \"{start}\", end = \"{end}\", zone = \"UTC\" }}]"
     );
     // An invalid window results in no windows, which makes the scenario fail.
-    Settings::parse(&text, "demo").map(|settings| settings.windows).unwrap_or_default()
+    Settings::parse(&text, "demo").map_or_default(|settings| settings.windows)
 }

@@ -100,7 +100,7 @@ impl<'a> Setup<'a> {
             kured: None,
             timing: Timing {
                 warm_up: Duration::from_secs(20),
-                limit: Duration::from_secs(1800),
+                limit: Duration::from_mins(30),
                 notice: SignedDuration::from_secs(30),
             },
         }

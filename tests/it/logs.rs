@@ -40,7 +40,7 @@ impl DemoOutput for Log {
     async fn finished(&mut self, _: &Outcome) -> io::Result<()> {
         maint_sim::clock::sleep(Duration::from_secs(120)).await;
         let night = self.text().len();
-        maint_sim::clock::sleep(Duration::from_secs(900)).await;
+        maint_sim::clock::sleep(Duration::from_mins(15)).await;
         assert_eq!(&self.text()[night..], "", "an idle service is quiet");
         Ok(())
     }

@@ -53,7 +53,6 @@ struct Times {
 }
 
 /// Runs a subcommand, passes its exit code and output to `verify`, and prints its figures.
-#[expect(clippy::print_stdout, reason = "figures")]
 async fn measure(name: &str, nodes: usize, storage: bool, command: &[&str], verify: impl Fn(i32, &str)) -> Times {
     let folder = tempfile::tempdir().expect("a folder");
     let servers = Arc::new(Servers { cluster: Cluster::new(nodes), storage, sent: Mutex::new((0, Instant::now())) });

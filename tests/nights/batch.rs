@@ -108,7 +108,7 @@ fn outcome<E>(
 
 /// A line for each switch that is on.
 fn switches(case: &SimulationCase) -> String {
-    let surge = case.surge.map(|surge| format!("with {surge:?}\n")).unwrap_or_default();
+    let surge = case.surge.map_or_default(|surge| format!("with {surge:?}\n"));
     surge + if case.steers { "with steering\n" } else { "" } + if case.operator { "with an operator\n" } else { "" }
 }
 

@@ -6,9 +6,11 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        # kine needs the newest Go of the test programs.
         go-version-file: tests/cluster/kine/go.mod
         cache-dependency-path: tests/cluster/etcd/go.sum
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

@@ -43,7 +43,7 @@ async fn status(common: &Common) -> anyhow::Result<Exit> {
     let state = State::of(&read(&session).await?, &session.settings, session.now());
     let limit = session.settings.breaker.max_failed_runs;
     let (word, status, exit) = classify(&state, limit);
-    let runs = state.as_ref().map(|state| state.failed_runs.as_slice()).unwrap_or_default();
+    let runs = state.as_ref().map_or_default(|state| state.failed_runs.as_slice());
     let message = match &state {
         Err(error) => format!("no unattended run starts: {error}"),
         Ok(state) if state.is_open() => format!("no unattended run starts after {}", count(runs.len(), "failed run")),

@@ -76,7 +76,7 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
             "kind": "ConfigCheck",
             "file": path.display().to_string(),
             "valid": parsed.is_ok(),
-            "errors": parsed.as_ref().err().map(describe).unwrap_or_default(),
+            "errors": parsed.as_ref().err().map_or_default(describe),
             "warnings": warnings,
             "blackouts": blackouts,
         }))?,

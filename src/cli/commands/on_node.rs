@@ -208,7 +208,7 @@ mod tests {
         let result = subcommand.run_on(&Host {
             variable: &|name| {
                 let found = changed.iter().chain(&defaults).find(|(key, _)| *key == name);
-                found.map(|(_, value)| (*value).to_owned()).unwrap_or_default()
+                found.map_or_default(|(_, value)| (*value).to_owned())
             },
             boot_id: &boot_id,
             result: &directory.join("result"),

@@ -108,7 +108,7 @@ impl Reboot {
         }
         let (node, pending) = load_target(session, &spec.node_name).await?;
         let action = Box::pin(choose_action(session, None, scope, self.action, &node, &pending)).await?;
-        spec.action = action.action.map(Into::into).unwrap_or_default();
+        spec.action = action.action.map_or_default(Into::into);
         if let Some(exit) =
             Box::pin(self.request.confirm_request(session, common, (&mut spec, !self.detach), scope, action, &pending))
                 .await?

@@ -59,7 +59,7 @@ impl Report {
         let now = session.now();
         let document = ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) };
         common.print(&document, |_, style| {
-            let current = health.as_ref().map(|health| problems(health, style, now)).unwrap_or_default();
+            let current = health.as_ref().map_or_default(|health| problems(health, style, now));
             let title = if current.is_empty() { "" } else { title };
             format!("{current}{title}{}", report_text(&report, style, now))
         })?;

@@ -24,7 +24,7 @@ impl DumpError {
 
     /// `file:line: problem`
     pub(super) fn summary(&self) -> String {
-        let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
+        let line = self.line.map_or_default(|line| format!(":{line}"));
         format!("{}{line}: {}", self.path.display(), self.problem)
     }
 }

@@ -208,7 +208,7 @@ impl Objects {
         let Some((api_version, kind)) = api_version.as_deref().zip(kind.as_deref()).or(within.typed) else {
             return Ok(None);
         };
-        let metadata = envelope.metadata.map(|metadata| members(metadata.get())).unwrap_or_default();
+        let metadata = envelope.metadata.map_or_default(|metadata| members(metadata.get()));
         let text = |key: &str| parse::<String>(metadata.get(key).copied()).unwrap_or_default();
         match (kind.strip_suffix("List"), envelope.items) {
             (Some(of), Some(items)) => {

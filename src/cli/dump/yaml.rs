@@ -37,7 +37,7 @@ fn options() -> serde_saphyr::Options {
         // kubectl writes no aliases at all.
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 10_000 },
         leading_zero_numbers_as_strings: true,
-        underscored_numbers_as_strings: true,
+        allow_numeric_underscores: false,
         non_finite_float_policy: serde_saphyr::options::NonFiniteFloatPolicy::AsString,
         with_snippet: false,
     }

@@ -107,7 +107,7 @@ fn text_of(best: &Section, sections: &[Section]) -> String {
 
     let mut below = sections.iter().skip_while(|section| !std::ptr::eq(*section, best));
     let first = below.find(|section| section.path == best.path && !section.body.is_empty());
-    first.map(|section| format!("## {}\n\n{}", section.heading, section.body)).unwrap_or_default()
+    first.map_or_default(|section| format!("## {}\n\n{}", section.heading, section.body))
 }
 
 /// The headings of a guide, without its title.

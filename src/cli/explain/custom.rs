@@ -63,7 +63,7 @@ fn reasons() -> String {
 }
 
 fn summary(gate: &CustomGate) -> String {
-    gate.check().map(|question| question.to_string().replace('\n', " ")).unwrap_or_default()
+    gate.check().map_or_default(|question| question.to_string().replace('\n', " "))
 }
 
 /// The RBAC rule that the gate needs.

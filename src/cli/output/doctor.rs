@@ -137,7 +137,7 @@ fn headline(report: &DoctorReport, style: Style) -> String {
 
     let blocks_all = report.checks.iter().flat_map(|check| &check.findings).any(|finding| finding.blocks_every_node);
     let blocked = if blocks_all { Some("no node can reboot") } else { report.blocked.as_deref() };
-    let blocked = blocked.map(|blocked| format!("{}; ", sanitize(blocked))).unwrap_or_default();
+    let blocked = blocked.map_or_default(|blocked| format!("{}; ", sanitize(blocked)));
     format!("{}: {blocked}{summary}", style.status(status, label))
 }
 

@@ -92,12 +92,12 @@ impl HistoryEntry {
             created: maintenance.created(),
             started: maintenance.started(),
             phase: phase.into(),
-            outcome: status.map(|status| status.outcome.to_string()).unwrap_or_default(),
+            outcome: status.map_or_default(|status| status.outcome.to_string()),
             seconds,
             run_seconds: maintenance.run_seconds(now).filter(|_| phase.is_terminal()),
             requested_by: maintenance.spec.requested_by.clone(),
             requested_by_username: maintenance.spec.requested_by_username.clone(),
-            message: status.map(|status| status.message.clone()).unwrap_or_default(),
+            message: status.map_or_default(|status| status.message.clone()),
         }
     }
 }

@@ -457,7 +457,7 @@ fn headline(preview: &Preview) -> (Status, String) {
             Problem::NoAction(_) => NO_ACTION,
             Problem::NoImage(_) => "a pod of the run can never get its image",
         };
-        let also = tally.first(Status::Block).map(|first| format!("; also blocked by {first}")).unwrap_or_default();
+        let also = tally.first(Status::Block).map_or_default(|first| format!("; also blocked by {first}"));
         (Status::Block, format!("BLOCKED: {what}{also}"))
     } else if never > 0 && Finding::first_cause(&preview.findings).is_none_or(|first| covered_by_drain(first.gate)) {
         let others: Vec<String> = findings

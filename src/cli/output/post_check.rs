@@ -196,7 +196,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
     for line in &report.lines {
         let reason = if is_passing(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
         let message = escape_markdown(&format!("{}{}", line.message, timing(line, report.now)));
-        let hint = line.hint.as_ref().map(|hint| format!("<br>`{}`", hint.line())).unwrap_or_default();
+        let hint = line.hint.as_ref().map_or_default(|hint| format!("<br>`{}`", hint.line()));
         let mark = Style::PLAIN.mark(line.status);
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
     }

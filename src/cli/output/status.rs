@@ -203,7 +203,7 @@ impl StatusReport {
 fn node_row(node: &Node, facts: &Facts, boots: &Boots<'_>, now: Timestamp) -> NodeRow {
     NodeRow {
         name: node.metadata.name.clone(),
-        ready: node.condition("Ready").map(|ready| ready.status.as_str().to_owned()).unwrap_or_default(),
+        ready: node.condition("Ready").map_or_default(|ready| ready.status.as_str().to_owned()),
         cordoned_by: cordoned_by(node, facts),
         hold: hold(node, now),
         proven: verification_state(node),
@@ -229,7 +229,7 @@ fn hold(node: &Node, now: Timestamp) -> Option<String> {
     match node.hold(now) {
         Restriction::None | Restriction::Expired(_) => None,
         Restriction::Active(hold) => {
-            let until = hold.until.map(|until| format!(" until {}", local_time::full(until))).unwrap_or_default();
+            let until = hold.until.map_or_default(|until| format!(" until {}", local_time::full(until)));
             Some(format!("{}{until}: {}", hold.author(), hold.reason))
         }
         Restriction::Unreadable { .. } => Some("unreadable, treated as on hold".to_owned()),

@@ -98,7 +98,7 @@ impl CheckRenderer<'_> {
         // A node with no findings of its own appears only in the summary.
         own.retain(|(_, findings)| !findings.is_empty());
         let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
-        let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
+        let headline = |name: &str| by_name.get(name).map_or_default(|node| self.headline(node));
         push_grouped(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
         push(text, "");
         push(text, "all nodes");

@@ -125,7 +125,7 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
     let shown = measured.filter(|(_, dns)| !terminal::folds() || dns.is_notable());
     let rows = shown.map(|(node, dns)| vec![sanitize(node), dns::summary(dns)]);
     section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
-    let rows = status.downtime.as_ref().map(downtime::rows).unwrap_or_default();
+    let rows = status.downtime.as_ref().map_or_default(downtime::rows);
     section(text, downtime::TITLE, &["WORKLOAD", "TIME"], rows);
 }
 

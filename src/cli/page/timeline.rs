@@ -84,7 +84,7 @@ impl Timeline {
                 took: duration(end.duration_since(start).as_secs()),
             };
             let events = maintenance.status.iter().flat_map(|status| &status.timeline).map(|entry| {
-                let at = entry.at.instant().map(|at| clock(at, "%H:%M:%S")).unwrap_or_default();
+                let at = entry.at.instant().map_or_default(|at| clock(at, "%H:%M:%S"));
                 [at, entry.phase.to_string(), entry.message.clone()]
             });
             let mut events = Listing::new(events.rev(), MAX_EVENTS);

@@ -127,7 +127,7 @@ fn age(since: Timestamp, now: Timestamp) -> String {
 }
 
 fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
-    since.map(|since| format!("for {}", age(since, now))).unwrap_or_default()
+    since.map_or_default(|since| format!("for {}", age(since, now)))
 }
 
 impl View {
@@ -136,7 +136,7 @@ impl View {
         let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
         let now = snapshot.map_or(now, Snapshot::now);
         let mut overview = snapshot.ok().map(|read| Overview::of(&read.status, MAX_ITEMS));
-        let explained = overview.as_mut().map(|overview| std::mem::take(&mut overview.explained)).unwrap_or_default();
+        let explained = overview.as_mut().map_or_default(|overview| std::mem::take(&mut overview.explained));
         let (verdict, problems) = match snapshot {
             Ok(read) => verdict(&read.status, &explained),
             Err(why) => {
@@ -257,7 +257,7 @@ fn running(run: &RunRow, zone: &Zone, now: Timestamp) -> Running {
         Phase::BackingOut => Status::Warn.as_str(),
         _ => BUSY,
     };
-    let deadline = run.deadline.map(|at| format!(", deadline {}", local_time(at, zone))).unwrap_or_default();
+    let deadline = run.deadline.map_or_default(|at| format!(", deadline {}", local_time(at, zone)));
     // The verdict describes a held run.
     let message = (phase != Phase::Held).then(|| run.message.clone());
     let item = Item::new(tone, format!("{}: {}", run.node, run.phase), message)

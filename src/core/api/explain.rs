@@ -61,10 +61,10 @@ fn general(
     let outlook = outlook.or_else(|| reason.map(Remediation::of));
     let heals = outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
     Explanation {
-        headline: reason.map(Reason::headline).unwrap_or_default(),
+        headline: reason.map_or_default(Reason::headline),
         cause: message.to_owned(),
         effect: if heals { format!("{effect}. It resolves by itself") } else { effect.to_owned() },
-        remedy: outlook.map(|outlook| format!("this needs {}", outlook.needs)).unwrap_or_default(),
+        remedy: outlook.map_or_default(|outlook| format!("this needs {}", outlook.needs)),
         evidence: evidence.iter().map(ToString::to_string).collect(),
     }
 }
@@ -173,7 +173,7 @@ pub(crate) fn explain_run(
         cause: later_cause(status).unwrap_or_else(|| status.message.clone()),
         effect: effect(node, status, is_held, circumstances),
         remedy: remedy.or_else(|| step.as_ref().map(NextStep::as_remedy)).unwrap_or_default(),
-        evidence: finding.map(|finding| finding.evidence).unwrap_or_default(),
+        evidence: finding.map_or_default(|finding| finding.evidence),
     };
     Some(explanation.bounded())
 }

@@ -68,7 +68,7 @@ fn status(status: &mut MaintenanceStatus) {
         status.stopped_by = stopped_by(status);
     }
     if status.message_topic.is_empty() {
-        status.message_topic = message_topic(&status.message).map(Into::into).unwrap_or_default();
+        status.message_topic = message_topic(&status.message).map_or_default(Into::into);
     }
     status.deadline_extended |= was_deadline_extended(status);
     for workload in &mut status.unrecovered {

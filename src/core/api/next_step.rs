@@ -75,7 +75,7 @@ impl Maintenance {
     /// See [`next_steps`].
     pub fn next_steps(&self) -> Vec<NextStep> {
         let name = self.metadata.name.as_deref().unwrap_or_default();
-        self.status.as_ref().map(|status| next_steps(name, &self.spec, status)).unwrap_or_default()
+        self.status.as_ref().map_or_default(|status| next_steps(name, &self.spec, status))
     }
 }
 

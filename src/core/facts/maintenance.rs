@@ -265,8 +265,8 @@ impl Source for MaintenanceSummary {
         let phase = status.optional_str("phase")?;
         let occurrence = status.object_or_empty("window")?.optional_str("opening")?;
         let spec = root.object("spec")?;
-        let waiting = Some(&status).filter(|_| phase == Some("Pending"));
-        let unfinished = Some(&status).filter(|_| !matches!(phase, Some("Succeeded" | "Failed" | "Cancelled")));
+        let waiting = (phase == Some("Pending")).then_some(&status);
+        let unfinished = (!matches!(phase, Some("Succeeded" | "Failed" | "Cancelled"))).then_some(&status);
         let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
         let pulls = waiting.and_then(|status| status.object("prePull").ok()?.objects("pulls").ok()).unwrap_or_default();
         let workloads = status.objects("workloads")?;

@@ -33,7 +33,7 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
         None => State::Unreachable,
     };
 
-    let since = ready.last_transition.map(|at| format!(" since {}", input.settings.local_time(at))).unwrap_or_default();
+    let since = ready.last_transition.map_or_default(|at| format!(" since {}", input.settings.local_time(at)));
     let cause = match ready.status {
         TriState::False => format!("Its kubelet has reported a problem{since}."),
         _ => format!("It has been silent{since}. Check its power and network."),

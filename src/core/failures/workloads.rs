@@ -181,7 +181,7 @@ impl<'a> Cluster<'a> {
             since: since(suspect, pod),
             event: event(suspect, pod),
             cause,
-            details: pod.map(|pod| cause::details(name, pod, suspect.run, now)).unwrap_or_default(),
+            details: pod.map_or_default(|pod| cause::details(name, pod, suspect.run, now)),
             accept: accept.filter(|_| accepted.is_none()),
             accepted,
             next,

@@ -150,7 +150,7 @@ fn check_attachment(
     if age.is_some_and(|age| age > limit) {
         let (elapsed, allowed) = (crate::text::duration(age.unwrap_or_default()), crate::text::duration(limit));
         let message = format!("{label} has been detaching from {node} for {elapsed} (limit {allowed})");
-        let value = deleted.map(|at| at.to_string()).unwrap_or_default();
+        let value = deleted.map_or_default(|at| at.to_string());
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
         // A node that is off cannot finish the detachment. Unreadable nodes are already an unknown.
         let status = if input.facts.may_be_away(node, input.settings) { Status::Warn } else { Status::Block };
@@ -160,7 +160,7 @@ fn check_attachment(
     let stays =
         deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| retained.contains(volume));
     if target_must_be_detached(input) && node == input.target && !stays {
-        let detaching = age.map(|age| format!(" (detaching for {})", crate::text::duration(age))).unwrap_or_default();
+        let detaching = age.map_or_default(|age| format!(" (detaching for {})", crate::text::duration(age)));
         let message = format!("{label} is still attached to {node}{detaching}");
         let evidence = Evidence::new(object, "spec.nodeName", node, "another node, or none");
         return block(Reason::VolumeAttachmentRemaining, message, deleted, evidence);

@@ -38,7 +38,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.moment != Moment::Handover {
         check_rollout(&mut draft, input);
     }
-    let pass = dns.map(|dns| check_count(&mut draft, input, &dns)).unwrap_or_default();
+    let pass = dns.map_or_default(|dns| check_count(&mut draft, input, &dns));
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 

@@ -45,7 +45,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let dns = dns::read(&mut draft, input);
     // At settle, no node is about to go down.
     let leaving = input.moment != Moment::Settle;
-    let nodes = dns.as_ref().map(|dns| dns.nodes.items.clone()).unwrap_or_default();
+    let nodes = dns.as_ref().map_or_default(|dns| dns.nodes.items.clone());
     let away = if leaving { flight::nodes_in_flight(&mut draft, input, &nodes) } else { None };
     let mut pass = String::new();
     if let Some(dns) = dns {

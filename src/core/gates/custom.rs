@@ -41,7 +41,7 @@ pub(crate) fn evaluate_gate(gate: &CustomGate, input: &GateInput<'_>) -> Finding
 fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let id = gate.gate();
     let mut draft = Draft::new(id, input);
-    let condition = gate.check_for(input.target).map(|question| one_line(&question.to_string())).unwrap_or_default();
+    let condition = gate.check_for(input.target).map_or_default(|question| one_line(&question.to_string()));
     let node = if gate.is_per_node() { input.target } else { "" };
     let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "a response");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {

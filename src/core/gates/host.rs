@@ -109,7 +109,7 @@ pub(crate) fn unread_hosts<'a>(facts: &'a Facts, settings: &Settings) -> Vec<(&'
     let (records, of_cluster) = (facts.host_records(settings), why_not_between_runs(facts, settings));
     let why = |node: &Node| {
         let status = &records.of(node).filter(|record| record.boot_id == node.boot_id)?.status;
-        let error = Some(&status.error).filter(|_| status.failures >= HostStatus::MAX_FAILURES);
+        let error = (status.failures >= HostStatus::MAX_FAILURES).then_some(&status.error);
         error.or_else(|| Some(&status.skipped).filter(|why| !why.is_empty())).cloned()
     };
     let nodes = facts.nodes.valid().filter(|node| node.is_ready() && !node.is_ignored(settings));

@@ -317,7 +317,7 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
             |path: &matrix::diagnosis::PathId| by_name.get(&(path.server.as_str(), path.node.as_str())).copied();
         let members: Vec<&ExpectedPath<'_>> = problem.pairs.iter().filter_map(named).collect();
         let first = members.first();
-        let detail = first.map(|path| path.detail()).unwrap_or_default();
+        let detail = first.map_or_default(|path| path.detail());
         let at = match (problem.shape, first) {
             (Shape::ServerDown, Some(path)) => format!("{}, ", path.server.address),
             _ => String::new(),

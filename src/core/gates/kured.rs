@@ -308,7 +308,7 @@ fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], locatio
 
 /// The entries of a lock. An unreadable lock has none, and gate `exclusive` reports it.
 fn entries(text: Option<&str>) -> Vec<Entry> {
-    text.and_then(|text| Lock::parse(text).ok()).map(|lock| lock.entries).unwrap_or_default()
+    text.and_then(|text| Lock::parse(text).ok()).map_or_default(|lock| lock.entries)
 }
 
 fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
@@ -396,7 +396,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
     for (daemon_set, key) in locks {
         let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
         let field = format!("metadata.annotations[{key}]");
-        let text = daemon_set.metadata.annotations.get(&key).map(String::as_str).unwrap_or_default();
+        let text = daemon_set.metadata.annotations.get(&key).map_or_default(String::as_str);
         let lock = match Lock::parse(text) {
             Ok(lock) => lock,
             Err(error) => {

@@ -146,7 +146,7 @@ fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &No
     };
     match input.trigger {
         Trigger::Unattended => {
-            let advice = advice.map(|advice| format!(": {advice}")).unwrap_or_default();
+            let advice = advice.map_or_default(|advice| format!(": {advice}"));
             draft.block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
         }
         Trigger::Manual => {

@@ -91,7 +91,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         check_plan(&mut draft, input, plan);
     }
     let jobs = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
-    let jobs = jobs.map(|listing| listing.items).unwrap_or_default();
+    let jobs = jobs.map_or_default(|listing| listing.items);
     let may_have_plans = !matches!(input.facts.upgrade_plans, Observation::Absent { .. });
     for job in jobs.iter().filter(|job| !job.metadata.is_untrusted) {
         let is_upgrade = may_have_plans && resembles_upgrade_job(job, &input.facts.upgrade_plans);

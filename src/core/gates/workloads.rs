@@ -275,7 +275,7 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
     let Some(daemon_sets) = read_built_in(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
         return draft.finish("");
     };
-    let expected = input.run.map(|run| run.daemon_sets.as_slice()).unwrap_or_default();
+    let expected = input.run.map_or_default(|run| run.daemon_sets.as_slice());
     let ready = ready_daemon_sets(pods.items.iter().copied(), input.target);
     for name in expected {
         let deleted = daemon_sets.complete

@@ -48,7 +48,7 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
     {
         steps.remove(0);
         if let Some(explanation) = &mut explanation {
-            explanation.remedy = steps.first().map(NextStep::as_remedy).unwrap_or_default();
+            explanation.remedy = steps.first().map_or_default(NextStep::as_remedy);
         }
     }
     let next = steps.into_iter().next().unwrap_or_else(|| show(maintenance));

@@ -25,7 +25,7 @@ pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<Probl
     if let Ok(Restriction::Active(halt)) = input.facts.user_halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
         let next = NextStep::optional("To continue", command!("maint unhalt"));
-        let until = halt.until.map(|until| format!("until {}", input.settings.local_time(until))).unwrap_or_default();
+        let until = halt.until.map_or_default(|until| format!("until {}", input.settings.local_time(until)));
         problems.push(
             Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
         );
@@ -89,7 +89,7 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
     };
 
     let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
-    Some(problem.detail(booted.map(|status| status.message.clone()).unwrap_or_default()).detail(alternative))
+    Some(problem.detail(booted.map_or_default(|status| status.message.clone())).detail(alternative))
 }
 
 /// Why the halt cannot be read, if so. maint then acts as if it were halted.

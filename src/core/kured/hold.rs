@@ -80,7 +80,7 @@ pub fn take(
             Some(lock) if lock.entries.is_empty() => Ok(Some(entry(node, maintenance, now, None).to_string())),
             Some(lock) => {
                 mutant!(OverwritesLock => return Ok(Some(entry(node, maintenance, now, None).to_string())));
-                Err(AcquireError::HeldBy(lock.entries.first().map(|entry| entry.node_id.clone()).unwrap_or_default()))
+                Err(AcquireError::HeldBy(lock.entries.first().map_or_default(|entry| entry.node_id.clone())))
             }
             None => Ok(Some(entry(node, maintenance, now, None).to_string())),
         };

@@ -147,7 +147,7 @@ impl Lock {
     pub fn to_text(&self) -> String {
         let entries = self.entries.iter().map(Entry::to_value);
         match self.format {
-            Format::Single => entries.into_iter().next().map(|value| value.to_string()).unwrap_or_default(),
+            Format::Single => entries.into_iter().next().map_or_default(|value| value.to_string()),
             Format::Multi => {
                 let mut map = self.other.clone();
                 if let Some(max_owners) = self.max_owners {

@@ -92,7 +92,7 @@ pub(super) fn other_problem(finding: &FindingStatus, node: &str) -> OtherProblem
     let object = match failed_server(finding) {
         Some(server) => Object::Node(server.to_owned()).to_string(),
         None if finding.gate == GateId::Host.as_str() => Object::Node(node.to_owned()).to_string(),
-        None => finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default(),
+        None => finding.evidence.first().map_or_default(|evidence| evidence.object.clone()),
     };
     OtherProblem { object, subject: of_finding(finding, node).subject }
 }

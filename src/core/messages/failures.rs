@@ -66,7 +66,7 @@ impl Failure {
 
     /// The subject with the object's full name, for a line of its own.
     pub(crate) fn statement(&self) -> String {
-        let accepted = self.accepted.as_ref().map(|why| format!(" ({})", why.description)).unwrap_or_default();
+        let accepted = self.accepted.as_ref().map_or_default(|why| format!(" ({})", why.description));
         match &self.object {
             Object::Node(_) => self.subject(),
             Object::Volume(name) => format!("volume {name} {}", self.predicate()),

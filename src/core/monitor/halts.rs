@@ -34,6 +34,6 @@ fn problem(input: &Input<'_>, halt: Result<&Halt, &UnreadableDocument>) -> Condi
         deadline: halt.ok().and_then(|halt| halt.until).map(Time::from),
         started,
         repeat: Some(Repeat::Never),
-        ..Problem::new(alert, vec![started.map(Time::from).unwrap_or_default().to_string()])
+        ..Problem::new(alert, vec![started.map_or_default(Time::from).to_string()])
     })
 }

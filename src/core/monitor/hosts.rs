@@ -299,7 +299,7 @@ impl<'a> Context<'a> {
     /// Those of the mounts that are `known` to hold data, or that a pod uses. One that a shutdown has stopped is in its record.
     fn needed(&self, mounts: &[String], known: &[String], node: &Node) -> Vec<String> {
         let Input { facts, settings, .. } = *self.input;
-        let stopped = facts.stopped_pods(settings).map(|record| record.pods).unwrap_or_default();
+        let stopped = facts.stopped_pods(settings).map_or_default(|record| record.pods);
         let paths = || stopped.iter().filter(|pod| pod.node == node.metadata.name).flat_map(|pod| &pod.host_paths);
 
         let used = needed_mounts(mounts, facts, node);

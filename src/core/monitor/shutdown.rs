@@ -156,7 +156,7 @@ fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effect
             }
         }
         Phase::AwaitingCluster { awaited } => {
-            let until = deadline.map(|deadline| format!(", until about {deadline:.0}")).unwrap_or_default();
+            let until = deadline.map_or_default(|deadline| format!(", until about {deadline:.0}"));
             update.status.message.extend(["; waiting for ", &awaited, &until]);
         }
         Phase::Starting { without } => {
@@ -179,7 +179,7 @@ fn start(
     let waiting = &starting.start.waiting;
 
     let lack = Some(waiting.describe().join("; ")).filter(|lack| !lack.is_empty());
-    let state = lack.map(|lack| format!(", except those that wait for their nodes ({lack})")).unwrap_or_default();
+    let state = lack.map_or_default(|lack| format!(", except those that wait for their nodes ({lack})"));
     update.status.message.extend(["; letting the applications start", &state]);
     if let Some(awaited) = without.filter(|_| step != StartStep::Wait) {
         notices::of_forced_start(input, shutdown, awaited, &mut update);

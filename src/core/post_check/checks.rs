@@ -134,7 +134,7 @@ fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &s
     } else if set.metadata.generation.is_some_and(|generation| generation > set.observed_generation) {
         let message =
             format!("the status of DaemonSet {name} is stale: its controller has not observed the latest change");
-        let expected = set.metadata.generation.map(|generation| generation.to_string()).unwrap_or_default();
+        let expected = set.metadata.generation.map_or_default(|generation| generation.to_string());
         let evidence =
             Evidence::new(object, "status.observedGeneration", set.observed_generation.to_string(), expected);
         draft.unknown(Reason::ObservationStale, message, evidence);

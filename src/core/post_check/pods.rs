@@ -35,7 +35,7 @@ impl<'a> Before<'a> {
             boots: BootTimes::of(facts),
             statuses: PodStatuses::of(facts, settings),
             record: record::before_boot(facts, settings),
-            crashing: facts.unverified_shutdown(settings).map(|one| one.crashing).unwrap_or_default(),
+            crashing: facts.unverified_shutdown(settings).map_or_default(|one| one.crashing),
         }
     }
 }

@@ -80,7 +80,7 @@ pub(super) fn nodes<T>(
     for Group { scope, trigger, names, runs } in groups {
         let Options { settings, now, at, .. } = options;
         let batch = BatchEvaluation { settings, scope: &scope, moment: Moment::Start, trigger, now };
-        let later = at.map(|at| clock::findings_at(&batch, facts, &names, at)).unwrap_or_default();
+        let later = at.map_or_default(|at| clock::findings_at(&batch, facts, &names, at));
         let mut runs = runs.into_iter().zip(&names);
         batch.map(facts, &names, |facts, index, mut findings| {
             let Some(((position, run), name)) = runs.next() else { return };

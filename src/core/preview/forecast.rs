@@ -221,7 +221,7 @@ impl NodeForecast {
             }
             None => format!("; {node} is not expected in that window: {}", self.message),
         };
-        let doubt = self.doubt().map(|doubt| format!("; {doubt}")).unwrap_or_default();
+        let doubt = self.doubt().map_or_default(|doubt| format!("; {doubt}"));
         StartTime { message: format!("{}{addition}{doubt}", earliest.message), ..earliest.clone() }
     }
 
@@ -385,7 +385,7 @@ fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed:
         let Some(node) = found.get_mut(run.node.as_str()) else { continue };
         let start = local(run.starts_at, zone);
         let is_retry = node.need.as_ref().is_some_and(|need| need.backoff_ends.is_some());
-        let doubt = node.doubt().map(|doubt| format!("; {doubt}")).unwrap_or_default();
+        let doubt = node.doubt().map_or_default(|doubt| format!("; {doubt}"));
         node.message = format!("{} {start}{doubt}", if is_retry { "next attempt at" } else { "starts at" });
         (node.expected, node.order, node.starts_at) = (Expectation::Starts, Some(order), Some(run.starts_at));
         node.next_attempt = is_retry.then_some(run.starts_at);

@@ -88,8 +88,8 @@ impl Need {
 
     /// The need behind an active Maintenance.
     pub(super) fn of(run: &MaintenanceSummary) -> Self {
-        let by = run.request.description.as_ref().map(|by| format!(", by {by}")).unwrap_or_default();
-        let roll = run.request.roll.as_ref().map(|roll| format!(", {roll}")).unwrap_or_default();
+        let by = run.request.description.as_ref().map_or_default(|by| format!(", by {by}"));
+        let roll = run.request.roll.as_ref().map_or_default(|roll| format!(", {roll}"));
         Self {
             by: Requester::of(run),
             description: format!("{}, {}{by}{roll}", run.metadata.name, run.trigger),

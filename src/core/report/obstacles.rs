@@ -73,7 +73,7 @@ impl BlockingObject {
     fn of(part: &Problem) -> Self {
         let fix = part.fix.as_deref();
         Self {
-            object: part.subject().map(|evidence| evidence.object.clone()).unwrap_or_default(),
+            object: part.subject().map_or_default(|evidence| evidence.object.clone()),
             message: part.message.clone(),
             command: fix.map(|fix| fix.command.clone()),
             at_source: fix.and_then(|fix| fix.at_source.clone()),

@@ -55,7 +55,7 @@ fn of_finding(finding: &FindingStatus) -> Wait {
         subject: Subject::Finding { gate: gate.clone(), reason: reason.to_string() },
         text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),
         shows_progress: finding.shows_progress(),
-        object: finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default(),
+        object: finding.evidence.first().map_or_default(|evidence| evidence.object.clone()),
     }
 }
 
@@ -63,7 +63,7 @@ fn of_finding(finding: &FindingStatus) -> Wait {
 fn stability(phase: Phase, status: &MaintenanceStatus, settings: Option<&RunSettings>) -> Option<Wait> {
     let text = match phase {
         Phase::Verifying if status.healthy_sweeps > 0 => {
-            let needed = settings.map(|run| format!(" of {}", run.sweeps)).unwrap_or_default();
+            let needed = settings.map_or_default(|run| format!(" of {}", run.sweeps));
             format!("all gates passed in sweep {}{needed}", status.healthy_sweeps)
         }
         Phase::Settling if status.healthy_since.is_some() => {

@@ -61,7 +61,7 @@ impl<'a> Results<'a> {
             made_at: Time::from(input.now),
             mode: input.settings.mode.as_str().to_owned(),
             backlog: i64::try_from(self.skipped.len()).unwrap_or(i64::MAX),
-            next_window_at: input.next_window().map(|next| Time::from(next.starts_at)).unwrap_or_default(),
+            next_window_at: input.next_window().map_or_default(|next| Time::from(next.starts_at)),
             downtime: self.downtime(),
             runs: self.runs.iter().take(MAX_LISTED).map(|run| run.reported.clone()).collect(),
             skipped: self.skipped.iter().take(MAX_LISTED).map(|skipped| skipped.reported.clone()).collect(),

@@ -132,7 +132,7 @@ impl<'a> Run<'a> {
     }
 
     pub fn boot_id_before(&self) -> &str {
-        self.status.node.as_ref().map(|node| node.boot_id_before.as_str()).unwrap_or_default()
+        self.status.node.as_ref().map_or_default(|node| node.boot_id_before.as_str())
     }
 
     pub fn was_unschedulable(&self) -> bool {
@@ -187,7 +187,7 @@ impl<'a> Run<'a> {
 
     /// Whether the node rebooted again after it returned.
     pub fn has_another_boot(&self, node: &Node) -> bool {
-        let known = self.status.node.as_ref().map(|node| node.boot_id_after.as_str()).unwrap_or_default();
+        let known = self.status.node.as_ref().map_or_default(|node| node.boot_id_after.as_str());
         !known.is_empty() && !node.boot_id.is_empty() && known != node.boot_id
     }
 

@@ -1,6 +1,5 @@
 //! What a phase returns. Only [`super::apply`] changes the phase of a run.
 
-use std::convert::Infallible;
 use std::ops::ControlFlow::{self, Break};
 
 use crate::api::{Lenient, Outcome, Phase};
@@ -33,7 +32,7 @@ pub enum Transition {
 pub type Flow<T = ()> = ControlFlow<Transition, T>;
 
 /// The result of a phase, which is always a transition.
-pub type Next = Flow<Infallible>;
+pub type Next = Flow<!>;
 
 impl Transition {
     /// The cause, unless the run stays in its phase.

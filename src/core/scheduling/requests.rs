@@ -85,7 +85,7 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
         by_node.entry(&run.node_name).or_default().push(run);
     }
     let of_node = |node: &'a Node| {
-        let runs = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
+        let runs = by_node.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
         if runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending) {
             return None;
         }
@@ -124,7 +124,7 @@ pub fn maintenances(
         by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance.clone());
     }
     let build = |Due { node, need }: &Due<'_>| {
-        let maintenances = by_node.get(node.metadata.name.as_str()).map(Vec::as_slice).unwrap_or_default();
+        let maintenances = by_node.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
         let new = |action, by: &str, why: &str| request::new_maintenance(node, maintenances, action, by, why, now);
         match need {
             Need::Trigger(trigger) => {

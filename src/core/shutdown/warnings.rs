@@ -140,7 +140,7 @@ pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i
 
 /// The pending pods of an active shutdown that replace no recorded pod.
 fn of_unrecorded_pods(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Option<Warning> {
-    let record = facts.stopped_pods(settings).map(|record| record.pods).unwrap_or_default();
+    let record = facts.stopped_pods(settings).map_or_default(|record| record.pods);
     let is_unrecorded = |pod: &&Pod| {
         pod.node_name.is_none()
             && record::is_recordable(pod)

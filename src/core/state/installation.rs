@@ -155,7 +155,7 @@ impl Installation {
         let mut ignored = Vec::new();
         let (origin, settings, message) = match (&choice.file, &published) {
             (Some((path, settings)), _) => {
-                let note = elsewhere(&namespace, &presence).map(|note| format!("; {note}")).unwrap_or_default();
+                let note = elsewhere(&namespace, &presence).map_or_default(|note| format!("; {note}"));
                 (SettingsOrigin::File, settings.clone(), format!("from {path}{note}"))
             }
             (None, Ok(Some(published))) => {

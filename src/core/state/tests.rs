@@ -259,7 +259,7 @@ fn new_leader_writes_its_term_and_old_leader_writes_nothing() {
         (Some("-1"), Some("3"), false),
     ];
     for (old, written, overtaken) in rows {
-        let old: Data = old.map(|text| data(&[("term", text)])).unwrap_or_default();
+        let old: Data = old.map_or_default(|text| data(&[("term", text)]));
         let (_, facts) = healthy();
         let empty = decide(&old, &ObservedState::default(), 3, now());
         assert_eq!((empty.data.get("term").map(String::as_str), empty.superseded), (written, overtaken), "{old:?}");

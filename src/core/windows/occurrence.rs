@@ -131,7 +131,7 @@ impl Schedule<'_> {
         let scheduled: Vec<Occurrence> = self.windows.iter().flat_map(|window| of_window(window, from, to)).collect();
         let first = scheduled.iter().map(|occurrence| occurrence.starts_at).min();
         let last = scheduled.iter().map(|occurrence| occurrence.ends_at).max();
-        let blackouts = first.zip(last).map(|(first, last)| self.blackouts_between(first, last)).unwrap_or_default();
+        let blackouts = first.zip(last).map_or_default(|(first, last)| self.blackouts_between(first, last));
         scheduled.into_iter().map(|occurrence| occurrence.without(&blackouts)).collect()
     }
 }

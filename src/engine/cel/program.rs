@@ -8,13 +8,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cel::common::ast::{CallExpr, EntryExpr, Expr, operators};
-use cel::common::types::{CelBool, CelBytes, CelList, CelMap, CelOptional, CelString};
+use cel::common::types::{CelBool, CelBytes, CelDouble, CelList, CelMap, CelOptional, CelString};
 use cel::common::value::{CowVal, Val};
 use cel::{Context, Env, ExecutionError, FunctionContext, IdedExpr, Value};
 
 /// Names of the injected functions. An expression cannot call them by name.
 const CHARGE: &str = "@pay";
 const EQUALS: &str = "==";
+const ORDERED: &str = "@ordered";
+const ORDERINGS: [&str; 4] = [operators::LESS, operators::LESS_EQUALS, operators::GREATER, operators::GREATER_EQUALS];
 /// Identifiers that are not variables: types, and the namespace of `optional.of`.
 const BUILT_IN: &[&str] =
     &["bool", "bytes", "double", "int", "list", "map", "null_type", "optional", "string", "type", "uint"];
@@ -88,7 +90,7 @@ impl Program {
             let paid = call.args.pop().filter(|value| budget.charge(value.as_ref()));
             paid.ok_or_else(|| ExecutionError::function_error(CHARGE, "the budget is exhausted"))
         });
-        for (name, function) in [(CHARGE, pay), (EQUALS, Box::new(equals))] {
+        for (name, function) in [(CHARGE, pay), (EQUALS, Box::new(equals)), (ORDERED, Box::new(ordered))] {
             context.add_function(name, function).map_err(|error| format!("cannot be instrumented: {error}"))?;
         }
         Ok(Self { tree, variable, context })
@@ -114,7 +116,16 @@ fn equals<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, 
     Err(ExecutionError::no_such_overload(EQUALS, types.map(str::to_owned).into()))
 }
 
-/// Injects the budget and equality functions into a syntax tree, and rejects unknown names.
+/// An operand of an ordering, which fails if it is NaN. Otherwise `!(failed / total > 0.5)` would pass for 0.0 / 0.0.
+fn ordered<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, ExecutionError> {
+    let value = call.args.pop().ok_or(ExecutionError::MissingArgumentOrTarget)?;
+    if value.as_ref().downcast_ref::<CelDouble>().is_some_and(|number| number.is_nan()) {
+        return Err(ExecutionError::function_error("comparison", "an operand is NaN"));
+    }
+    Ok(value)
+}
+
+/// Injects the budget and comparison functions into a syntax tree, and rejects unknown names.
 struct Rewriter<'a> {
     bound: Vec<String>,
     env: &'a Arc<Env>,
@@ -168,6 +179,9 @@ impl Rewriter<'_> {
             Expr::Call(call) => {
                 self.check_function(call)?;
                 call.target.as_deref_mut().into_iter().chain(&mut call.args).try_for_each(|part| self.visit(part))?;
+                if ORDERINGS.contains(&call.func_name.as_str()) {
+                    call.args.iter_mut().for_each(|operand| wrap(operand, ORDERED));
+                }
                 let negated = call.func_name == operators::NOT_EQUALS;
                 if negated || call.func_name == operators::EQUALS {
                     call.func_name = EQUALS.to_owned();

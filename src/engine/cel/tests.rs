@@ -48,6 +48,7 @@ fn distinguishes_true_false_absent_and_invalid() {
         ("object + 1 > 0", wrong),
         ("1 / 0 == 1", wrong),
         ("!(0.0 / 0.0 > 0.5)", wrong),
+        ("!(1 <= double('NaN'))", wrong),
         ("9223372036854775807 + object.status.ready < 0", wrong),
     ];
     for (expression, expected) in rows {

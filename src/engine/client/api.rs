@@ -4,7 +4,6 @@ use kube::api::{DeleteParams, ListParams, PatchParams, PostParams, Preconditions
 pub use kube::core::request::Error as RequestError;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, NamespaceResourceScope, Request, Resource};
 use maint_core::facts::SourceSpec;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
 /// A request that is ready to be sent.
@@ -17,14 +16,14 @@ pub fn all<K: Resource<DynamicType = ()>>() -> Request {
 
 /// The objects of a kind in one namespace.
 pub fn namespaced<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(namespace: &str) -> Request {
-    Request::new(K::url_path(&(), Some(&escape(namespace))))
+    Request::new(K::url_path(&(), Some(namespace)))
 }
 
 /// The objects of a source, in one namespace or in the entire cluster.
 pub fn of_source(spec: &SourceSpec, namespace: Option<&str>) -> Request {
     let kind = GroupVersionKind::gvk(spec.group, spec.version, spec.kind);
     let resource = ApiResource::from_gvk_with_plural(&kind, spec.resource);
-    Request::new(DynamicObject::url_path(&resource, namespace.map(escape).as_deref()))
+    Request::new(DynamicObject::url_path(&resource, namespace))
 }
 
 /// A GET of a path that names no resource, such as `/version`.
@@ -62,10 +61,4 @@ pub(crate) fn with_parameter(mut request: ApiRequest, parameter: &str) -> Result
     let uri = http::Uri::try_from(format!("{}&{parameter}", request.uri()));
     *request.uri_mut() = uri.map_err(|error| RequestError::BuildRequest(error.into()))?;
     Ok(request)
-}
-
-/// Percent-encodes all but the unreserved characters (RFC 3986). kube encodes no part of a path.
-pub(crate) fn escape(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
 }

@@ -1,7 +1,6 @@
 //! Watches the DNS EndpointSlices during a run, so that outages between two refreshes are counted. It triggers no
 //! reconcile.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use maint_core::run::dns::DnsTracker;
@@ -40,7 +39,7 @@ impl DnsWatch {
     }
 
     /// Runs the watch while it is enabled.
-    pub(super) async fn run(&self, clock: &Clock) -> Infallible {
+    pub(super) async fn run(&self, clock: &Clock) -> ! {
         let mut enabled = self.enabled.subscribe();
         let started = enabled.wait_for(|enabled| *enabled).await.is_ok();
         if let Some(watches) = self.watches.as_deref().filter(|_| started) {

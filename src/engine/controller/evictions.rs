@@ -5,7 +5,6 @@
 //! so far.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -132,7 +131,7 @@ impl Evictions {
     }
 
     /// Sends submitted evictions forever.
-    pub(super) async fn send(&self, context: &SendContext<'_>) -> Infallible {
+    pub(super) async fn send(&self, context: &SendContext<'_>) -> ! {
         let mut in_flight = Vec::new();
         loop {
             while let Some(eviction) = self.next(context.clock.instant(), context.max_parallel) {

@@ -2,7 +2,6 @@
 //!
 //! A leader sends each attempt once. The next leader sends it again, with the same idempotency key.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,7 +70,7 @@ impl HookCalls {
     }
 
     /// Sends the requested calls. Dropping the future closes the connection.
-    pub(super) async fn run(&self, guard: &LeaseGuard, clock: &Clock) -> Infallible {
+    pub(super) async fn run(&self, guard: &LeaseGuard, clock: &Clock) -> ! {
         let (client, mut requested) = (HttpClient::with_proxy(), self.call.subscribe());
         loop {
             let call = requested.borrow_and_update().clone();

@@ -4,7 +4,6 @@
 //! consume a disruption budget before the API server compares the UID.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -76,13 +75,13 @@ impl PodWatch {
     }
 
     /// Runs the watches while they are enabled, and forwards pod deletions and budget changes to `triggers`.
-    pub(super) async fn run(&self, clock: &Clock, triggers: &RequeueTriggers) -> Infallible {
+    pub(super) async fn run(&self, clock: &Clock, triggers: &RequeueTriggers) -> ! {
         let mut enabled = self.enabled.subscribe();
         loop {
             if enabled.wait_for(|enabled| *enabled).await.is_err() {
                 std::future::pending::<()>().await;
             }
-            let Some(watches) = &self.watches else { return std::future::pending().await };
+            let Some(watches) = &self.watches else { std::future::pending::<!>().await };
             let on_node = WatchTarget::PodsOn(self.node.clone());
             let budgets =
                 watch_changes(&**watches, clock, &WatchTarget::Budgets, |budget| triggers.on_budget_changed(&budget));

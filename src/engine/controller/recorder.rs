@@ -111,7 +111,7 @@ fn log_changes(old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) {
     fn blocking(status: &MaintenanceStatus) -> Vec<&FindingStatus> {
         status.findings.iter().filter(|finding| finding.blocks()).collect()
     }
-    let (before, after) = (old.map(blocking).unwrap_or_default(), blocking(new));
+    let (before, after) = (old.map_or_default(blocking), blocking(new));
     for FindingStatus { gate, status, reason, message, .. } in &after {
         if !before.iter().any(|known| (&known.gate, &known.reason) == (gate, reason)) {
             tracing::info!(gate, %status, %reason, detail = message, "gate blocks");

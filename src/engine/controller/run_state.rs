@@ -96,7 +96,7 @@ impl SharedRunState {
             self.on_end();
         } else if to == Phase::Pending
             && (has_turn || status.blocked_since.is_none())
-            && record.status.as_ref().map(blockers).unwrap_or_default() != blockers(status)
+            && record.status.as_ref().map_or_default(blockers) != blockers(status)
         {
             // The request joined the queue or gave up its place.
             self.reads.invalidate(SourceId::Maintenances);

@@ -138,7 +138,7 @@ impl Reply {
 
     fn describe(&self, detail: Option<&str>) -> String {
         let detail = detail.or(self.status.is_redirection().then_some("redirects are not followed"));
-        format!("status {}{}", self.status.as_u16(), detail.map(|detail| format!(", {detail}")).unwrap_or_default())
+        format!("status {}{}", self.status.as_u16(), detail.map_or_default(|detail| format!(", {detail}")))
     }
 
     fn retry(&self, detail: Option<&str>) -> Attempt {

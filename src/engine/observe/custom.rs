@@ -7,11 +7,11 @@ use maint_core::config::HttpAuth;
 use maint_core::config::custom::{Cel, CustomCheck, CustomGate, MAX_GATES};
 use maint_core::facts::custom::{self, AnyObject, CustomResult, CustomResults, MAX_ITEMS, MAX_NODES};
 use maint_core::facts::{FailureKind, Item, Listed, Node, Observation, Source as _};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::Semaphore;
 
 use super::{Observer, list};
 use crate::cel;
-use crate::client::api::escape;
 use crate::ports::{PageRequest, Wanted, list_page, typed};
 
 type Failure = (FailureKind, String);
@@ -106,4 +106,10 @@ impl Observer {
             Err(elapsed) => failed(FailureKind::Timeout, elapsed.to_string()),
         }
     }
+}
+
+/// Percent-encodes all but the unreserved characters (RFC 3986).
+fn escape(text: &str) -> String {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }

@@ -24,7 +24,7 @@ const LIMIT: Duration = Duration::from_secs(8);
 pub async fn bound(calls: &dyn Calls) -> BTreeSet<String> {
     let bindings = api::all::<ClusterRoleBinding>();
     let read = async { calls.read(bindings.get(names::SERVICE_BINDING, &GetParams::default())?).await };
-    read.await.map(|binding| bound_namespaces(&binding)).unwrap_or_default()
+    read.await.map_or_default(|binding| bound_namespaces(&binding))
 }
 
 /// Reads the traces of maint. If the binding names the namespace and the user `named` no other, reads no other.

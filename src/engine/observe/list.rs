@@ -139,7 +139,7 @@ pub(super) async fn read_parts(
         for (index, (namespace, selectors)) in parts.into_iter().enumerate() {
             let read = one_namespace(reader, clock, spec, new, namespace, selectors, &mut *items).await;
             read.map_err(|(error, pages)| {
-                let within = namespace.or(everywhere).map(|name| format!(" in {name}")).unwrap_or_default();
+                let within = namespace.or(everywhere).map_or_default(|name| format!(" in {name}"));
                 // A failure in a later namespace is partial even if the earlier ones were empty.
                 let read_before = (pages > 0 || index > 0).then_some(items.count());
                 Failure { error, location: format!("listing {}{within}", spec.resource), read_before }

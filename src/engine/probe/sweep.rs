@@ -313,7 +313,7 @@ impl Prober {
         let diagonal = server.server.node.as_ref() == Some(&node);
         let path = PathResult { server: server.server.name.clone(), node, diagonal, verdict, detail, milliseconds };
         if let Outcome::RateLimited { probed_at, .. } = outcome {
-            let when = probed_at.map(|at| format!(", probed at {}", at.strftime("%H:%M:%SZ"))).unwrap_or_default();
+            let when = probed_at.map_or_default(|at| format!(", probed at {}", at.strftime("%H:%M:%SZ")));
             return (PathResult { detail: format!("{}{when}", path.detail), ..path }, probed_at);
         }
         self.update_backoff(&path, outcome.timed_out());

@@ -105,7 +105,7 @@ impl Add<Duration> for Instant {
 
     fn add(self, duration: Duration) -> Self {
         // On overflow, use an instant thirty years ahead.
-        let far = Duration::from_secs(30 * 365 * 86_400);
+        let far = Duration::from_hours(262800);
         Self(self.0.checked_add(duration).unwrap_or_else(|| self.0 + far))
     }
 }
@@ -122,9 +122,9 @@ mod tests {
     async fn the_simulated_wall_clock_follows_paused_time() {
         let clock = Clock::simulated(start());
         let started = clock.instant();
-        clock.sleep(Duration::from_secs(3 * 3_600)).await;
+        clock.sleep(Duration::from_hours(3)).await;
         assert_eq!(clock.now().to_string(), "2026-03-01T05:00:00Z");
-        assert_eq!(clock.instant().duration_since(started), Duration::from_secs(3 * 3_600));
+        assert_eq!(clock.instant().duration_since(started), Duration::from_hours(3));
         assert_eq!(started.duration_since(clock.instant()), Duration::ZERO, "never negative");
     }
 

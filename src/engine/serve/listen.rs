@@ -3,7 +3,6 @@
 //! A connection that is accepted but gets no response stalls kured forever, while a closed one costs it only one
 //! period. Connections that cannot be served are therefore closed immediately, and all are closed on shutdown.
 
-use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,7 +112,7 @@ async fn serve(env: Env, stream: TcpStream, peer: Peer, router: Router) {
     let service = service_fn(move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(peer);
         let router = router.clone();
-        async move { Ok::<_, Infallible>(router.oneshot(request).await.unwrap_or_else(|never| match never {})) }
+        async move { Ok::<_, !>(router.oneshot(request).await.unwrap_or_else(|never| match never {})) }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())

@@ -117,7 +117,7 @@ async fn a_longer_reboot_goes_unknown_and_comes_back() {
     let node = harness.node("n1");
     assert_eq!((ready(&node).as_str(), taints(&node)), ("Unknown", 2));
     assert!(object::is_true(&node, "EtcdIsVoter"), "k3s does not notice that a member is down");
-    assert!(harness.pods("agent").iter().filter(|pod| !object::is_true(pod, "Ready")).count() == 1);
+    assert_eq!(harness.pods("agent").iter().filter(|pod| !object::is_true(pod, "Ready")).count(), 1);
     harness.run_for(21).await;
     let node = harness.node("n1");
     assert_eq!((ready(&node).as_str(), taints(&node)), ("True", 2), "the taint outlives Ready by up to 2 s");

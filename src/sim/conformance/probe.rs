@@ -138,7 +138,7 @@ impl Probe {
         if body.is_some() {
             request = request.header("Content-Type", kind);
         }
-        let bytes = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
+        let bytes = body.map_or_default(|body| body.to_string().into_bytes());
         let request = request.body(Body::from(bytes)).map_err(|error| no_response(&error))?;
         self.client.send(request).await.map_err(|error| no_response(&error))
     }

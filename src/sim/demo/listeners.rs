@@ -82,7 +82,7 @@ impl Listeners {
     /// A kubeconfig for the first API server that reads the CA certificate from `authority_file`.
     pub fn kubeconfig(&self, authority_file: &str) -> String {
         // The token is not checked. Without one, kubectl prompts for a username and password.
-        let server = self.addresses.first().map(ToString::to_string).unwrap_or_default();
+        let server = self.addresses.first().map_or_default(ToString::to_string);
         format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: maint-demo\nclusters:\n- name: maint-demo\n  cluster:\n    \
              server: https://{server}\n    certificate-authority: {authority_file}\nusers:\n- name: person\n  user: {{token: person}}\n\

@@ -161,7 +161,7 @@ impl Narrator {
         let of_run = |new: &FollowLine| Line { phase: new.phase, ..line(at, LineSource::Maint, &node, &new.text) };
         let mut lines: Vec<Line> = new_lines.iter().map(of_run).collect();
         run.latest = maintenance;
-        let outbox = run.latest.status.as_ref().map(|status| status.outbox.clone()).unwrap_or_default();
+        let outbox = run.latest.status.as_ref().map_or_default(|status| status.outbox.clone());
         if !self.explained.contains(&phase)
             && let Some((_, why)) = PHASE_EXPLANATIONS.iter().find(|(of, _)| *of == phase)
         {
@@ -174,7 +174,7 @@ impl Narrator {
 
     fn report(&mut self, object: &Value, at: Timestamp) -> Vec<Line> {
         let Ok(report) = serde_json::from_value::<MaintenanceReport>(object.clone()) else { return Vec::new() };
-        let outbox = report.status.map(|status| status.outbox).unwrap_or_default();
+        let outbox = report.status.map_or_default(|status| status.outbox);
         self.notifications(&outbox, at)
     }
 

@@ -401,7 +401,7 @@ async fn leader_dies(sim: &KuredInstallation) {
     until_phase(sim, "n1", "Returning").await;
     let key = ObjectKey::new("coordination.k8s.io", "leases", "maint", "maint");
     let holder = sim.base.object(&key);
-    let holder = holder.map(|lease| object::text(&lease, "/spec/holderIdentity").to_owned()).unwrap_or_default();
+    let holder = holder.map_or_default(|lease| object::text(&lease, "/spec/holderIdentity").to_owned());
     let Some(leader) = crate::installation::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
     sim.narrate(&format!(
         "The leader, {leader}, is killed. All of its state is stored in the cluster, so the other replica \

@@ -2,7 +2,6 @@
 //!
 //! The scenarios edit the volumes' objects themselves, so the model of Longhorn does not manage them.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -18,7 +17,7 @@ use crate::views::node_of;
 const NAMESPACE: &str = "default";
 
 /// Detaches all volumes while no application is on a node, and then puts them back as the scenario left them.
-pub(super) async fn follow_applications(sim: &Installation) -> Infallible {
+pub(super) async fn follow_applications(sim: &Installation) -> ! {
     let mut attached = Vec::new();
     loop {
         if has_application(sim) {

@@ -29,7 +29,7 @@ pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
 /// The client names of the kured instances.
 pub const KUREDS: [&str; 3] = ["kured-n1", "kured-n2", "kured-n3"];
 /// A simulation that is not at rest by then has failed.
-const LIMIT: Duration = Duration::from_secs(2 * 3600);
+const LIMIT: Duration = Duration::from_hours(2);
 /// How often to check whether the simulation is at rest.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

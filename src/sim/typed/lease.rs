@@ -43,6 +43,7 @@ impl TypedLease {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    #[expect(clippy::result_large_err, reason = "the error is the response that the caller returns")]
     async fn send(
         &self,
         method: &str,

@@ -148,7 +148,7 @@ async fn measure(cluster: &Arc<Cluster>, pool: Pool) -> Result<()> {
     if seconds > TARGET_RATIO * ideal {
         println!("target of {TARGET_RATIO} x not reached; the last run:");
         let last = runs.iter().max_by_key(|run| text(&run["status"]["stepStartedAt"]));
-        println!("{}", last.map(describe_run).unwrap_or_default());
+        println!("{}", last.map_or_default(describe_run));
     }
     Ok(())
 }
@@ -210,7 +210,7 @@ async fn wait_for_runs(client: &Client, pool: Pool, opens: Timestamp) -> Result<
         }
         let stuck = || {
             let unfinished = runs.iter().filter(|run| run["status"]["phase"] != "Succeeded");
-            unfinished.min_by_key(|run| run["status"]["phase"] == "Pending").map(describe_run).unwrap_or_default()
+            unfinished.min_by_key(|run| run["status"]["phase"] == "Pending").map_or_default(describe_run)
         };
         ensure!(Timestamp::now() < progressed + STALL, "no progress after {count} of {} runs: {}", runs.len(), stuck());
     }

@@ -1,7 +1,6 @@
 //! Records the events of a cell's pods and budgets with independent watches.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result, bail};
@@ -118,7 +117,7 @@ fn resource_version(object: &Value) -> Result<String> {
 }
 
 async fn follow(mut watch: Watch, state: Arc<Mutex<State>>, note: impl Fn(&mut State, &Value, bool)) {
-    let result: Result<Infallible> = async {
+    let result: Result<!> = async {
         for _ in 0..MAX_WATCHES {
             while let Some(event) = watch.events.next().await? {
                 match event["type"].as_str() {

@@ -1,7 +1,6 @@
 //! A validating admission webhook for evictions in one namespace, served over HTTPS in the hub. A case sets the verdict
 //! for one pod. Dry runs and evictions of other pods are always allowed.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result, ensure};
@@ -143,7 +142,7 @@ async fn connection(stream: TcpStream, acceptor: TlsAcceptor, shared: Arc<Shared
     let Ok(stream) = acceptor.accept(stream).await else { return };
     let service = service_fn(|request| {
         let shared = shared.clone();
-        async move { Ok::<_, Infallible>(shared.respond(request).await) }
+        async move { Ok::<_, !>(shared.respond(request).await) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }

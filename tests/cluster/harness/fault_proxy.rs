@@ -1,7 +1,6 @@
 //! A proxy in front of API server 1 that injects faults into the list responses of one resource. Other requests pass
 //! unchanged.
 
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -112,7 +111,7 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 async fn connection(stream: TcpStream, shared: Arc<Shared>) {
     let service = service_fn(|request| {
         let shared = shared.clone();
-        async move { Ok::<_, Infallible>(shared.respond(&request).await) }
+        async move { Ok::<_, !>(shared.respond(&request).await) }
     });
     // Ignore client disconnects and deliberately truncated bodies.
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();

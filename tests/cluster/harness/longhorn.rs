@@ -229,7 +229,7 @@ fn volume(name: &str, attached: Option<usize>, state: Volume, since: &str, creat
         Volume::SingleReplica(node) => vec![node_name(node)],
         _ => (1..=NODES).map(node_name).collect(),
     };
-    let node = attached.map(node_name).unwrap_or_default();
+    let node = attached.map_or_default(node_name);
     let mut all = fixture::volume(name, &nodes.iter().map(String::as_str).collect::<Vec<_>>(), created);
     all.push(fixture::longhorn_attachment(name, &node));
     let [volume, engine, replicas @ .., attachment] = all.as_mut_slice() else { return all };

@@ -125,5 +125,5 @@ fn clean(base: &Path) {
 
 fn is_old(folder: &Path) -> bool {
     let modified = fs::metadata(folder).and_then(|meta| meta.modified());
-    modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > Duration::from_secs(86_400)))
+    modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > Duration::from_hours(24)))
 }

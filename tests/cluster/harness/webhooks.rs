@@ -1,6 +1,5 @@
 //! Fake notification receivers in the hub, one for Slack and one for JSON webhooks. They record all messages.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result};
@@ -100,7 +99,7 @@ async fn accept(listener: TcpListener, received: Arc<Mutex<Vec<Message>>>) {
 async fn connection(stream: TcpStream, received: Arc<Mutex<Vec<Message>>>) {
     let service = service_fn(|request| {
         let received = received.clone();
-        async move { Ok::<_, Infallible>(respond(request, &received).await) }
+        async move { Ok::<_, !>(respond(request, &received).await) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }

@@ -1,6 +1,5 @@
 //! Serves `/metrics` with kured's only metric.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -42,7 +41,7 @@ pub async fn serve(listener: TcpListener, flags: Flags) {
             let body = if found { text(&node, value) } else { "404 page not found\n".to_string() };
             let mut response = Response::new(Full::new(Bytes::from(body)));
             *response.status_mut() = if found { StatusCode::OK } else { StatusCode::NOT_FOUND };
-            std::future::ready(Ok::<_, Infallible>(response))
+            std::future::ready(Ok::<_, !>(response))
         });
         tokio::spawn(hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service));
     }

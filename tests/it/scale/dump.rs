@@ -49,7 +49,6 @@ fn save(cluster: &Cluster, folder: &Path, extension: &str, is_one_list: bool) {
     append(if is_yaml { "kind: List\n" } else { r#"],"kind":"List"}"# });
 }
 
-#[expect(clippy::print_stdout, reason = "figures")]
 async fn measure(extension: &str, is_one_list: bool) {
     let (folder, nodes) = (tempfile::tempdir().expect("a folder"), nodes_or(12));
     save(&Cluster::new(nodes), folder.path(), extension, is_one_list);

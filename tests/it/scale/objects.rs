@@ -133,7 +133,7 @@ impl Cluster {
             text.push_str(if index == 0 { "" } else { "," });
             self.write(&mut text, series, number, now);
         }
-        let next = rest.next().map(|_| (selection.from + selection.limit).to_string()).unwrap_or_default();
+        let next = rest.next().map_or_default(|_| (selection.from + selection.limit).to_string());
         text + &format!(r#"],"metadata":{{"continue":"{next}"}}}}"#)
     }
 

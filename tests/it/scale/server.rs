@@ -1,6 +1,5 @@
 //! Three fake API servers on loopback with TLS. They serve paginated lists, `/readyz`, and successful kubelet probes.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -74,9 +73,8 @@ impl Servers {
             let (servers, tls) = (self.clone(), tls.clone());
             connections.spawn(async move {
                 let Ok(stream) = tls.accept(stream).await else { return };
-                let handler = |request: Request<Incoming>| {
-                    std::future::ready(Ok::<_, Infallible>(servers.respond(request.uri())))
-                };
+                let handler =
+                    |request: Request<Incoming>| std::future::ready(Ok::<_, !>(servers.respond(request.uri())));
                 let _ = hyper::server::conn::http1::Builder::new()
                     .serve_connection(TokioIo::new(stream), service_fn(handler))
                     .await;

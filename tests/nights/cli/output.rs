@@ -25,7 +25,7 @@ const fn transport(transport: Transport) -> &'static str {
 /// The command that replays a simulation and prints its timeline.
 fn replay_command(batch: &Batch, seed: u64) -> String {
     let flag = if batch.transport == Transport::Api { " --api-shell" } else { "" };
-    let family = batch.family.map(|family| format!(" --family {}", family.name())).unwrap_or_default();
+    let family = batch.family.map_or_default(|family| format!(" --family {}", family.name()));
     format!("cargo run -p maint-nights -- --nights 1 --seed {seed}{family}{flag}")
 }
 
@@ -35,7 +35,7 @@ fn fault_names(drawn: &SimulationCase) -> String {
 }
 
 fn format_violation(violation: &FailedCheck) -> String {
-    let step = violation.step.map(|step| format!(" at step {step}")).unwrap_or_default();
+    let step = violation.step.map_or_default(|step| format!(" at step {step}"));
     format!("{}{step}: {}", violation.rule, violation.what)
 }
 

@@ -92,8 +92,7 @@ fn granted(rules: &Rules, step: &Step) -> impl Iterator<Item = String> {
     let until = |maintenance: &Option<Arc<Value>>| {
         maintenance
             .as_ref()
-            .map(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
-            .unwrap_or_default()
+            .map_or_default(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
     };
     let maintenances = changes(step, "maint.dev", "maintenances").filter(|_| rules.kured_queries);
     let granted = maintenances

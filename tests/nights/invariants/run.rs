@@ -40,7 +40,7 @@ impl ScriptedController {
     async fn request(&self, method: &str, path: &str, body: Option<Value>) -> (u16, Value) {
         let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
         let request = Request::builder().method(method).uri(path).header("Content-Type", kind);
-        let bytes = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
+        let bytes = body.map_or_default(|body| body.to_string().into_bytes());
         let response = self.client.send(request.body(Body::from(bytes)).expect("a request")).await.expect("an answer");
         let code = response.status().as_u16();
         let bytes = response.into_body().collect_bytes().await.expect("a body");

@@ -110,7 +110,7 @@ pub fn no_orphaned_pod(rules: &Rules, history: &History) -> Vec<Violation> {
         let is_by_maint = rules.is_by_maint(step);
         for change in changes(step, "", "pods").filter(|change| is_by_maint && (releases(change) || restores(change))) {
             let Some(pod) = change.before.as_deref() else { continue };
-            let (uid, body) = (object::uid(pod), step.body.as_ref().map(ToString::to_string).unwrap_or_default());
+            let (uid, body) = (object::uid(pod), step.body.as_ref().map_or_default(ToString::to_string));
             if ![uid, object::revision(pod)].iter().all(|value| body.contains(&format!("\"{value}\""))) {
                 report(pod, "was changed without preconditions on its UID and resourceVersion");
             }

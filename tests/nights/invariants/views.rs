@@ -182,8 +182,7 @@ pub fn offers(change: &Change) -> bool {
     let until = |maintenance: &Option<Arc<Value>>| {
         maintenance
             .as_ref()
-            .map(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
-            .unwrap_or_default()
+            .map_or_default(|maintenance| object::text(maintenance, "/status/intent/validUntil").to_owned())
     };
     let after = until(&change.after);
     !after.is_empty() && after != until(&change.before)

@@ -55,7 +55,7 @@ impl FinalState {
     pub(super) fn of(sim: &Simulation, history: &History) -> Self {
         let (maintenance, inner) = (sim.maintenance(), sim.cluster.lock());
         let status = maintenance.as_ref().and_then(|maintenance| maintenance.status.clone()).unwrap_or_default();
-        let node = inner.store.object(&ObjectKey::node(TARGET)).map(|node| Value::clone(node)).unwrap_or_default();
+        let node = inner.store.object(&ObjectKey::node(TARGET)).map_or_default(|node| Value::clone(node));
         let proven: Option<Value> =
             object::annotation(&node, "maint.dev/proven").and_then(|text| serde_json::from_str(text).ok());
         let others = inner.store.all("", "nodes").filter(|node| object::name(node) != TARGET);

@@ -288,7 +288,7 @@ pub(crate) fn window(settings: &mut Settings, start: &str, end: &str) {
     );
     settings.mode = Mode::Auto;
     // A parse error leaves no window, which makes the scenario fail.
-    settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
+    settings.windows = Settings::parse(&text, "scenario").map_or_default(|parsed| parsed.windows);
 }
 
 async fn request_unattended(sim: &Simulation) {

@@ -49,9 +49,9 @@ const OPERATOR_CHANCE: u32 = 8;
 /// How long a window with waiting requests is simulated after its last run. Longer than any wait of the queue.
 const PATIENCE: Duration = Duration::from_secs(360);
 /// How long a window's report is waited for. Longer than `windows-reported` allows.
-const REPORT_PATIENCE: Duration = Duration::from_secs(660);
+const REPORT_PATIENCE: Duration = Duration::from_mins(11);
 /// A cluster that is busy for this long will not come to rest.
-const BUSY_LIMIT: Duration = Duration::from_secs(3 * 3600);
+const BUSY_LIMIT: Duration = Duration::from_hours(3);
 /// The longest piece of history outside a window, which limits the memory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 

@@ -303,7 +303,7 @@ fn notes(session: &Session, facts: &Facts, run: &Maintenance, is_cancelled: bool
 /// What requests a reboot of a node that has no run or request now.
 fn idle_notes(session: &Session, facts: &Facts, node: &str) -> Vec<String> {
     let latest = facts.maintenances.valid().filter(|run| run.node_name == node).max_by_key(|run| run.created);
-    latest.map(|run| after_end::notes(session, facts, &run.metadata.name, true)).unwrap_or_default()
+    latest.map_or_default(|run| after_end::notes(session, facts, &run.metadata.name, true))
 }
 
 fn with_notes(mut text: String, notes: impl IntoIterator<Item = String>) -> String {

@@ -51,7 +51,7 @@ pub(super) async fn run(
             return Err(in_progress(running));
         }
         let action = Box::pin(choose_action(session, Some(&facts), scope, named, node, &pending)).await?;
-        let chosen = action.action.map(Into::into).unwrap_or_default();
+        let chosen = action.action.map_or_default(Into::into);
         let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, ..spec.clone() };
         let mut target = Target { node: node.clone(), pending, spec, action, begins: None };
         if args.tonight {
@@ -104,7 +104,7 @@ async fn dry_run(session: &Session, common: &Common, scope: &Scope, targets: &[T
     for target in targets {
         let plan = Box::pin(plan(session, scope, target, true)).await;
         warnings.push_str(&output::plan_warnings(&plan, stderr_style(common)));
-        let starts = target.begins.as_ref().map(|begins| format!("; starts {}", begins.message)).unwrap_or_default();
+        let starts = target.begins.as_ref().map_or_default(|begins| format!("; starts {}", begins.message));
         let row = target.row(RebootResult::Planned, None, format!("{}{starts}", plan.message));
         rows.push(RebootRow { verdict: Some(plan.verdict), ..row });
     }

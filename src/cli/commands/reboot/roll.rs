@@ -160,7 +160,7 @@ impl Progress<'_> {
         }
         for (row, stored) in self.rows.iter_mut().zip(&self.stored) {
             row.result = RebootResult::Queued;
-            row.message = stored.spec.roll.as_ref().map(ToString::to_string).unwrap_or_default();
+            row.message = stored.spec.roll.as_ref().map_or_default(ToString::to_string);
         }
         Ok(true)
     }

@@ -108,7 +108,7 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
                 break;
             }
         };
-        let starts = target.begins.as_ref().map(|begins| format!("starts {}", begins.message)).unwrap_or_default();
+        let starts = target.begins.as_ref().map_or_default(|begins| format!("starts {}", begins.message));
         *row = target.row(RebootResult::Queued, Some(maintenance.name()), starts);
     }
     common.print(&RebootReport::new(rows, session.now()), output::reboot)?;

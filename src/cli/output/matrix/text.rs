@@ -90,7 +90,7 @@ impl MatrixRenderer<'_> {
         line(text, &format!("{} {}", self.colorize(Some(colored), word), parts.join(", ")));
         let rows = maint_core::text::count(report.api_servers.len(), "API server");
         let columns = maint_core::text::count(report.nodes.len(), "node");
-        let only = report.node.as_ref().map(|node| format!("only paths of {}, ", sanitize(node))).unwrap_or_default();
+        let only = report.node.as_ref().map_or_default(|node| format!("only paths of {}, ", sanitize(node)));
         let only = if report.sweeps > 1 { format!("{only}{} sweeps, ", report.sweeps) } else { only };
         let how = if report.probe == Some(Probe::PodLog) { "pod logs" } else { "new connections" };
         let swept = report.swept_at.map(|at| format!(", swept {}", at.strftime("%Y-%m-%dT%H:%M:%SZ")));

@@ -35,7 +35,7 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
     let added_steps = report.steps.iter().filter(|step| step.is_configured).map(|step| step.what.clone());
     let rows = [
         effects::downtime(report, in_terminal(MAX_DOWN)),
-        drain_of(report).map(|plan| effects::notes(plan, in_terminal(MAX_LISTED))).unwrap_or_default(),
+        drain_of(report).map_or_default(|plan| effects::notes(plan, in_terminal(MAX_LISTED))),
         effects::labeled("evicts", evicts(report.drain.as_ref())),
         effects::labeled("also", added_steps),
     ];

@@ -40,7 +40,7 @@ pub(super) fn lock_line(lock: &LockEntryReport, now: Timestamp) -> (Status, Stri
         return (Status::Pass, "kured's lock: free".to_owned());
     }
     let who = lock.holders.iter().map(|holder| {
-        let when = holder.created.map(|at| format!(" for {}", format_age(at, now))).unwrap_or_default();
+        let when = holder.created.map_or_default(|at| format!(" for {}", format_age(at, now)));
         match &holder.maintenance {
             Some(maintenance) => format!("maint, run {maintenance}{when}"),
             None if holder.ours => format!("maint (unlisted run){when}"),

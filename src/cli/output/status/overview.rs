@@ -100,9 +100,9 @@ impl Overview {
                     || "unknown".to_owned(),
                     |boot| format!("{}{} ago", if boot.observed { "" } else { ">" }, age(boot.at, now)),
                 ),
-                kernel: node.map(|node| node.kernel.clone()).unwrap_or_default(),
+                kernel: node.map_or_default(|node| node.kernel.clone()),
                 next: next(forecast, &zone, now),
-                blocker: blocker.map(|blocker| blocker.finding.explain().headline).unwrap_or_default(),
+                blocker: blocker.map_or_default(|blocker| blocker.finding.explain().headline),
             }
         };
         let mut notes = rolls(&report.runs);
@@ -158,7 +158,7 @@ fn need(node: &NodeForecast, now: Timestamp) -> String {
         Some(need) => {
             // kured and the triggers repeat one need, but each manual request is a new one.
             let since = if need.is_manual() { need.created } else { need.since };
-            let since = since.map(|since| format!(" {}", age(since, now))).unwrap_or_default();
+            let since = since.map_or_default(|since| format!(" {}", age(since, now)));
             format!("yes ({}{since})", need.by.as_str())
         }
         None if node.expected == Expectation::Unknown => "unknown".to_owned(),
@@ -181,7 +181,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
         Expectation::NotNeeded => "",
         Expectation::InFlight if is_held(node) => "held",
         Expectation::InFlight => "in progress",
-        Expectation::Starts => return node.starts_at.map(time).unwrap_or_default(),
+        Expectation::Starts => return node.starts_at.map_or_default(time),
         Expectation::Unknown => "unknown",
         Expectation::Waits if node.needs_user() => "not until fixed",
         Expectation::Waits if node.times_out_at.is_some() => "may time out",

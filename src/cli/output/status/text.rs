@@ -64,7 +64,7 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     }
 
     let leader = report.leader.as_ref().filter(|leader| leader.alive).map(|Leader { holder, renewed, .. }| {
-        let renewed = renewed.map(|at| format!(", renewed {}", format_ago(at, now))).unwrap_or_default();
+        let renewed = renewed.map_or_default(|at| format!(", renewed {}", format_ago(at, now)));
         (Status::Pass, format!("leader: {holder}{renewed}"))
     });
     let lines = leader.into_iter().chain([context::schedule_line(report.windows.as_ref(), report.kured)]);

@@ -77,7 +77,7 @@ impl MaintenanceSpec {
 
     /// `requested by NAME: REASON`, without the parts that the spec does not have.
     pub(crate) fn requested(&self) -> String {
-        let by = self.requester().map(|by| format!(" by {by}")).unwrap_or_default();
+        let by = self.requester().map_or_default(|by| format!(" by {by}"));
         match self.reason.trim_end_matches('.') {
             "" => format!("requested{by}"),
             reason => format!("requested{by}: {reason}"),

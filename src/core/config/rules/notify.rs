@@ -147,7 +147,7 @@ mod tests {
             ("alerts.silences.node_labels = ['a-b']", Some("`a-b`, which is not a label name")),
         ];
         for (text, expected) in rows {
-            let found = Settings::parse(text, "f").err().map(|errors| errors.lines()).unwrap_or_default();
+            let found = Settings::parse(text, "f").err().map_or_default(|errors| errors.lines());
             match expected {
                 None => assert!(found.is_empty(), "{text}: {found:?}"),
                 Some(part) => assert!(found.len() == 1 && found[0].contains(part), "{text}: {found:?}"),

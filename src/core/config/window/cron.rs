@@ -1,51 +1,24 @@
 //! Cron expressions. croner parses them and matches dates. It never sees a time zone, so that all windows follow the
 //! same daylight saving rules.
-//!
-//! croner replaces a name by its number in any field, so it would read `MON` in the month field as January. This module
-//! therefore checks the words of each field first.
 
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use croner::parser::CronParser;
 use jiff::civil::{Date, Time};
 
 use super::TimeOfDay;
 use crate::config::parse::HELP;
 
-/// One field of an expression.
-struct Field {
-    name: &'static str,
-    /// The words that it accepts besides numbers.
-    words: &'static [&'static str],
-    /// The letters that may follow a value.
-    suffixes: &'static [char],
-    help: &'static str,
-}
-
-const FIELDS: [Field; 5] = [
-    Field { name: "minute", words: &[], suffixes: &[], help: "0 to 59" },
-    Field { name: "hour", words: &[], suffixes: &[], help: "0 to 23" },
-    Field {
-        name: "day of the month",
-        words: &["?", "L"],
-        suffixes: &['W'],
-        help: "1 to 31, L for the last day, or 15W for the weekday nearest to the 15th",
-    },
-    Field {
-        name: "month",
-        words: &["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"],
-        suffixes: &[],
-        help: "1 to 12, or JAN to DEC",
-    },
-    Field {
-        name: "day of the week",
-        words: &["?", "SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"],
-        suffixes: &['L'],
-        help: "0 (Sunday) to 6, SUN to SAT, TUE#2 for the second Tuesday, or SUN#L for the last Sunday",
-    },
+/// The name of each field, and what it accepts.
+const FIELDS: [(&str, &str); 5] = [
+    ("minute", "0 to 59"),
+    ("hour", "0 to 23"),
+    ("day of the month", "1 to 31, L for the last day, or 15W for the weekday nearest to the 15th"),
+    ("month", "1 to 12, or JAN to DEC"),
+    ("day of the week", "0 (Sunday) to 6, SUN to SAT, TUE#2 for the second Tuesday, or SUN#L for the last Sunday"),
 ];
-const DAY_OF_MONTH: usize = 2;
 const DAY_OF_WEEK: usize = 4;
 
 /// A cron expression with five fields, or a name such as `@monthly`.
@@ -66,19 +39,21 @@ impl Cron {
     pub fn matches(&self, date: Date) -> bool {
         let pattern = &self.parsed.pattern;
         let (month, day) = (date.month().unsigned_abs().into(), date.day().unsigned_abs().into());
+        let weekday =
+            croner::Weekday::from_days_from_sunday(date.weekday().to_sunday_zero_offset().unsigned_abs().into());
         pattern.month_match(month).unwrap_or(false)
-            && pattern.day_match(date.year().into(), month, day).unwrap_or(false)
+            && pattern.day_match(date.year().into(), month, day, weekday).unwrap_or(false)
     }
 
     /// Whether both day fields are restricted, so that a day matches if either of them does.
     pub fn matches_either_day(&self) -> bool {
-        let field = |index| self.text.split(' ').nth(index).filter(|field| !matches!(*field, "*" | "?"));
-        field(DAY_OF_MONTH).is_some() && field(DAY_OF_WEEK).is_some_and(|field| !field.starts_with('+'))
+        let pattern = &self.parsed.pattern;
+        !pattern.is_dom_wildcard() && !pattern.is_dow_wildcard() && !pattern.matches_dom_and_dow()
     }
 }
 
-/// The field as croner must see it. croner reads `SUN` at the end of a range as 7, so a range from Sunday to Sunday
-/// would be the entire week.
+/// The field as croner must see it. croner reads `SUN` at the end of a range as 7, so `0-SUN` would
+/// be the entire week.
 fn normalized(index: usize, text: &str) -> String {
     let part = |part: &str| match part.split_once("-SUN") {
         Some((first, rest)) if index == DAY_OF_WEEK && is_sunday(first.trim_start_matches('+')) => {
@@ -93,20 +68,16 @@ fn is_sunday(word: &str) -> bool {
     word == "SUN" || word.parse() == Ok(0_u8)
 }
 
-/// Whether the normalized `text` is valid as the field with this index.
-fn is_valid(index: usize, field: &Field, text: &str) -> bool {
-    let is_value = |word: &str| {
-        word == "*" || field.words.contains(&word) || (!word.is_empty() && word.bytes().all(|b| b.is_ascii_digit()))
-    };
-    let is_word = |word: &str| is_value(word) || word.strip_suffix(field.suffixes).is_some_and(is_value);
-    // croner accepts the last Sunday as day 7, but never matches it.
-    let is_ignored = |part: &str| index == DAY_OF_WEEK && ["7L", "-SUNL"].iter().any(|end| part.ends_with(end));
-    let words = text.trim_start_matches('+').replace("#L", "L");
+/// Also accepts a step from a single value, such as `5/15`, as a CronJob does.
+fn parse(text: &str) -> Option<croner::Cron> {
+    CronParser::builder().sloppy_ranges(true).build().parse(text).ok()
+}
+
+/// Whether `text` is valid as the field with this index. croner's own error does not name the field.
+fn is_valid(index: usize, text: &str) -> bool {
     let mut alone = ["*"; FIELDS.len()];
     alone[index] = text;
-    words.split([',', '-', '/', '#']).all(is_word)
-        && !words.split(',').any(is_ignored)
-        && alone.join(" ").parse::<croner::Cron>().is_ok()
+    parse(&alone.join(" ")).is_some()
 }
 
 impl FromStr for Cron {
@@ -124,18 +95,15 @@ impl FromStr for Cron {
                      \"30 2 * * TUE#2\", without seconds, year or time zone";
                 return Err(invalid(&format!("expected 5 fields, found {}", parts.len()), help));
             }
-            for (index, (field, part)) in FIELDS.iter().zip(&parts).enumerate() {
-                if !is_valid(index, field, &fields[index]) {
-                    let help =
-                        format!("use {}; also *, lists (a,b), ascending ranges (a-b) and steps (*/n)", field.help);
-                    return Err(invalid(&format!("`{part}` is not a valid {}", field.name), &help));
+            for (index, ((name, accepted), part)) in FIELDS.iter().zip(&parts).enumerate() {
+                if !is_valid(index, &fields[index]) {
+                    let help = format!("use {accepted}; also *, lists (a,b), ascending ranges (a-b) and steps (*/n)");
+                    return Err(invalid(&format!("`{part}` is not a valid {name}"), &help));
                 }
             }
         }
-        let parsed: croner::Cron = fields
-            .join(" ")
-            .parse()
-            .map_err(|_| invalid("unknown name", "use five fields, @hourly, @daily, @weekly, @monthly or @yearly"))?;
+        let parsed = parse(&fields.join(" "))
+            .ok_or_else(|| invalid("unknown name", "use five fields, @hourly, @daily, @weekly, @monthly or @yearly"))?;
         let pattern = &parsed.pattern;
         let hours = (0..24_i8).filter(|hour| pattern.hour_match(hour.unsigned_abs().into()).unwrap_or(false));
         let minutes = (0..60_i8).filter(|minute| pattern.minute_match(minute.unsigned_abs().into()).unwrap_or(false));
@@ -188,6 +156,9 @@ mod tests {
             ("0 2 1-7 * +SUN-SUN", "2", false),
             ("0 2 1-7 * +MON-SUN", "1 2 3 4 5 6 7", false),
             ("0 2 1-7 * +0-7", "1 2 3 4 5 6 7", false),
+            ("0 2 * * 7#L", "30", false),
+            ("0 2 * * 5/2", "7 14 21 28", false),
+            ("5/15 2 2/10 * *", "2 12 22", false),
             ("0 2 L * *", "31", false),
             ("0 2 1W,16W * ?", "3 17", false),
             ("0 2 */10 jul-sep *", "1 11 21 31", false),
@@ -225,7 +196,6 @@ mod tests {
             ("0 2 * * MAR", "`MAR` is not a valid day of the week"),
             ("0 2 * * TUE#6", "`TUE#6` is not a valid day of the week"),
             ("0 2 * * L", "`L` is not a valid day of the week"),
-            ("0 2 * * 7#L", "`7#L` is not a valid day of the week"),
             ("0 2 * * ü", "`ü` is not a valid day of the week"),
         ];
         for (text, expected) in rows {

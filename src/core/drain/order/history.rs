@@ -95,7 +95,7 @@ impl EvictionHistory {
         let record = |known: Option<&LastResponse>| {
             let same = known.filter(|known| known.result.response.category() == response.category());
             let times = same.map_or(1, |known| known.times.saturating_add(1));
-            let mut totals = known.map(|known| known.totals.clone()).unwrap_or_default();
+            let mut totals = known.map_or_default(|known| known.totals.clone());
             totals.entry(response.category()).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
             LastResponse { result: result.clone(), times, totals, sequence: self.count }
         };

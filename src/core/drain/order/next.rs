@@ -455,7 +455,7 @@ impl<'v, 'a> Queues<'v, 'a> {
         if entry.treatment.force || !matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
             return Ok(());
         }
-        let name = entry.pod.controller.as_ref().map(|owner| owner.name.clone()).unwrap_or_default();
+        let name = entry.pod.controller.as_ref().map_or_default(|owner| owner.name.clone());
         let wait = |why: String| Err(WaitReason::StatefulSet { name: name.clone(), why });
         if self.moving_sets.contains(&entry.queue) || self.sent.contains(&entry.queue) {
             return wait("another of its pods is evicted first".to_owned());

@@ -48,7 +48,7 @@ pub struct Unpinned {
 impl fmt::Display for Unpinned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { pod, node, needs, stays, fix } = self;
-        let advice = fix.as_ref().map(|fix| format!("; {}, run: {}", fix.purpose, fix.command)).unwrap_or_default();
+        let advice = fix.as_ref().map_or_default(|fix| format!("; {}, run: {}", fix.purpose, fix.command));
         if *stays {
             write!(
                 f,

@@ -185,7 +185,7 @@ fn check_tickets<'a>(
             }
 
             let work = if abandoned.is_some() { "has an abandoned backup that holds" } else { work };
-            let claim = claim.map(|claim| format!(" (claim {claim})")).unwrap_or_default();
+            let claim = claim.map_or_default(|claim| format!(" (claim {claim})"));
             let message = format!("Longhorn {work} volume {} on {}{claim}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");

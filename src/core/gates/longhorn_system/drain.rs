@@ -186,5 +186,5 @@ fn immovable(system: &System<'_>, scheduler: &mut Scheduler<'_, '_>, volume: &Vo
         return Some(format!("cannot move ({why})"));
     }
     let why = scheduler.place(volume, &locations_elsewhere(system, volume), false).err()?;
-    Some(format!("has no other node to move to{}", why.map(|why| format!(" ({why})")).unwrap_or_default()))
+    Some(format!("has no other node to move to{}", why.map_or_default(|why| format!(" ({why})"))))
 }

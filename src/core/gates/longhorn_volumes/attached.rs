@@ -203,7 +203,7 @@ pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<
 fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {
     let address = engine.replica_addresses.get(name).unwrap_or(name);
     let progress = engine.rebuilds.iter().find(|rebuild| rebuild.is_rebuilding && rebuild.address == address);
-    let at = progress.and_then(|rebuild| rebuild.progress).map(|percent| format!(" at {percent}%")).unwrap_or_default();
+    let at = progress.and_then(|rebuild| rebuild.progress).map_or_default(|percent| format!(" at {percent}%"));
     let mut what = format!("is rebuilding replica {}{at}", view.short_name(name));
     if let Some(disabled) = rebuild_disabled(view) {
         what = format!("{what}; {disabled}");

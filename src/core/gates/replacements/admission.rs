@@ -55,7 +55,7 @@ fn backends<'a>(webhooks: &[&'a Webhook], slices: &[&'a EndpointSlice]) -> Vec<B
     }
     let mut backends = Vec::new();
     for ((namespace, name), webhooks) in services {
-        let ready = webhooks.first().map(|webhook| webhook.ready_endpoints(slices.iter().copied())).unwrap_or_default();
+        let ready = webhooks.first().map_or_default(|webhook| webhook.ready_endpoints(slices.iter().copied()));
         backends.push(Backend { object: format!("Service {namespace}/{name}"), webhooks, ready });
     }
     backends

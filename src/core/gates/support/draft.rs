@@ -188,7 +188,7 @@ impl<'a> Draft<'a> {
             None => (status, reason, message, None),
             Some((worst, rest)) => {
                 let (others, exempt) = (others_suffix(worst.reason, rest), self.exemptions.suffix());
-                let advice = worst.advice.as_ref().map(|advice| format!("; {advice}")).unwrap_or_default();
+                let advice = worst.advice.as_ref().map_or_default(|advice| format!("; {advice}"));
                 (worst.status, worst.reason, format!("{}{others}{exempt}{advice}", worst.message), worst.since)
             }
         };

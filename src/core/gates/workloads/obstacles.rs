@@ -53,7 +53,7 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
     let needs_user = ReplacementCheck::needs_user(entry, obstacle);
     let status = if obstacle.is_certain() || needs_user { Status::Block } else { Status::Warn };
 
-    let cause = entry.cannot_stay.as_ref().map(|why| format!("; it cannot stay, because {why}")).unwrap_or_default();
+    let cause = entry.cannot_stay.as_ref().map_or_default(|why| format!("; it cannot stay, because {why}"));
     let message = format!("pod {} {obstacle}{cause}", entry.pod.metadata.full_name());
     let problem = Problem::new(status, obstacle.reason(), message, obstacle.evidence(entry.pod));
     if !needs_user {
@@ -85,7 +85,7 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
 }
 
 fn advice_of(Fix { purpose, command, at_source }: &Fix) -> String {
-    let at_source = at_source.as_ref().map(|change| format!("{change}; ")).unwrap_or_default();
+    let at_source = at_source.as_ref().map_or_default(|change| format!("{change}; "));
     format!("{at_source}{purpose}, run: {command}")
 }
 

@@ -206,7 +206,7 @@ fn shapes_and_sentences() {
         let sweeps: Vec<Matrix> = sweeps.iter().map(|rows| matrix(rows)).collect();
         let diagnosis = diagnose_sweeps(&sweeps, ready);
         assert_eq!(diagnosis.shape, shape, "{row}: {diagnosis:?}");
-        let first = diagnosis.problems.first().map(Problem::sentence).unwrap_or_default();
+        let first = diagnosis.problems.first().map_or_default(Problem::sentence);
         assert!(first.starts_with(sentence), "{row}: {first}");
         assert_eq!(sentence.is_empty(), diagnosis.problems.is_empty(), "{row}: {diagnosis:?}");
     }

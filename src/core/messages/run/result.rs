@@ -39,7 +39,7 @@ impl RunMessages<'_> {
             return self.status.outcome.to_string();
         }
         let blocking = self.status.findings.iter().find(|finding| finding.blocks());
-        blocking.map(|finding| finding.reason.to_string()).unwrap_or_default()
+        blocking.map_or_default(|finding| finding.reason.to_string())
     }
 
     fn dns_outage(&self) -> Option<String> {
@@ -175,7 +175,7 @@ impl RunMessages<'_> {
             names => format!(" (not checked: {names})"),
         };
         // This comes first, because a chat cuts a long headline.
-        let down = ending.released.as_ref().map(|down| format!("{down}; ")).unwrap_or_default();
+        let down = ending.released.as_ref().map_or_default(|down| format!("{down}; "));
         let headline = format!("{down}{node} {verdict}{warnings}{unchecked}{}", self.unrecovered());
 
         let end_of_hold = if is_accepted { "no longer" } else { "resolved: the run was" };

@@ -8,7 +8,7 @@ use crate::monitor::NodeCondition::{DrainInProgress, Drained, MaintenanceInProgr
 fn change(leader: &mut Leader) -> (Vec<NodeCondition>, Vec<NodeCondition>) {
     let mut changes = leader.poll().conditions;
     assert!(changes.iter().all(|change| change.node == "worker2"), "{changes:?}");
-    changes.pop().map(|change| (change.set, change.remove)).unwrap_or_default()
+    changes.pop().map_or_default(|change| (change.set, change.remove))
 }
 
 fn leader(phase: &str, drained: &str) -> Leader {

@@ -259,7 +259,7 @@ impl<'a> Timeline<'a> {
         }
         match self.queue.fleet.nodes_per_window(topology.pool).filter(|_| self.is_window_full(&topology)) {
             Some(limit) => {
-                let of_pool = topology.pool_name().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
+                let of_pool = topology.pool_name().map_or_default(|pool| format!(" of pool {pool}"));
                 let limit = count(limit, "node");
                 (Obstacle::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
             }

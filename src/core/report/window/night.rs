@@ -103,7 +103,7 @@ impl<'a> Night<'a> {
         let (first, last) = (runs.first()?, runs.last()?);
         let window = last.status.as_ref().and_then(|status| status.window.as_ref());
         let span = WindowSpan {
-            occurrence: window.map(|window| window.occurrence.clone()).unwrap_or_default(),
+            occurrence: window.map_or_default(|window| window.occurrence.clone()),
             starts_at: Time::from(first.started().unwrap_or(now)),
             ends_at: Time::from(now),
         };
@@ -155,7 +155,7 @@ pub(super) fn informed_receivers(results: &Results<'_>, earlier: &[MaintenanceRe
         telling.flat_map(|status| &status.outbox).flat_map(|entry| entry.delivered_to.clone()).collect()
     };
 
-    let mut informed = results.runs.first().map(receivers_of).unwrap_or_default();
+    let mut informed = results.runs.first().map_or_default(receivers_of);
     for run in &results.runs {
         let receivers = receivers_of(run);
         informed.retain(|name| receivers.contains(name));

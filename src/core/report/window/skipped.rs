@@ -93,7 +93,7 @@ fn skip(maintenance: &Maintenance, cause: WaitStatus, is_overdue: bool) -> Skipp
         maintenance: maintenance.name().to_owned(),
         node: maintenance.spec.node_name.clone(),
         request: maintenance.spec.own_request(),
-        requested_at: maintenance.created().map(Time::from).unwrap_or_default(),
+        requested_at: maintenance.created().map_or_default(Time::from),
         blocked_since: maintenance.status.as_ref().and_then(|status| status.blocked_since.clone()).unwrap_or_default(),
         would_have_started: cause.reason == Reason::ObserveMode.as_str(),
         needs_action: cause.needs_action || is_overdue,

@@ -81,7 +81,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
         Target::Unknown => return wait_or_time_out(run, "cannot read the nodes"),
     };
-    run.status.pool = run.input.settings.pool_of(node).map(|pool| pool.name.clone()).unwrap_or_default();
+    run.status.pool = run.input.settings.pool_of(node).map_or_default(|pool| pool.name.clone());
     if let Some(why) = request::withdrawal_reason(run, node) {
         return end(Phase::Cancelled, Outcome::WishWithdrawn, why);
     }
@@ -369,8 +369,8 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
     let (facts, settings, name) = (run.input.facts, run.input.settings, run.node_name());
     let members = settings.is_parallel().then(|| Quorums::around(facts, settings, name).members(name).clone());
     let view = drain::view(run);
-    let stays = view.as_ref().map(DrainView::stay_decisions).unwrap_or_default();
-    let served_at = view.as_ref().map(DrainView::served_at).unwrap_or_default().into_iter();
+    let stays = view.as_ref().map_or_default(DrainView::stay_decisions);
+    let served_at = view.as_ref().map_or_default(DrainView::served_at).into_iter();
     let served_at = served_at.filter(|(workload, _)| !addresses::is_known(run, workload));
     let served_at = served_at.map(|(workload, address)| (workload.to_string(), address)).collect();
 

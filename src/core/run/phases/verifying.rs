@@ -125,7 +125,7 @@ fn count_passed_sweep(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> N
         }
         return success::finish_with_existing_cordon(run, node);
     }
-    let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
+    let matrix = run.status.matrix.as_ref().map_or_default(|matrix| matrix.after.clone());
     let has_excused = run.status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty());
     let excused = if has_excused { "; the other paths do not count against this node" } else { "" };
     let paths = if matrix.is_empty() { String::new() } else { format!("; {WORKING_PATHS}: {matrix}{excused}") };

@@ -74,7 +74,7 @@ pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     let schedule = run.input.settings.schedule_for(node);
     let next = next_window(&schedule, run.input.now, is_used_up(run));
     let window = next.as_ref().map(|next| &next.occurrence);
-    let id = window.map(Occurrence::id).unwrap_or_default();
+    let id = window.map_or_default(Occurrence::id);
     let mut approval = ApprovalStatus { window: window.map(span_of), ..before.clone() };
     let command = run.input.maintenance.spec.approved.as_ref();
     let is_new = command.is_some_and(|command| !command.is_handled(before.handled.as_ref()));
@@ -84,7 +84,7 @@ pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     }
     let has_window = window.is_some() && approval.approved_for == id;
     approval.valid = command.is_some() && has_window && approval.boot_id == node.boot_id;
-    let by = approval.handled.as_ref().map(OperatorCommand::author).unwrap_or_default();
+    let by = approval.handled.as_ref().map_or_default(OperatorCommand::author);
     if let Some(window) = window.filter(|_| approval.valid) {
         if is_new || !before.valid {
             run.note(format!("approved by {by} for window {id}"));

@@ -71,6 +71,6 @@ impl<'a> Run<'a> {
         let has_failed = name == self.name() && self.status.phase == Phase::Failed;
         let ends_as = if has_failed { Phase::Failed } else { Phase::Cancelled };
         let found = AfterEnd::of(facts, settings, name, is_cancelled, ends_as, self.input.now);
-        found.map(|found| found.sentences()).unwrap_or_default()
+        found.map_or_default(|found| found.sentences())
     }
 }

@@ -23,7 +23,7 @@ pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {
         Some(finding) => {
             (new.gate, new.reason, new.message) =
                 (finding.gate.clone(), finding.reason.to_string(), finding.cause().to_owned());
-            new.object = finding.evidence.first().map(|evidence| evidence.object.clone()).unwrap_or_default();
+            new.object = finding.evidence.first().map_or_default(|evidence| evidence.object.clone());
             new.needs_action = needs_action(finding);
         }
         None => why.clone_into(&mut new.message),

@@ -116,7 +116,7 @@ impl Run<'_> {
     /// The topic changes only with the message.
     pub fn store_message_topic(&mut self) {
         if self.has_new_message() {
-            self.status.message_topic = self.message_topic().map(Into::into).unwrap_or_default();
+            self.status.message_topic = self.message_topic().map_or_default(Into::into);
         }
     }
 

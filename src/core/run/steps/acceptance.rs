@@ -13,7 +13,7 @@ use crate::working::is_stable;
 /// Records a user's acceptance of the node with these findings.
 pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]) {
     let name = &node.metadata.name;
-    let shown = run.input.maintenance.status.as_ref().map(|status| status.findings.as_slice()).unwrap_or_default();
+    let shown = run.input.maintenance.status.as_ref().map_or_default(|status| status.findings.as_slice());
     let faults = findings.iter().flat_map(|finding| named(finding.gate.as_str(), &finding.parts, shown, name));
     let mut faults: Vec<_> = faults.filter(|fault| fault.is_of_workload() || fault.is_of_host()).collect();
     // A run counts a DaemonSet's pods on one node, and a post-check those on all.
@@ -35,7 +35,7 @@ pub fn of_workloads(run: &mut Run<'_>, by: Option<&Author>, workloads: &[Shortfa
         ready: workload.ready,
         node: String::new(),
     };
-    record(run, by.map(ToString::to_string).unwrap_or_default(), workloads.iter().map(fault).collect(), None);
+    record(run, by.map_or_default(ToString::to_string), workloads.iter().map(fault).collect(), None);
 }
 
 /// Records that a request may take the last working pods of the DaemonSets that it waits for.

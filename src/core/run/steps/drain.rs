@@ -316,7 +316,7 @@ fn describe(waiting: &WaitingPod, before: &[(RemainingPod, &str)], now: Timestam
     // The due time is more useful than the start time.
     let is_terminating = matches!(why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. });
     let since = (!is_terminating).then(|| Time::from(same.unwrap_or(now)));
-    let time = since.as_ref().map(|since| format!(", since {since}")).unwrap_or_default();
+    let time = since.as_ref().map_or_default(|since| format!(", since {since}"));
     let line = format!("{name} {cause}{time}{}{detail}", if detail.is_empty() { "" } else { ": " });
     let wave = if let WaitReason::Wave { first } = why { Some(first.to_string()) } else { None };
     let surges = matches!(why, WaitReason::Surge(wait) if !matches!(wait, SurgeWait::Restore(_)));

@@ -220,7 +220,7 @@ fn skip(run: &mut Run<'_>, why: String) {
 
 /// Warns if the run does not examine a host that it should examine.
 fn warn_of_skip(run: &mut Run<'_>) {
-    let why = run.status.host.as_ref().map(|host| host.skipped.clone()).unwrap_or_default();
+    let why = run.status.host.as_ref().map_or_default(|host| host.skipped.clone());
     if !["", GATE_IS_OFF, PODS_ARE_OFF, HostReport::NO_SYSTEMD].contains(&why.as_str()) {
         let see = Command::explain(Reason::HostNotExamined).code();
         run.skip_check(GATE.id.as_str(), format!("the host was not examined: {why}; see {see}"));
@@ -231,7 +231,7 @@ fn warn_of_skip(run: &mut Run<'_>) {
 fn reported_kernel(run: &Run<'_>) -> String {
     let earlier = run.input.facts.maintenances.valid().filter(|other| other.node_name == run.node_name());
     let latest = earlier.filter(|other| !other.reboot.reported_kernel.is_empty()).max_by_key(|other| other.created);
-    latest.map(|other| other.reboot.reported_kernel.clone()).unwrap_or_default()
+    latest.map_or_default(|other| other.reboot.reported_kernel.clone())
 }
 
 /// The seconds between the examinations of a host that has blocked for this long.

@@ -90,7 +90,7 @@ fn hold_for_reboots(run: &mut Run<'_>, node: &Node) -> Flow {
 
 pub fn note_matrix(run: &mut Run<'_>) {
     if let Some((after, broken)) = run.matrix_line() {
-        let before = run.status.matrix.as_ref().map(|matrix| matrix.before.clone()).unwrap_or_default();
+        let before = run.status.matrix.as_ref().map_or_default(|matrix| matrix.before.clone());
         run.status.matrix = Some(MatrixStatus { before, after, broken });
     }
 }

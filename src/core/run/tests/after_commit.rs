@@ -368,7 +368,7 @@ fn a_held_run_names_the_gate_that_blocks_now() {
     let held_by = |sim: &mut Simulation| {
         sim.run_until(Held, 1);
         let status = sim.status();
-        (status.stopped_by.map(|by| by.reason).unwrap_or_default(), status.explanation.unwrap_or_default().cause)
+        (status.stopped_by.map_or_default(|by| by.reason), status.explanation.unwrap_or_default().cause)
     };
     let mut sim = Simulation::new(reboot());
     sim.run_until(Verifying, 0);

@@ -101,7 +101,7 @@ impl Roll {
             "max_nodes_per_window = 9\n[[pools]]\nname = 'workers'\nselector = 'role=worker'\n\
              max_unavailable = {limit}\ncanary = {canary}\nsoak_seconds = {}\n{}",
             self.soak_ticks * TICK,
-            self.per_window.map(|limit| format!("max_nodes_per_window = {limit}")).unwrap_or_default()
+            self.per_window.map_or_default(|limit| format!("max_nodes_per_window = {limit}"))
         ));
         let others = GateId::ALL.iter().filter(|id| ![GateId::Control, GateId::Window, GateId::Exclusive].contains(id));
         sim.scene.settings.gates = others.map(|id| (*id, Policy::Off)).collect();

@@ -556,7 +556,7 @@ fn the_cordon_that_is_not_written_yet_is_no_finding() {
     for (maintenance, facts, now) in sim.statuses.clone() {
         let step = sim.decide_at(&maintenance, &facts, now);
         assert!(step.status.findings.iter().all(|finding| finding.reason != Reason::CordonRemoved), "{step:?}");
-        let evaluated = step.evaluated.map(|(_, findings)| findings).unwrap_or_default();
+        let evaluated = step.evaluated.map_or_default(|(_, findings)| findings);
         assert!(evaluated.iter().all(|finding| finding.reason != Reason::CordonRemoved), "{evaluated:?}");
     }
 }

@@ -321,7 +321,7 @@ impl Scene {
     /// Whether the response is `go`. Records the query as a replica does.
     fn respond_to_query(&mut self, at: Timestamp) -> bool {
         let names_target = self.kured_holds_lock();
-        let boot = self.find(TARGET).map(|node| node["status"]["nodeInfo"]["bootID"].clone()).unwrap_or_default();
+        let boot = self.find(TARGET).map_or_default(|node| node["status"]["nodeInfo"]["bootID"].clone());
         let elsewhere = self.kured().elsewhere;
         let Some(maintenance) = &mut self.maintenance else { return false };
         let status = maintenance.status.clone().unwrap_or_default();

@@ -80,7 +80,7 @@ fn crash_loop(scene: &mut Scene) {
 }
 
 fn pulls(sim: &Simulation) -> Vec<PullStatus> {
-    sim.status().pre_pull.map(|state| state.pulls).unwrap_or_default()
+    sim.status().pre_pull.map_or_default(|state| state.pulls)
 }
 
 fn pulling_nodes(sim: &mut Simulation) -> Vec<String> {

@@ -233,7 +233,7 @@ pub(crate) fn choose_action(run: NextRun<'_>, facts: &Facts, settings: &Settings
     if let Some(request) = request.filter(|request| !is_replaced(request))
         && let Ok(action) = request.action.get()
     {
-        let by = request.request.description.as_ref().map(|by| format!(", requested by {by}")).unwrap_or_default();
+        let by = request.request.description.as_ref().map_or_default(|by| format!(", requested by {by}"));
         return chosen(action, format!("set by Maintenance {}{by}", request.metadata.name));
     }
     if !scope.reboots {

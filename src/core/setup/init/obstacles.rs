@@ -203,7 +203,7 @@ fn findings_of(
         }
 
         let view = DrainView::of(facts, &drain_input(&unattended.input(facts, &nodes[at])));
-        view.map(|view| DrainAdvice::of(&view)).unwrap_or_default()
+        view.map_or_default(|view| DrainAdvice::of(&view))
     });
     (findings, drains)
 }

@@ -197,7 +197,7 @@ impl Values {
         let words = format!(
             "Starts the replacement of a Deployment's only pod before it is evicted, so both run for a moment. It lets \
              maint patch pods, which an admission policy limits to moving one label.{}",
-            offer.map(|offer| format!(" With it, {offer}")).unwrap_or_default()
+            offer.map_or_default(|offer| format!(" With it, {offer}"))
         );
         self.add(&words, &format!("surge:\n  enabled: {is_enabled}"));
     }

@@ -160,7 +160,7 @@ fn locks(input: &HealthInput<'_>) -> Option<Vec<(LockLocation, Vec<Entry>)>> {
         LockLocations::Unreadable(_) => return None,
     };
     let with_entries = |location: LockLocation| {
-        let entries = location.lock().ok()?.map(|lock| lock.entries).unwrap_or_default();
+        let entries = location.lock().ok()?.map_or_default(|lock| lock.entries);
         Some((location, entries))
     };
     locations.into_iter().map(with_entries).collect()

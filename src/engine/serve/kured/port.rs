@@ -190,7 +190,7 @@ impl ApiQueryPort {
         max_pages: usize,
         keep: &(dyn Fn(&Resource) -> bool + Sync),
     ) -> Result<Option<Vec<Resource>>, String> {
-        let selector = format!("spec.nodeName={node}{}", phases.map(|phases| format!(",{phases}")).unwrap_or_default());
+        let selector = format!("spec.nodeName={node}{}", phases.map_or_default(|phases| format!(",{phases}")));
         let (mut kept, mut token) = (Vec::new(), None::<String>);
         for _ in 0..max_pages {
             let request = PageRequest {

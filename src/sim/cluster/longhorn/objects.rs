@@ -159,7 +159,7 @@ impl Host {
 }
 
 fn stamp(at: Option<Timestamp>) -> Value {
-    json!(at.map(object::seconds).unwrap_or_default())
+    json!(at.map_or_default(object::seconds))
 }
 
 /// The Volume, Engine and Replica objects: the healthy fixture, adjusted to match the model.

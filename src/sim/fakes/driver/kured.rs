@@ -349,7 +349,7 @@ impl<Q: QueryEndpoint> Kureds<Q> {
         if !call.content_type.is_empty() {
             request = request.header(http::header::CONTENT_TYPE, call.content_type);
         }
-        let body = call.body.as_ref().map(Value::to_string).unwrap_or_default();
+        let body = call.body.as_ref().map_or_default(Value::to_string);
         let request = request.body(http_body_util::Full::new(hyper::body::Bytes::from(body)))?;
         let service = self.cluster.service(server, &format!("kured-{node}"));
         let user = format!("system:serviceaccount:{}:kured", self.settings.ds_namespace);

@@ -83,7 +83,7 @@ pub fn settings() -> Settings {
     let mut settings = crate::installation::defaults::quick(Settings::default());
     settings.mode = Mode::Auto;
     // A parse error leaves no window, which makes the scenario fail.
-    settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
+    settings.windows = Settings::parse(&text, "scenario").map_or_default(|parsed| parsed.windows);
     settings.max_nodes_per_window = 3;
     settings.expected_duration_seconds = EXPECTED_SECONDS;
     // Three kured periods, plus one for a late poll.

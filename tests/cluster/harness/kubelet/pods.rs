@@ -67,7 +67,7 @@ async fn follow(
     let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{}", shared.name);
     let mut list = server.get(&path).await?;
     let version = list["metadata"]["resourceVersion"].as_str().unwrap_or("0").to_string();
-    for pod in list["items"].as_array_mut().map(std::mem::take).unwrap_or_default() {
+    for pod in list["items"].as_array_mut().map_or_default(std::mem::take) {
         handle(shared, pod, restarted, known, tasks);
     }
     let mut events = server.watch(&format!("{path}&watch=true&timeoutSeconds=55&resourceVersion={version}")).await?;

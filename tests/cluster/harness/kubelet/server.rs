@@ -1,6 +1,5 @@
 //! The fake kubelet's HTTPS server: health, pod logs, and the 404 that shows a fresh connection reached the kubelet.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -68,7 +67,7 @@ async fn connection(stream: TcpStream, shared: Arc<Shared>) {
     let Ok(stream) = TlsAcceptor::from(shared.tls.clone()).accept(stream).await else { return };
     let service = service_fn(|request| {
         let shared = shared.clone();
-        async move { Ok::<_, Infallible>(respond(&request, &shared)) }
+        async move { Ok::<_, !>(respond(&request, &shared)) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }

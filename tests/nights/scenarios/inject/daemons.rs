@@ -19,7 +19,7 @@ pub const KIND: FaultKind = FaultKind::CrashingDaemons;
 /// The DaemonSet that the user accepts, and the other one.
 const NAMES: &[&str] = &["exporter", "collector"];
 /// How long it waits for each phase of the target's run.
-const MAX_WAIT: Duration = Duration::from_secs(1200);
+const MAX_WAIT: Duration = Duration::from_mins(20);
 /// The time for a post-check and the run of the next node.
 const AFTER_ACCEPTANCE: Duration = Duration::from_secs(300);
 

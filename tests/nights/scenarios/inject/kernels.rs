@@ -17,7 +17,7 @@ use crate::scenarios::{Simulation, TARGET};
 /// The condition that this module injects.
 pub const KIND: FaultKind = FaultKind::BadKernel;
 /// How long it waits for the target's reboot before it is skipped.
-const MAX_WAIT: Duration = Duration::from_secs(1200);
+const MAX_WAIT: Duration = Duration::from_mins(20);
 
 /// The Deployment of that application. It can run only on this node, so it meets the kernel at the node's reboot.
 pub fn application(node: &str) -> Value {

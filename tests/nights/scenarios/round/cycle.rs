@@ -22,7 +22,7 @@ use crate::random::Random;
 use crate::scenarios::{Plan, Simulation, Transport, inject, kured};
 
 /// A power cycle that has not finished by then has failed.
-const LIMIT: Duration = Duration::from_secs(2 * 3600);
+const LIMIT: Duration = Duration::from_hours(2);
 /// The node in `ignore_nodes`.
 const IGNORED: &str = "n9";
 /// The application with a host path.

@@ -1,6 +1,5 @@
 //! The on-call user, who requests the nodes and, after the faults stop, follows the runbook and nothing else.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,7 +47,7 @@ impl<'a> OnCall<'a> {
     }
 
     /// Requests one node after another, ignoring faults.
-    pub(super) async fn work(&mut self) -> Infallible {
+    pub(super) async fn work(&mut self) -> ! {
         loop {
             self.advance().await;
             sleep(POLL_INTERVAL).await;

@@ -147,7 +147,7 @@ impl Site {
             let cycle = async {
                 if starter == Some(Starter::Service) {
                     let script = async { result = Some(Box::pin(self.cycle(&sim, starter)).await) };
-                    let (baseline, limit) = (sim.start(), Duration::from_secs(1800));
+                    let (baseline, limit) = (sim.start(), Duration::from_mins(30));
                     let has_ended = tokio::time::timeout(limit, Box::pin(sim.drive(script))).await.is_ok();
                     let violations = sim.finish(baseline, has_ended, |_| ()).violations;
                     assert_eq!(violations, [], "{self:?}");

@@ -43,8 +43,8 @@ pub(super) const START_UP: Duration = Duration::from_secs(65);
 /// The time in which maint reacts to a change: two polls of the monitor.
 const REACTION: Duration = Duration::from_secs(130);
 /// The time in which a leader makes the two forecasts that a warning needs.
-const FORECASTS: Duration = Duration::from_secs(17 * 60);
-const DAY: Duration = Duration::from_secs(86_400);
+const FORECASTS: Duration = Duration::from_mins(17);
+const DAY: Duration = Duration::from_hours(24);
 /// The local hour at which the user reads the messages.
 const MORNING: i8 = 8;
 

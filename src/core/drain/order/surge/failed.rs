@@ -11,7 +11,7 @@ pub(in crate::drain) fn repeated_surges(view: &DrainView<'_>) -> Vec<String> {
     if !names.is_empty() {
         let has_result = |run: &&MaintenanceSummary| run.is_finished() && run.phase != Phase::Cancelled;
         let runs = view.facts.maintenances.valid().filter(|run| run.node_name == view.node).filter(has_result);
-        let failed = runs.max_by_key(|run| run.ended()).map(|run| run.failed_surges.as_slice()).unwrap_or_default();
+        let failed = runs.max_by_key(|run| run.ended()).map_or_default(|run| run.failed_surges.as_slice());
         names.retain(|name| failed.iter().any(|other| replica_set(other) == replica_set(name)));
     }
     names

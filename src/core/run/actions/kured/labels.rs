@@ -22,7 +22,7 @@ pub fn store(run: &mut Run<'_>, phase: Phase) {
 /// The labels to set when the run releases the node. A node that stays cordoned gets a warning instead, because the
 /// labels announce that it is back in service.
 pub fn to_set(run: &mut Run<'_>, node: &Node, stays_cordoned: bool) -> BTreeMap<String, String> {
-    let mut labels = run.status.kured.as_ref().map(|kured| kured.post_reboot_labels.clone()).unwrap_or_default();
+    let mut labels = run.status.kured.as_ref().map_or_default(|kured| kured.post_reboot_labels.clone());
     labels.retain(|key, value| node.metadata.labels.get(key) != Some(value));
     if stays_cordoned {
         leave_to_user(run, &mut labels);

@@ -50,7 +50,7 @@ impl Run<'_> {
                 Ok(lock) => {
                     let mut entries = lock.iter().flat_map(|lock| &lock.entries);
                     if let Some(entry) = entries.find(|entry| entry.node_id == self.node_name()) {
-                        return LockNamesTarget::Yes(entry.created.map(|at| at.to_string()).unwrap_or_default());
+                        return LockNamesTarget::Yes(entry.created.map_or_default(|at| at.to_string()));
                     }
                 }
                 Err(error) => unknown = Some(format!("kured's lock on {} {error}", location.object())),

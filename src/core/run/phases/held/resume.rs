@@ -37,7 +37,7 @@ fn wait_for_other_runs(run: &mut Run<'_>, by: &Author) -> Flow {
             format!("{by} resumed the run, but the retry could not start within {}", duration(limit)),
         );
     }
-    let members = run.status.node.as_ref().map(|node| node.members.clone()).unwrap_or_default();
+    let members = run.status.node.as_ref().map_or_default(|node| node.members.clone());
     let Some(why) = run.with_gate_input(Moment::Start, |input| gates::retry_obstacle(input, &members)) else {
         return Continue(());
     };

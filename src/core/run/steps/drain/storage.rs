@@ -52,8 +52,7 @@ pub fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
 /// Adds a blocking finding to those of this step and stores them.
 pub fn report(run: &mut Run<'_>, findings: &mut Vec<Finding>, finding: Finding) {
     // Start from the stored findings again, so that this one keeps its start time.
-    run.status.findings =
-        run.input.maintenance.status.as_ref().map(|status| status.findings.clone()).unwrap_or_default();
+    run.status.findings = run.input.maintenance.status.as_ref().map_or_default(|status| status.findings.clone());
     findings.push(finding);
     run.store_findings(findings);
 }

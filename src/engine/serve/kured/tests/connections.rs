@@ -135,7 +135,7 @@ async fn slow_clients_do_not_block_others_and_stop_closes_connections() {
 #[tokio::test]
 async fn responds_within_a_second_while_the_api_hangs() {
     let fixture = real();
-    fixture.change(|world| world.delay = Duration::from_secs(86_400));
+    fixture.change(|world| world.delay = Duration::from_hours(24));
     let mut stream = connect(listening(&fixture).await).await;
     let started = fixture.env.clock.instant();
     let (_, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;

@@ -25,7 +25,7 @@ async fn a_grant_requires_a_fresh_read() {
 
 #[tokio::test(start_paused = true)]
 async fn a_timeout_is_a_refusal() {
-    for delay in [Duration::from_millis(801), Duration::from_secs(2), Duration::from_secs(86_400)] {
+    for delay in [Duration::from_millis(801), Duration::from_secs(2), Duration::from_hours(24)] {
         let fixture = Fixture::simulated();
         fixture.change(|world| world.delay = delay);
         let started = fixture.env.clock.instant();

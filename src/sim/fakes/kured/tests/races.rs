@@ -151,7 +151,7 @@ const ROWS: &[Row] = &[
         assert_eq!(world.starts.len(), 2, "{row}");
     }),
     ("no ticks during the release delay", |row| {
-        let settings = Settings { lock_release_delay: Duration::from_secs(900), ..measured() };
+        let settings = Settings { lock_release_delay: Duration::from_mins(15), ..measured() };
         let mut world = started_world(14, &["a"], &settings, None);
         world.open.insert("a".to_owned());
         assert!(world.run_until(300, |world| world.has_logged("a", "Waiting 15m0s before releasing lock")), "{row}");

@@ -261,7 +261,7 @@ impl World {
         let mut request = Request::new(call.method, &call.path, &call.query);
         call.content_type.clone_into(&mut request.content_type);
         USER_AGENT.clone_into(&mut request.user_agent);
-        request.body = call.body.as_ref().map(|body| body.to_string().into_bytes()).unwrap_or_default();
+        request.body = call.body.as_ref().map_or_default(|body| body.to_string().into_bytes());
         let view = ServerView { now: self.now, cached_at: None, read_at: None };
         let response = dispatch::respond(&mut self.store, &request, &view);
         let body = match response.payload {

@@ -27,7 +27,7 @@ const DEADLINE_SECONDS: u32 = 600;
 /// How often the user looks whether a run has reached its phase.
 const MAX_POLLS: usize = 300;
 /// Longer than maint waits for a node.
-const LONG_PAUSE: Duration = Duration::from_secs(900);
+const LONG_PAUSE: Duration = Duration::from_mins(15);
 /// The taint that passes.
 const PRESSURE: &str = "node.kubernetes.io/disk-pressure";
 

@@ -89,7 +89,7 @@ impl Site {
     fn night(&self, steers: bool) -> Morning {
         let plan = Plan { seed: self.seed, steers, ..Plan::default() };
         let mut setup = plan.setup(defaults::settings(&scenario::SUCCESS), |inner, now| self.prepare(inner, now));
-        (setup.timing.warm_up, setup.timing.limit) = (Duration::from_secs(50), Duration::from_secs(1800));
+        (setup.timing.warm_up, setup.timing.limit) = (Duration::from_secs(50), Duration::from_mins(30));
         let morning = OnceCell::new();
         let result = sample::block_on(async {
             let sim = Simulation::new(Transport::Typed, setup, &plan);

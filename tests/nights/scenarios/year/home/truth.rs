@@ -15,9 +15,9 @@ use crate::message::Message;
 use crate::scenarios::Simulation;
 
 /// The time after which an alert must have named a failure.
-pub(super) const PATIENCE: Duration = Duration::from_secs(15 * 60);
+pub(super) const PATIENCE: Duration = Duration::from_mins(15);
 /// The time for which maint may not know that a failure has begun or ended. A crashing pod starts only every five minutes.
-pub(super) const LAG: Duration = Duration::from_secs(6 * 60);
+pub(super) const LAG: Duration = Duration::from_mins(6);
 /// The only Longhorn volume.
 pub(super) const VOLUME: &str = "data0";
 
