@@ -11,6 +11,10 @@ pub struct ReplicaSet {
     pub metadata: Metadata,
     /// `spec.replicas`; 1 where it is not set (apps/v1).
     pub replicas: i64,
+    /// The replicas of its Deployment when that last scaled it, from [`ReplicaSet::DESIRED_ANNOTATION`].
+    pub replicas_of_owner: Option<i64>,
+    /// Its place among the ReplicaSets of its Deployment, from [`ReplicaSet::REVISION_ANNOTATION`].
+    pub revision: Option<i64>,
     /// `status.readyReplicas`; left out when it is 0.
     pub ready_replicas: i64,
     /// `status.availableReplicas`: those that have been Ready for `minReadySeconds`.
@@ -26,6 +30,11 @@ pub struct ReplicaSet {
 }
 
 impl ReplicaSet {
+    /// The annotation that the Deployment controller writes whenever it scales a ReplicaSet.
+    pub const DESIRED_ANNOTATION: &'static str = "deployment.kubernetes.io/desired-replicas";
+    /// The annotation whose number is highest on the ReplicaSet that a Deployment has used last.
+    pub const REVISION_ANNOTATION: &'static str = "deployment.kubernetes.io/revision";
+
     /// The source for the CloudNativePG operator. [`crate::gates::follow_up`] narrows it.
     pub const CNPG_OPERATORS: SourceSpec = SourceSpec { id: SourceId::CnpgOperators, ..<Self as Source>::SPEC };
 
@@ -56,9 +65,13 @@ impl Source for ReplicaSet {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let is_failure =
             |condition: &Condition| condition.kind == "ReplicaFailure" && condition.status == TriState::True;
+        let annotations = root.object("metadata")?.string_map("annotations")?;
+        let number = |key: &str| annotations.get(key).and_then(|text| text.parse().ok());
         Ok(Self {
             metadata: Metadata::of(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
+            replicas_of_owner: number(Self::DESIRED_ANNOTATION),
+            revision: number(Self::REVISION_ANNOTATION),
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
             available_replicas: root.object("status")?.optional_i64("availableReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),

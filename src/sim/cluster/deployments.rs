@@ -1,6 +1,6 @@
 //! The Deployment and ReplicaSet controllers, after `pkg/controller/{deployment,replicaset}` of Kubernetes.
 //!
-//! Every rollout is a rolling update, and a Ready pod is available at once.
+//! A Ready pod is available at once.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -31,6 +31,16 @@ pub(super) fn pod_key(pod: &Value) -> ObjectKey {
     ObjectKey::pod(object::namespace(pod), object::name(pod))
 }
 
+fn recreates(deployment: &Value) -> bool {
+    deployment["spec"]["strategy"]["type"] == "Recreate"
+}
+
+/// Whether a pod of the ReplicaSet has not ended. One that is terminating counts (`oldPodsRunning`).
+fn has_running_pod(store: &Store, set: &Value) -> bool {
+    let pods = owned(store, "", "pods", &key_of(set), object::uid(set));
+    pods.iter().any(|pod| !matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed"))
+}
+
 /// `maxSurge` and `maxUnavailable` in pods (`ResolveFenceposts`).
 fn limits(deployment: &Value) -> (i64, i64) {
     let resolve = |field: &str, rounding: i64| {
@@ -39,7 +49,7 @@ fn limits(deployment: &Value) -> (i64, i64) {
         value.as_i64().unwrap_or((replicas(deployment) * percent + rounding) / 100)
     };
     match (resolve("maxSurge", 99), resolve("maxUnavailable", 0)) {
-        _ if deployment["spec"]["strategy"]["type"] == "Recreate" => (0, replicas(deployment)),
+        _ if recreates(deployment) => (0, replicas(deployment)),
         (0, 0) => (0, 1),
         limits => limits,
     }
@@ -81,6 +91,11 @@ pub fn deployment(store: &Store, key: &ObjectKey, found: &Value) -> Vec<Write> {
     let (total, available) = (sum("/spec/replicas"), sum("/status/availableReplicas"));
     let grown = |size: i64| (size + (desired + surge - total).max(0)).min(desired);
     let hash = template_hash(found);
+    let old = || sets.iter().copied().filter(|set| label(set, HASH_LABEL) != Some(hash.as_str()));
+    if recreates(found) && old().any(|set| replicas(set) > 0 || has_running_pod(store, set)) {
+        let active = old().filter(|set| replicas(set) > 0);
+        return active.map(|set| Write::Put(key_of(set), resize(set.clone(), found, 0))).collect();
+    }
     let Some(current) = sets.iter().copied().find(|set| label(set, HASH_LABEL) == Some(hash.as_str())) else {
         return vec![Write::Create(new_set(found, sets.len() + 1, grown(0)))];
     };
@@ -164,6 +179,11 @@ pub fn replica_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Va
     let members = [("replicas", count(pods.len())), ("readyReplicas", ready), ("availableReplicas", ready)];
     writes.push(put_status(key, found, &members));
     let desired = usize::try_from(replicas(found)).unwrap_or(0);
+    // The end of a terminating pod changes no status, but a Deployment can be waiting for it.
+    let owner = observe::owner(key, Some(found)).filter(|owner| store.object(owner).is_some_and(|one| recreates(one)));
+    if let Some(owner) = owner.filter(|_| desired == 0 && !has_running_pod(store, found)) {
+        writes.push(Write::Later(Duration::ZERO, ClusterEvent::Workload(owner)));
+    }
     for _ in pods.len()..desired {
         let mut pod = from_template(found, &format!("{}-{}", key.name, state.random.suffix(5)));
         object::set_meta(&mut pod, "generateName", json!(format!("{}-", key.name)));

@@ -12,17 +12,19 @@ use crate::facts::components::IGNORE_EXCLUSION;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
     CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceSummary, Manager,
-    Metadata, NetworkIdentity, Node, Pod, Source, SourceSpec, Violations, cnpg, fields_read,
+    Metadata, NetworkIdentity, Node, Pod, ReplicaSet, Source, SourceSpec, Violations, cnpg, fields_read,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
 
 /// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`] and [`Violations::ANNOTATIONS`].
-const ANNOTATIONS: [&str; 7] = [
+const ANNOTATIONS: [&str; 9] = [
     Manager::ARGO_ANNOTATION,
     Manager::HELM_ANNOTATION,
     Pod::MIRROR_ANNOTATION,
     Node::CSI_ANNOTATION,
+    ReplicaSet::DESIRED_ANNOTATION,
+    ReplicaSet::REVISION_ANNOTATION,
     "cnpg.io/fencedInstances",
     "cnpg.io/hibernation",
     cnpg::Cluster::RECONCILIATION_ANNOTATION,

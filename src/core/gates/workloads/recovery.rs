@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use crate::api::v1alpha1::{Regression, Software, WorkloadStatus};
@@ -111,6 +112,20 @@ const fn desired(controller: &Metadata, replicas: i64) -> i64 {
     if controller.deletion_timestamp.is_some() { 0 } else { replicas }
 }
 
+/// The pods that the owner of these ReplicaSets wants.
+fn desired_by(mut sets: Vec<&ReplicaSet>) -> i64 {
+    let sum = sets.iter().map(|set| desired(&set.metadata, set.replicas)).fold(0, i64::saturating_add);
+    if sum > 0 {
+        return sum;
+    }
+
+    // With strategy Recreate, no ReplicaSet wants a pod from the start of a rollout until after the old pods are gone.
+    // A Deployment that is scaled to zero says so on its last ReplicaSet, which a rollback then makes the last but one.
+    sets.sort_by_key(|set| Reverse(set.revision));
+    let last_two = sets.iter().take(2).map(|set| desired(&set.metadata, set.replicas_of_owner.unwrap_or(0)));
+    last_two.min().unwrap_or(0)
+}
+
 /// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.
 pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
@@ -142,11 +157,14 @@ pub(crate) fn group<'a>(
 ) -> BTreeMap<Key<'a>, Workload<'a>> {
     let mut workloads: BTreeMap<Key<'a>, Workload<'a>> = BTreeMap::new();
     let mut owners: BTreeMap<Key<'a>, Key<'a>> = BTreeMap::new();
+    let mut sets_of: BTreeMap<Key<'a>, Vec<&ReplicaSet>> = BTreeMap::new();
     for set in replica_sets {
         owners.insert((&set.metadata.namespace, "ReplicaSet", &set.metadata.name), key_of(set));
-        let workload = workloads.entry(key_of(set)).or_default();
-        workload.desired = Some(workload.desired.unwrap_or(0).saturating_add(desired(&set.metadata, set.replicas)));
-        workload.create_failure = workload.create_failure.or(set.failure.as_deref());
+        sets_of.entry(key_of(set)).or_default().push(set);
+    }
+    for (key, sets) in sets_of {
+        let create_failure = sets.iter().find_map(|set| set.failure.as_deref());
+        workloads.insert(key, Workload { pods: Vec::new(), desired: Some(desired_by(sets)), create_failure });
     }
     for set in stateful_sets {
         workloads.entry((&set.metadata.namespace, "StatefulSet", &set.metadata.name)).or_default().desired =
@@ -367,7 +385,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         }
 
         let pod = workload.failing_pod(|pod| has_recovered(input, pod));
-        let cause = pod.map(|pod| format!("{} {}", pod.metadata.name, obstacle(pod))).unwrap_or_default();
+        let cause = pod.map_or_default(|pod| format!("{} {}", pod.metadata.name, obstacle(pod)));
         let state = format!("{:x}", hash(&format!("{ready}/{expected} {} {cause}", workload.create_failure.is_some())));
         Some(Shortfall {
             ready,

@@ -99,3 +99,24 @@ async fn scheduler_uses_a_node_with_a_soft_taint_only_as_a_last_resort() {
     harness.run_for(5).await;
     assert_eq!(harness.pods("web").iter().filter(|pod| matches!(node_of(pod), "n1" | "n2")).count(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn strategy_recreate_wants_no_pod_until_the_old_one_is_gone() {
+    let (harness, pod) = solo(json!({"maxUnavailable": 1})).await;
+    let old_set = format!("solo-{}", template_hash(&get(&harness, "apps", "deployments", "solo")));
+    edit(&harness, &pod, |pod| pod["metadata"]["annotations"] = json!({STOP_ANNOTATION: "20"}));
+    edit(&harness, &ObjectKey::new("apps", "deployments", "default", "solo"), |deployment| {
+        deployment["spec"]["strategy"] = json!({"type": "Recreate"});
+        deployment["spec"]["template"]["metadata"]["annotations"] = json!({"restarted": "now"});
+    });
+
+    harness.run_for(10).await;
+    let set = get(&harness, "apps", "replicasets", &old_set);
+    let desired = object::annotation(&set, "deployment.kubernetes.io/desired-replicas");
+    assert_eq!((&set["spec"]["replicas"], desired), (&json!(0), Some("1")));
+    assert_eq!(harness.pods("solo").iter().map(object::name).collect::<Vec<_>>(), [pod.name.as_str()]);
+
+    harness.run_for(30).await;
+    let pods = harness.pods("solo");
+    assert!(pods.len() == 1 && object::name(&pods[0]) != pod.name && object::is_true(&pods[0], "Ready"));
+}

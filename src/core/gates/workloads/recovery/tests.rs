@@ -73,6 +73,18 @@ fn roll_out(world: &mut World) {
     own_by(world, "ReplicaSet", "web-2", "Always");
 }
 
+/// No pod is left, and each ReplicaSet is at zero. For each, oldest first, what the Deployment wanted when it scaled it.
+fn scale_down_for(world: &mut World, wanted: &[&str]) {
+    world.of(WorkloadPods).clear();
+    world.of(ReplicaSets).clear();
+    for (revision, replicas) in (8..).zip(wanted) {
+        let mut set = replica_set(&format!("web-{revision}"), 0);
+        set["metadata"]["annotations"] =
+            json!({ReplicaSet::DESIRED_ANNOTATION: replicas, ReplicaSet::REVISION_ANNOTATION: format!("{revision}")});
+        world.of(ReplicaSets).push(set);
+    }
+}
+
 fn exceed_quota(world: &mut World) {
     lose_one(world);
     world.of(ReplicaSets)[0]["status"] =
@@ -81,8 +93,12 @@ fn exceed_quota(world: &mut World) {
 
 #[test]
 fn requires_the_previous_or_desired_ready_count() {
-    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 16] = [
+    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 20] = [
         ("recovered", unchanged, unchanged, None),
+        ("being recreated", unchanged, |world| scale_down_for(world, &["3"]), Some("(0/3 Ready)")),
+        ("recreated once more", unchanged, |world| scale_down_for(world, &["0", "3", "3"]), Some("(0/3 Ready)")),
+        ("scaled to zero", unchanged, |world| scale_down_for(world, &["3", "3", "0"]), None),
+        ("scaled to zero and rolled back", unchanged, |world| scale_down_for(world, &["0", "3"]), None),
         (
             "a replacement fails",
             unchanged,
