@@ -55,4 +55,5 @@ spec:
       containers:
         - name: web
           image: nodes.test/busybox:1
-          command: [sh, -c, "trap exit TERM; busybox wget -q -T 3 -O- http://$DATABASE_SERVICE_HOST:8080 || exit 1; sleep 9999 & wait"]
+          # Debian's BusyBox crashes on wget's own option for a timeout.
+          command: [sh, -c, "trap exit TERM; busybox timeout 3 wget -q -O- http://$DATABASE_SERVICE_HOST:8080 || exit 1; sleep 9999 & wait"]
