@@ -100,6 +100,15 @@ impl<'de> Visitor<'de> for &mut Writer {
         self.scalar(value)
     }
 
+    /// kubectl does not quote a text such as a long hexadecimal key, because it is too large to be one of its numbers.
+    fn visit_u128<E: de::Error>(self, value: u128) -> Result<(), E> {
+        self.scalar(format!("{value:#x}"))
+    }
+
+    fn visit_i128<E: de::Error>(self, value: i128) -> Result<(), E> {
+        self.scalar(value.to_string())
+    }
+
     fn visit_f64<E: de::Error>(self, value: f64) -> Result<(), E> {
         self.scalar(value)
     }
@@ -166,6 +175,8 @@ mod tests {
             ("\"1e3\"", json!("1e3")),
             ("\"0755\"", json!("0755")),
             ("1_000", json!("1_000")),
+            ("0x123456789abcdef0123456789abcdef0", json!("0x123456789abcdef0123456789abcdef0")),
+            ("-18446744073709551616", json!("-18446744073709551616")),
             ("2026-11-30T01:00:00Z", json!("2026-11-30T01:00:00Z")),
             ("\"2026-11-30T01:00:00Z\"", json!("2026-11-30T01:00:00Z")),
             ("2026-11-30", json!("2026-11-30")),
