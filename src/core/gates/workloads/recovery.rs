@@ -113,9 +113,9 @@ const fn desired(controller: &Metadata, replicas: i64) -> i64 {
 }
 
 /// The pods that the owner of these ReplicaSets wants.
-fn desired_by(mut sets: Vec<&ReplicaSet>) -> i64 {
+pub(crate) fn desired_by(mut sets: Vec<&ReplicaSet>) -> i64 {
     let sum = sets.iter().map(|set| desired(&set.metadata, set.replicas)).fold(0, i64::saturating_add);
-    if sum > 0 {
+    if sum > 0 || !sets.iter().all(|set| set.controller.as_ref().is_some_and(|owner| owner.kind == "Deployment")) {
         return sum;
     }
 

@@ -2,6 +2,7 @@
 
 use crate::api::{StoppedPod, StoppedPods, WorkloadName};
 use crate::facts::{Facts, Node, Pod, ReplicaSet};
+use crate::gates::recovery;
 
 /// A recorded pod, and its pending replacement if there is one.
 pub(in crate::shutdown) type Pair<'r, 'a> = (&'r StoppedPod, Option<&'a Pod>);
@@ -83,5 +84,5 @@ fn replicas(workload: &WorkloadName, facts: &Facts) -> usize {
         kind => set.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == workload.name),
     };
     let sets = facts.replica_sets.valid().filter(|set| set.metadata.namespace == workload.namespace);
-    sets.filter(is_of_workload).map(|set| usize::try_from(set.replicas).unwrap_or(0)).fold(0, usize::saturating_add)
+    usize::try_from(recovery::desired_by(sets.filter(is_of_workload).collect())).unwrap_or(0)
 }

@@ -92,6 +92,17 @@ fn exceed_quota(world: &mut World) {
 }
 
 #[test]
+fn the_annotation_of_a_replica_set_without_a_deployment_is_out_of_date() {
+    let mut set = replica_set("web-1", 0);
+    set["metadata"]["annotations"] = json!({ReplicaSet::DESIRED_ANNOTATION: "3"});
+    let wanted = |set: &Value| desired_by(known::<ReplicaSet>(std::slice::from_ref(set)).valid().collect());
+    assert_eq!(wanted(&set), 3);
+
+    set["metadata"]["ownerReferences"] = json!([]);
+    assert_eq!(wanted(&set), 0);
+}
+
+#[test]
 fn requires_the_previous_or_desired_ready_count() {
     let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 20] = [
         ("recovered", unchanged, unchanged, None),
