@@ -105,7 +105,7 @@ impl Add<Duration> for Instant {
 
     fn add(self, duration: Duration) -> Self {
         // On overflow, use an instant thirty years ahead.
-        let far = Duration::from_hours(262800);
+        let far = Duration::from_hours(30 * 365 * 24);
         Self(self.0.checked_add(duration).unwrap_or_else(|| self.0 + far))
     }
 }
