@@ -93,6 +93,10 @@ impl Connection {
             }
             clock.sleep(FIRST_LEADER_INTERVAL).await;
             installation = find(Box::pin(searching()).await)?;
+            if !installation.state.is_empty() {
+                // The leader now creates a post-check, which blocks until its next write marks it as the first one.
+                clock.sleep(FIRST_LEADER_INTERVAL).await;
+            }
         }
         if let Some(doubt) = installation.doubt.as_ref().filter(|_| common.writes_to_namespace) {
             return Err(Failure::usage(doubt.to_string()).into());
