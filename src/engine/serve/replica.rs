@@ -36,7 +36,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How long that check may delay joining the election.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a leader waits after two or more unclaimed hand-overs in a row.
+/// How long a leader waits after four or more unclaimed hand-overs in a row.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(600);
 
 /// A replica and its dependencies.
@@ -308,7 +308,8 @@ fn own_placement(node: String, unclaimed: u32, now: Timestamp) -> LeaderPlacemen
     let pause = match unclaimed {
         0 => Duration::ZERO,
         // A healthy replica declines too, if its last check found a request that the leader did not expect.
-        1 => OWN_NODE_CHECK_INTERVAL,
+        // One that has stalled for a few minutes must get another offer before the run rolls back.
+        1..=3 => OWN_NODE_CHECK_INTERVAL,
         _ => HAND_OVER_PAUSE,
     };
     LeaderPlacement { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }

@@ -22,11 +22,11 @@ fn terms(result: &SimulationResult) -> Vec<(&str, i64)> {
 
 #[test]
 #[ignore = "long"]
-fn the_pause_grows_with_each_unclaimed_hand_over() {
+fn the_pause_grows_after_four_unclaimed_hand_overs() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
         person.request("reboot", "pod", false).await;
-        sleep(Duration::from_secs(800)).await;
+        sleep(Duration::from_secs(1000)).await;
         person.send(Field::Cancel).await;
     }
     let scenario =
@@ -35,7 +35,7 @@ fn the_pause_grows_with_each_unclaimed_hand_over() {
     let result = run_scenario_with(Transport::Typed, &scenario, &Plan { seed: 1, script: refusals, ..Plan::default() });
     assert!(result.finished && result.violations.is_empty(), "{:#?}", result.violations);
     let seconds: Vec<i64> = terms(&result).into_iter().map(|(_, seconds)| seconds).collect();
-    assert!(matches!(seconds[..], [0..30, 30..60, 600..630, ..]), "{seconds:?}");
+    assert!(matches!(seconds[..], [0..30, 30..60, 30..60, 30..60, 600..630, ..]), "{seconds:?}");
 }
 
 #[test]
