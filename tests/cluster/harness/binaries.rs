@@ -76,6 +76,6 @@ fn build_workspace() -> Result<PathBuf> {
 /// The output directory of this program's profile, such as `target/debug`.
 pub fn profile_folder() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let folder = own.ancestors().skip(1).find(|folder| !folder.ends_with("deps"));
+    let folder = own.ancestors().find(|folder| folder.ends_with("debug") || folder.ends_with("release"));
     Ok(folder.context("this program is not in a build directory")?.to_path_buf())
 }
