@@ -92,6 +92,17 @@ fn regression_seeds_pass() {
     println!("figure sim.corpus {} nights", corpus.len());
 }
 
+/// In these nights, a run is held whose start was routine, so that the chat has only its alert.
+#[test]
+#[ignore = "long"]
+fn a_hold_after_a_routine_start_is_notified() {
+    let seeds = [3_820_490_954_153, 3_820_490_953_100, 3_820_490_953_610, 3_820_490_954_162];
+    for seed in seeds.into_iter().take(sample::or_full(1, seeds.len())) {
+        let outcome = simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");
+        assert_eq!(outcome.failures, Vec::new(), "{seed}\n{}", outcome.details);
+    }
+}
+
 /// In this night, a Node is replaced after a boot has updated its kubelet to v1.34.8. Its next boot updates it again.
 #[test]
 #[ignore = "long"]
