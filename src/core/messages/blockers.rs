@@ -37,7 +37,9 @@ pub(crate) fn subject(reason: Option<Reason>, object: &str, node: &str) -> Strin
         }
         (Some(R::PodWithoutController), "Pod") => format!("pod {name} has no controller"),
         (Some(R::ImagePullFailed), "Pod") => format!("the image of {name} cannot be pulled"),
-        (Some(R::HostPathDataLeftBehind), "Pod") => format!("{name} would lose its data in a drain"),
+        (Some(R::HostPathDataLeftBehind | R::EmptyDirDataLost), "Pod") => {
+            format!("{name} would lose its data in a drain")
+        }
         (Some(R::HostDeviceLeftBehind), "Pod") => format!("{name} would lose its device in a drain"),
         (Some(R::PodStuckTerminating), "Pod") => format!("pod {name} does not terminate"),
         (Some(R::DisruptionBudgetPermanent | R::DisruptionBudgetExhausted), "PodDisruptionBudget") => {
@@ -168,6 +170,12 @@ mod tests {
             let finding = crate::testing::finding(gate, Status::Block, reason, evidence);
             assert_eq!(other_problem(&FindingStatus::from(&finding), "worker2").object, expected, "{reason}");
         }
+    }
+
+    #[test]
+    fn the_subject_names_the_loss_of_an_empty_dir() {
+        let found = subject(Some(Reason::EmptyDirDataLost), "Pod default/history-0", "n1");
+        assert_eq!(found, "history-0 would lose its data in a drain");
     }
 
     #[test]
