@@ -8,7 +8,8 @@ use maint_core::report::delivery::{Origin, Subscription, verbatim};
 const UNCUT: usize = 20_000;
 /// The words with which a message says how soon its reader is needed.
 const CALLS: [&str; 3] = ["needs you", "act before the window", "tomorrow is soon enough"];
-const PROGRAMS: [&str; 2] = ["maint ", "kubectl "];
+/// How a command that ends its line begins: in a step, or in a sentence.
+const COMMAND_STARTS: [&str; 4] = [":  maint ", ":  kubectl ", "run: maint ", "run: kubectl "];
 
 /// The text that the chat has received.
 #[derive(Debug, Clone)]
@@ -50,7 +51,7 @@ impl Message {
     pub(crate) fn characters(&self) -> usize {
         let of_line = |line: &str| {
             let prose: String = line.split('`').step_by(2).collect();
-            let starts = PROGRAMS.iter().filter_map(|program| prose.find(&format!(":  {program}")));
+            let starts = COMMAND_STARTS.iter().filter_map(|start| prose.find(start));
             prose[..starts.min().unwrap_or(prose.len())].chars().count() + 1
         };
         self.text.lines().map(of_line).sum()
