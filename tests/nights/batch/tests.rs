@@ -92,14 +92,23 @@ fn regression_seeds_pass() {
     println!("figure sim.corpus {} nights", corpus.len());
 }
 
-/// In these nights, a run is held whose start was routine, so that the chat has only its alert.
+/// Seeds that failed with all their faults and switches, and why.
+const FRESH_SEEDS: &[(u64, &str)] = &[
+    (3_820_490_954_153, "the checker expected a chat to get the routine start of a held run"),
+    (3_820_490_953_100, "the same, after lost responses"),
+    (3_820_490_953_610, "the same, for a node that did not reboot"),
+    (3_820_490_954_162, "the same, after requests that hung"),
+    (373_118_214_025, "an alert did not name the loss of an emptyDir, and the checker counted its command as prose"),
+    (373_118_214_966, "the checker expected a Job's next pod on the same node after a shutdown"),
+    (373_118_214_255, "the same, after several shutdowns"),
+];
+
 #[test]
 #[ignore = "long"]
-fn a_hold_after_a_routine_start_is_notified() {
-    let seeds = [3_820_490_954_153, 3_820_490_953_100, 3_820_490_953_610, 3_820_490_954_162];
-    for seed in seeds.into_iter().take(sample::or_full(1, seeds.len())) {
-        let outcome = simulate(Transport::Typed, &SimulationCase::of(seed), false).expect("a runtime");
-        assert_eq!(outcome.failures, Vec::new(), "{seed}\n{}", outcome.details);
+fn fresh_seeds_that_once_failed_pass() {
+    for (seed, bug) in FRESH_SEEDS.iter().take(sample::or_full(1, FRESH_SEEDS.len())) {
+        let outcome = simulate(Transport::Typed, &SimulationCase::of(*seed), false).expect("a runtime");
+        assert_eq!(outcome.failures, Vec::new(), "{seed}, regression: {bug}\n{}", outcome.details);
     }
 }
 
