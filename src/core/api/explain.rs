@@ -182,7 +182,7 @@ pub(crate) fn explain_run(
 /// can keep the run held after that.
 fn later_cause(status: &MaintenanceStatus) -> Option<String> {
     let is_of_workloads = |gate: &str| gate == GateId::Workloads.as_str();
-    if status.phase != Phase::Held || !status.stopped_by.as_ref().is_some_and(|by| is_of_workloads(&by.gate)) {
+    if status.phase != Phase::Held || !status.stopping_gate().is_some_and(|by| is_of_workloads(&by.gate)) {
         return None;
     }
 
@@ -197,7 +197,7 @@ fn later_cause(status: &MaintenanceStatus) -> Option<String> {
 /// The finding that stopped the run. Other outcomes have their own cause, whatever the gates report meanwhile.
 fn cause_of(status: &MaintenanceStatus, outcome: Option<Outcome>) -> Option<Explanation> {
     let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
-    let named = match (&status.stopped_by, outcome) {
+    let named = match (status.stopping_gate(), outcome) {
         (Some(by), _) => blocking.find(|finding| finding.gate == by.gate && finding.reason.as_str() == by.reason),
         (None, None) => blocking.find(|finding| finding.reason.as_str() == status.outcome.as_str()),
         (None, Some(_)) => return None,

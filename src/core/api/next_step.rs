@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression};
+use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression, StoppedBy};
 use super::{Action, GateId, Outcome, Phase, Reason, Trigger};
 use crate::command::Command;
 use crate::text::{lowercase_first, quoted};
@@ -167,12 +167,17 @@ pub fn accept_command(name: &str) -> Command {
 }
 
 impl MaintenanceStatus {
+    /// The gate because of which a run is held or has failed. While a post-hook holds a rollback, that is no gate.
+    pub(crate) fn stopping_gate(&self) -> Option<&StoppedBy> {
+        self.stopped_by.as_ref().filter(|_| self.held_from.is_none())
+    }
+
     /// The finding because of which a run is held or has failed. Of a held run, that is one that still blocks. `current`
     /// are the findings of this step, if there is one, whose text is newer than the stored.
     pub(crate) fn stopping_finding<'a>(&'a self, current: &'a [FindingStatus]) -> Option<&'a FindingStatus> {
         let all = if current.is_empty() { &self.findings } else { current };
         let blocking = || all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
-        let by = self.stopped_by.as_ref()?;
+        let by = self.stopping_gate()?;
 
         let first = blocking().find(|finding| finding.gate == by.gate);
         first.or_else(|| blocking().next().filter(|_| self.phase == Phase::Held))

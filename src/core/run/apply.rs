@@ -33,10 +33,17 @@ impl Run<'_> {
             Transition::HoldForHook { why } => {
                 let from = HeldFrom { phase: self.status.phase.clone(), outcome: self.status.outcome.clone() };
                 let accepted_by = self.status.accepted_by.clone();
+                // A rollback continues after the hold, and still has its cause.
+                let stopped_by = self.status.stopped_by.clone();
                 self.hold(Outcome::PostHookFailed.into(), Severity::Critical, why);
                 (self.status.accepted_by, self.status.held_from) = (accepted_by, Some(from));
+                self.status.stopped_by = stopped_by;
             }
-            Transition::ResumeAfterHook { phase, why } => self.enter_with_findings(phase, why),
+            Transition::ResumeAfterHook { phase, why } => {
+                let stopped_by = self.status.stopped_by.take();
+                self.enter_with_findings(phase, why);
+                self.status.stopped_by = stopped_by;
+            }
             Transition::End { phase, outcome, why } => self.end(phase, outcome, why),
         }
     }

@@ -94,7 +94,7 @@ impl Run<'_> {
         // A node that has gone down again has an alert of its own. That covers the hold if the node's return ends it.
         let own_node = Object::Node(self.node_name().to_owned());
         let is_down = failures.open().any(|failure| failure.object == own_node && failure.state != State::NotReturned);
-        let is_by_gate = self.status.stopped_by.is_some() && self.status.held_from.is_none();
+        let is_by_gate = self.status.stopping_gate().is_some();
         if is_down && is_by_gate && self.settings().when_healed == WhenHealed::Finish {
             let causes = failures.open().filter(|failure| !failure.is_effect);
             return held.about(causes.map(|failure| ProblemKey::of_failure(failure.key())));

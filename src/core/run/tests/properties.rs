@@ -215,6 +215,22 @@ fn reboot_at_any_step_leaves_no_sentinel() {
 }
 
 #[test]
+fn a_rollback_keeps_its_cause_after_a_hold_for_a_post_hook() {
+    let mut sim = Simulation::new(reboot());
+    super::hooks::post_fails(&mut sim.scene);
+    for _ in 0..7 {
+        sim.advance();
+    }
+    other_cordoned(&mut sim);
+    sim.run();
+    assert_eq!(sim.status().outcome.as_str(), "PostHookFailed", "{}", sim.describe());
+    assert_eq!(sim.status().stopping_gate(), None);
+
+    recover_and_finish(&mut sim);
+    assert_eq!(sim.status().stopping_gate().map(|by| by.gate.as_str()), Some("exclusive"), "{}", sim.describe());
+}
+
+#[test]
 fn new_leader_continues_after_a_reboot_and_a_lost_lock() {
     let mut sim = Simulation::new(program_restart());
     quiet_kured(&mut sim.scene);
