@@ -82,7 +82,11 @@ const MIX_UPS: &[(&str, ErrorKind, &str)] = &[
     ),
     ("halt", ErrorKind::UnknownArgument, "`maint hold NODE` keeps maint away from one node"),
     ("unhalt", ErrorKind::UnknownArgument, "`maint release NODE` ends the hold of one node"),
-    ("shutdown", ErrorKind::UnknownArgument, "`maint reboot NODE --scope power-off` prepares one node for a power-off"),
+    (
+        "shutdown",
+        ErrorKind::UnknownArgument,
+        "`maint reboot NODE --scope power-off --action external` prepares one node for a power-off",
+    ),
 ];
 
 /// Words from other tools, and what they are called here.
@@ -261,6 +265,7 @@ fn unknown(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::api::{POWER_OFF_SCOPE, reboot_command};
     use maint_core::command::plain;
 
     use super::*;
@@ -325,12 +330,13 @@ mod tests {
 
     #[test]
     fn a_subcommand_that_is_taken_for_another_names_it() {
+        let power_off = reboot_command("NODE", POWER_OFF_SCOPE, None);
         let rows = [
             ("resume", Some("`maint unhalt`")),
             ("release", Some("`maint unhalt`")),
             ("halt n1", Some("`maint hold NODE`")),
             ("unhalt n1", Some("`maint release NODE`")),
-            ("shutdown n1", Some("--scope power-off")),
+            ("shutdown n1", Some(power_off.line())),
             ("halt --raeson disk", None),
         ];
         for (line, expected) in rows {
