@@ -15,6 +15,8 @@ pub struct ReplicaSet {
     pub replicas_of_owner: Option<i64>,
     /// Its place among the ReplicaSets of its Deployment, from [`ReplicaSet::REVISION_ANNOTATION`].
     pub revision: Option<i64>,
+    /// Whether a rollback has returned to it, from [`ReplicaSet::HISTORY_ANNOTATION`].
+    pub is_reused: bool,
     /// `status.readyReplicas`; left out when it is 0.
     pub ready_replicas: i64,
     /// `status.availableReplicas`: those that have been Ready for `minReadySeconds`.
@@ -34,6 +36,8 @@ impl ReplicaSet {
     pub const DESIRED_ANNOTATION: &'static str = "deployment.kubernetes.io/desired-replicas";
     /// The annotation whose number is highest on the ReplicaSet that a Deployment has used last.
     pub const REVISION_ANNOTATION: &'static str = "deployment.kubernetes.io/revision";
+    /// The annotation with the earlier revisions of a ReplicaSet that a rollback has returned to.
+    pub const HISTORY_ANNOTATION: &'static str = "deployment.kubernetes.io/revision-history";
 
     /// The source for the CloudNativePG operator. [`crate::gates::follow_up`] narrows it.
     pub const CNPG_OPERATORS: SourceSpec = SourceSpec { id: SourceId::CnpgOperators, ..<Self as Source>::SPEC };
@@ -72,6 +76,7 @@ impl Source for ReplicaSet {
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             replicas_of_owner: number(Self::DESIRED_ANNOTATION),
             revision: number(Self::REVISION_ANNOTATION),
+            is_reused: annotations.contains_key(Self::HISTORY_ANNOTATION),
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
             available_replicas: root.object("status")?.optional_i64("availableReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),

@@ -18,13 +18,14 @@ use crate::kured;
 use crate::text::{REDACTED, redact_urls};
 
 /// The annotations that decoders read in addition to [`Metadata::RETAINED_ANNOTATIONS`] and [`Violations::ANNOTATIONS`].
-const ANNOTATIONS: [&str; 9] = [
+const ANNOTATIONS: [&str; 10] = [
     Manager::ARGO_ANNOTATION,
     Manager::HELM_ANNOTATION,
     Pod::MIRROR_ANNOTATION,
     Node::CSI_ANNOTATION,
     ReplicaSet::DESIRED_ANNOTATION,
     ReplicaSet::REVISION_ANNOTATION,
+    ReplicaSet::HISTORY_ANNOTATION,
     "cnpg.io/fencedInstances",
     "cnpg.io/hibernation",
     cnpg::Cluster::RECONCILIATION_ANNOTATION,

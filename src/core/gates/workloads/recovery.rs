@@ -120,10 +120,12 @@ pub(crate) fn desired_by(mut sets: Vec<&ReplicaSet>) -> i64 {
     }
 
     // With strategy Recreate, no ReplicaSet wants a pod from the start of a rollout until after the old pods are gone.
-    // A Deployment that is scaled to zero says so on its last ReplicaSet, which a rollback then makes the last but one.
+    // A Deployment that is scaled to zero says so on its last ReplicaSet. A rollback at zero replicas makes an earlier
+    // one the last without updating its number, so each one counts up to the last that a rollout has created.
     sets.sort_by_key(|set| Reverse(set.revision));
-    let last_two = sets.iter().take(2).map(|set| desired(&set.metadata, set.replicas_of_owner.unwrap_or(0)));
-    last_two.min().unwrap_or(0)
+    let reused = sets.iter().take_while(|set| set.is_reused).count();
+    let latest = sets.iter().take(reused + 1);
+    latest.map(|set| desired(&set.metadata, set.replicas_of_owner.unwrap_or(0))).min().unwrap_or(0)
 }
 
 /// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.

@@ -85,6 +85,14 @@ fn scale_down_for(world: &mut World, wanted: &[&str]) {
     }
 }
 
+/// The same after so many rollbacks, each of which has made an earlier ReplicaSet the last.
+fn roll_back(world: &mut World, wanted: &[&str], rollbacks: usize) {
+    scale_down_for(world, wanted);
+    for set in world.of(ReplicaSets).iter_mut().rev().take(rollbacks) {
+        set["metadata"]["annotations"][ReplicaSet::HISTORY_ANNOTATION] = json!("1");
+    }
+}
+
 fn exceed_quota(world: &mut World) {
     lose_one(world);
     world.of(ReplicaSets)[0]["status"] =
@@ -104,12 +112,20 @@ fn the_annotation_of_a_replica_set_without_a_deployment_is_out_of_date() {
 
 #[test]
 fn requires_the_previous_or_desired_ready_count() {
-    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 20] = [
+    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 23] = [
         ("recovered", unchanged, unchanged, None),
         ("being recreated", unchanged, |world| scale_down_for(world, &["3"]), Some("(0/3 Ready)")),
         ("recreated once more", unchanged, |world| scale_down_for(world, &["0", "3", "3"]), Some("(0/3 Ready)")),
         ("scaled to zero", unchanged, |world| scale_down_for(world, &["3", "3", "0"]), None),
-        ("scaled to zero and rolled back", unchanged, |world| scale_down_for(world, &["0", "3"]), None),
+        ("scaled to zero and rolled back", unchanged, |world| roll_back(world, &["0", "3"], 1), None),
+        ("scaled to zero and rolled back twice", unchanged, |world| roll_back(world, &["0", "3", "3"], 2), None),
+        (
+            "recreated after a rollout at zero",
+            unchanged,
+            |world| scale_down_for(world, &["0", "3"]),
+            Some("(0/3 Ready)"),
+        ),
+        ("recreated after a rollback", unchanged, |world| roll_back(world, &["0", "3", "3"], 1), Some("(0/3 Ready)")),
         (
             "a replacement fails",
             unchanged,
