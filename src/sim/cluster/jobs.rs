@@ -8,6 +8,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
+use super::deployments::pod_key;
 use super::{ClusterEvent, Write};
 use crate::apiserver::{ObjectKey, Store, object};
 
@@ -23,8 +24,8 @@ pub fn has_ended(pod: &Value) -> bool {
 
 /// Advances a Job, or collects the pod of a deleted one.
 pub fn reconcile(store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
-    let pod_key = ObjectKey::pod(&key.namespace, &format!("{}-0", key.name));
-    let Some(job) = store.object(key) else { return vec![Write::Delete(pod_key)] };
+    let pod = pod_of(store, key);
+    let Some(job) = store.object(key) else { return pod.map(pod_key).map(Write::Delete).into_iter().collect() };
     if object::is_true(job, "Complete") || object::is_true(job, "Failed") {
         let expires = job["spec"]["ttlSecondsAfterFinished"] == 0;
         return if expires { vec![Write::Delete(key.clone())] } else { Vec::new() };
@@ -37,26 +38,38 @@ pub fn reconcile(store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
     let limit = job["spec"]["activeDeadlineSeconds"].as_i64().map(SignedDuration::from_secs);
     let age = object::time(job, "/metadata/creationTimestamp").map(|created| now.duration_since(created));
     let is_late = limit.is_some() && age >= limit;
-    let write = match store.object(&pod_key) {
+    let write = match pod {
         Some(pod) if object::text(pod, "/status/phase") == "Succeeded" => {
             Some(finish("Complete", "CompletionsReached"))
         }
         Some(pod) if has_ended(pod) => Some(finish("Failed", "BackoffLimitExceeded")),
         // The condition follows the end of the pod.
-        Some(_) if is_late => Some(Write::Delete(pod_key)),
+        Some(pod) if is_late => Some(Write::Delete(pod_key(pod))),
         None if is_late => Some(finish("Failed", "DeadlineExceeded")),
-        Some(pod) => run_command(pod, now).map(|ended| Write::Put(pod_key, ended)),
-        None => Some(Write::Create(new_pod(job, &pod_key))),
+        Some(pod) => run_command(pod, now).map(|ended| Write::Put(pod_key(pod), ended)),
+        None => Some(Write::Create(new_pod(store, job))),
     };
     write.into_iter().chain([Write::Later(PERIOD, ClusterEvent::Job(key.clone()))]).collect()
 }
 
-fn new_pod(job: &Value, key: &ObjectKey) -> Value {
+/// The pod of a Job, which outlasts a deleted one.
+fn pod_of<'a>(store: &'a Store, job: &ObjectKey) -> Option<&'a Value> {
+    let is_of_job = |pod: &&Value| {
+        object::namespace(pod) == job.namespace
+            && object::text(pod, "/metadata/ownerReferences/0/kind") == "Job"
+            && object::text(pod, "/metadata/ownerReferences/0/name") == job.name
+    };
+    store.all("", "pods").map(AsRef::<Value>::as_ref).find(is_of_job)
+}
+
+fn new_pod(store: &Store, job: &Value) -> Value {
+    // As in Kubernetes, a replacement has another name.
+    let name = format!("{}-{:05x}", object::name(job), store.revision());
     let template = &job["spec"]["template"];
     let owner = json!({"apiVersion": "batch/v1", "kind": "Job", "name": object::name(job), "uid": object::uid(job),
         "controller": true});
-    json!({"apiVersion": "v1", "kind": "Pod", "spec": template["spec"], "metadata": {"name": key.name,
-        "namespace": key.namespace, "labels": template["metadata"]["labels"], "ownerReferences": [owner]}})
+    json!({"apiVersion": "v1", "kind": "Pod", "spec": template["spec"], "metadata": {"name": name,
+        "namespace": object::namespace(job), "labels": template["metadata"]["labels"], "ownerReferences": [owner]}})
 }
 
 /// The pod after its command, if that ends now.

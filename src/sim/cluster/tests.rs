@@ -1,6 +1,7 @@
 //! Tests of the fake cluster: drains, short and long reboots, and action pods.
 
 mod deployments;
+mod jobs;
 
 use super::*;
 use crate::clock::Clock;

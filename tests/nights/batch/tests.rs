@@ -99,7 +99,7 @@ const FRESH_SEEDS: &[(u64, &str)] = &[
     (3_820_490_953_610, "the same, for a node that did not reboot"),
     (3_820_490_954_162, "the same, after requests that hung"),
     (373_118_214_025, "an alert did not name the loss of an emptyDir, and the checker counted its command as prose"),
-    (373_118_214_966, "the checker expected a Job's next pod on the same node after a shutdown"),
+    (373_118_214_966, "a simulated Job reused its pod's name, so the pod seemed not to return after a shutdown"),
     (373_118_214_255, "the same, after several shutdowns"),
 ];
 

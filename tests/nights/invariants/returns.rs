@@ -135,10 +135,7 @@ impl Shutdown {
         let is_waiting = |pod: &&Value| {
             // Only the scheduler can place a pod whose volume does not exist yet.
             let volumes = pod["spec"]["volumes"].as_array();
-            // A Job's next pod can run on any node. Only in the simulator does it have the name of the last one.
-            let is_of_job = object::text(pod, "/metadata/ownerReferences/0/kind") == "Job";
             node_of(pod).is_empty()
-                && !is_of_job
                 && was_seen(object::time(pod, "/metadata/creationTimestamp"))
                 && !volumes.into_iter().flatten().any(|volume| volume.get("ephemeral").is_some())
                 && !is_unbound(pod)
