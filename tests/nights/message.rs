@@ -62,3 +62,16 @@ impl Message {
         self.text.replace('\n', " | ")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_length_counts_all_but_the_commands() {
+        let length = |text: &str| Message { text: text.to_owned() }.characters();
+        assert_eq!(length("Fix it, and run: maint resume n1"), length("Fix it, and "));
+        assert_eq!(length("See `maint status` now"), length("See  now"));
+        assert_eq!(length("The run: it is held"), 20);
+    }
+}

@@ -142,8 +142,7 @@ pub fn notifications_delivered(_: &Rules, history: &History) -> Vec<Violation> {
         }
         let marked = !list(entry, "/deliveredTo").is_empty();
         // `night-is-one-message` judges whether a chat can do without these.
-        let is_routine = entry["kind"] != "report" && entry["content"]["quiet"] == true;
-        if history.truth.has_chat && !marked && (is_routine || !list(entry, "/content/omittedFor").is_empty()) {
+        if history.truth.has_chat && !marked && views::is_not_for_chat(entry) {
             continue;
         }
         let given_up = list(entry, "/pending")

@@ -93,9 +93,10 @@ fn has_received_hold(history: &History, maintenance: &Value) -> bool {
     current.any(|entry| history.notifications.iter().any(|(id, _)| entry["id"] == *id))
 }
 
-/// Whether the entry is the routine start of a run, which a chat does not get, and no receiver is waiting for it.
-fn is_left_out(entry: &Value) -> bool {
-    entry["kind"] == "started" && entry["content"]["quiet"] == true && entry["pending"][0].is_null()
+/// Whether the entry is the start of a run that the receiver does not get because it is a chat.
+fn is_left_out(history: &History, entry: &Value) -> bool {
+    let is_unsent_start = entry["kind"] == "started" && entry["pending"][0].is_null();
+    is_unsent_start && history.truth.has_chat && views::is_not_for_chat(entry)
 }
 
 /// `runs-finish`: at the end, every run is finished without a finalizer, Held with a delivered notification, or Pending
@@ -103,7 +104,8 @@ fn is_left_out(entry: &Value) -> bool {
 pub fn runs_finish(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::maintenances(&objects).filter_map(|maintenance| {
-        let notified = views::outbox(maintenance).iter().all(|entry| views::is_notified(entry) || is_left_out(entry));
+        let notified =
+            views::outbox(maintenance).iter().all(|entry| views::is_notified(entry) || is_left_out(history, entry));
         let why = match phase(maintenance) {
             "Succeeded" | "Failed" | "Cancelled" if is_retained_for_unreadable_lock(&objects, maintenance) => {
                 return None;
@@ -190,6 +192,7 @@ pub(super) mod tests {
 
     fn hold_after_start(history: &mut HistoryBuilder, is_routine: bool) {
         history.keep_only("n1");
+        history.truth().has_chat = true;
         let start = json!({"id": "a", "kind": "started", "content": {"quiet": is_routine}});
         history.record("n1", |status| status["outbox"] = json!([start]));
         notify(history, "Held", ("b", "held"), true);
@@ -206,6 +209,10 @@ pub(super) mod tests {
             notify(history, "Held", ("a", "held"), true);
         }),
         ("held after a routine start that the chat did not get", false, |history| hold_after_start(history, true)),
+        ("held after a routine start that a webhook did not get", true, |history| {
+            hold_after_start(history, true);
+            history.truth().has_chat = false;
+        }),
         ("held after a start with a warning that nobody got", true, |history| hold_after_start(history, false)),
         ("held, and only the reminder was sent", false, |history| {
             history.keep_only("n1");

@@ -50,6 +50,12 @@ pub fn is_notified(entry: &Value) -> bool {
     entry.at("/deliveredTo/0").is_some() || entry.at("/pending/0/obsolete").is_some()
 }
 
+/// Whether a chat does not get an outbox entry, because it is routine or another message tells it.
+pub fn is_not_for_chat(entry: &Value) -> bool {
+    let is_routine = entry["kind"] != "report" && entry["content"]["quiet"] == true;
+    is_routine || entry.at("/content/omittedFor/0").is_some()
+}
+
 /// Whether a node accepts no pods because it is cordoned or not Ready, or because an autoscaler is removing it.
 pub fn is_unavailable(node: &Value) -> bool {
     let mut taints = taints(node).iter();
