@@ -21,6 +21,7 @@ const DAYTIME: std::ops::Range<i8> = 6..18;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
     Running,
+    Paused,
     Reboots,
     Delayed,
     RepeatsSurge,
@@ -48,6 +49,7 @@ impl Fate {
         Some(match node.expected {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
+            Expectation::InFlight if is_halted(input) => Self::Paused,
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
             Expectation::Starts if is_delayed => Self::Delayed,
@@ -70,6 +72,7 @@ impl Fate {
     const fn words(self) -> (Status, &'static str, &'static str) {
         match self {
             Self::Running => (Status::Pass, "is being maintained", "are being maintained"),
+            Self::Paused => (Status::Warn, "is paused, because maint is halted", "are paused, because maint is halted"),
             Self::Reboots => (Status::Pass, "reboots", "reboot"),
             Self::Delayed => (Status::Pass, "is expected to start after a wait", "are expected to start after a wait"),
             Self::RepeatsSurge => {
@@ -87,6 +90,10 @@ impl Fate {
             Self::Later => (Status::Warn, "waits for a later window", "wait for a later window"),
         }
     }
+}
+
+fn is_halted(input: &Input<'_>) -> bool {
+    input.facts.user_halt(input.settings, input.now).is_ok_and(|halt| halt.is_set())
 }
 
 fn is_manual(node: &NodeForecast) -> bool {
@@ -117,7 +124,7 @@ pub(super) fn of(
         let part = match node.starts_at {
             Some(_) if is_manual(node) && is_ahead => &mut earlier,
             Some(start) if is_manual(node) && has_closed(start) => &mut later,
-            None if is_ahead && fate == Fate::Running => &mut earlier,
+            None if is_ahead && matches!(fate, Fate::Running | Fate::Paused) => &mut earlier,
             _ => &mut groups,
         };
         part.entry(fate).or_default().push(&node.node);

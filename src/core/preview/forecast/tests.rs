@@ -428,6 +428,16 @@ fn a_skip_covers_the_first_window_after_a_backoff() {
 }
 
 #[test]
+fn a_halt_pauses_a_run_in_flight() {
+    let forecast = forecast_of(AUTO, |world| {
+        world.of(Maintenances).truncate(1);
+        world.of(Maintenances)[0]["status"]["phase"] = json!("Draining");
+        halt(world, "2026-11-30T05:00:00Z");
+    });
+    assert!(forecast.headline.starts_with("worker2 is paused, because maint is halted. "), "{}", forecast.headline);
+}
+
+#[test]
 fn a_run_in_flight_is_not_part_of_a_later_window() {
     let forecast = forecast_of(AUTO, |world| {
         world.of(Maintenances).truncate(1);
