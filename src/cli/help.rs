@@ -100,7 +100,7 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     (&["unhold"], "`maint release NODE` ends a hold"),
     (&["cordon", "exclude"], "`maint hold NODE` keeps maint away from a node"),
     (&["drain", "exec"], "`maint run NODE -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it"),
-    (&["poweroff", "power-off"], "`maint shutdown` stops all applications before a power-off"),
+    (&["poweroff", "power-off"], "`maint shutdown` stops all applications before the whole cluster is switched off"),
     (&["restart"], "`maint reboot NODE` drains, reboots and verifies a node"),
     (&["abort", "delete"], "`maint cancel NODE` cancels a run"),
     (&["describe", "log", "logs", "events"], "`maint show NODE` shows a run and its timeline"),

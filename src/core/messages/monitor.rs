@@ -6,6 +6,7 @@ use std::fmt::Display;
 use jiff::Timestamp;
 
 use super::{Notification, blockers};
+use crate::api::names::UNINSTALL_AUTHOR;
 use crate::api::v1alpha1::{FindingStatus, ShortForm};
 use crate::api::{Attention, Author, GateId, Halt, MessageKind, NextStep, Reason, UnreadableDocument};
 use crate::command;
@@ -139,12 +140,17 @@ pub(crate) fn halted(halt: Result<&Halt, &UnreadableDocument>, settings: &Settin
         Ok(halt) => (format!("halted by {}: {}", halt.author(), halt.reason), halt.until),
         Err(error) => (format!("the halt {error}"), None),
     };
-    Notification::new(MessageKind::Halt, Severity::Warning, "maintenance is halted")
+    let alert = Notification::new(MessageKind::Halt, Severity::Warning, "maintenance is halted")
         .summary_line(cause)
         .line("no run starts, and runs in flight are paused")
         .lines(until.map(|until| format!("the halt expires {}", settings.local_time(until))))
-        .needs_action(halt.is_err())
-        .next_step(NextStep::optional("To continue", command!("maint unhalt")))
+        .needs_action(halt.is_err());
+
+    // After its removal, there is nothing to continue.
+    if halt.is_ok_and(|halt| halt.by == UNINSTALL_AUTHOR) {
+        return alert;
+    }
+    alert.next_step(NextStep::optional("To continue", command!("maint unhalt")))
 }
 
 /// What has ended a halt or closed the circuit breaker.

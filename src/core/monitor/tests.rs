@@ -401,6 +401,18 @@ fn failed_post_check_is_repeated_until_it_passes() {
 }
 
 #[test]
+fn only_the_halt_of_an_uninstallation_does_not_say_how_to_continue() {
+    for (by, has_advice) in [("anna", true), (crate::api::names::UNINSTALL_AUTHOR, false)] {
+        let mut leader = Leader::new();
+        leader.set_control(&json!({"halt": json!({"by": by, "reason": "x", "since": ago(60)}).to_string()}));
+        leader.poll_times(2, HEALTHY);
+
+        let [halted] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
+        assert_eq!(halted.contains("maint unhalt"), has_advice, "{halted}");
+    }
+}
+
+#[test]
 fn halt_and_unhalt_are_announced_once_across_leaders() {
     let halt = json!({"by": "anna", "username": "ci", "reason": "disk swap", "since": ago(60)}).to_string();
     let unhalt = |seconds_ago| json!({"unhalt": json!({"by": "bert", "at": ago(seconds_ago)}).to_string()});
