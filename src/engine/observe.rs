@@ -210,7 +210,7 @@ impl Observer {
     /// Reads the lists whose selectors depend on other facts.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, sharing: Option<&Sharing<'_>>, facts: &mut Facts) {
         let (reader, clock) = (&*self.reader, &self.clock);
-        let mut unread = sources.clone();
+        let mut unread = follow_up::with_implied(sources);
         for round in 0..follow_up::ROUNDS {
             let due = unread.iter().filter(|id| follow_up::is_due(**id, round));
             let selections = due.map(|id| (*id, follow_up::selections(*id, facts, &self.settings)));

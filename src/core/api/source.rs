@@ -115,6 +115,9 @@ macro_rules! source_table {
         /// Deployments in the namespaces of those pods that are not Ready. Only the post-check reads them.
         WorkloadDeployments = "workload-deployments", workload_deployments: Deployment, OF_WORKLOADS,
             FollowUp, Optional;
+        /// Deployments in the namespaces of those that were rolled back and have no replica. Read with the ReplicaSets.
+        RolledBackDeployments = "rolled-back-deployments", rolled_back_deployments: Deployment, OF_ROLLBACKS,
+            FollowUp, Optional;
         /// Pods in the namespaces of workloads whose replicas a drain counts. Read only during a drain.
         ReplicaPods = "replica-pods", replica_pods: Pod, REPLICAS, FollowUp, Never;
         /// Deployments in the namespaces of the target's pods. Read only for pods that a rule asks to surge.

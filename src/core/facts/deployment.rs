@@ -48,6 +48,8 @@ impl Deployment {
         SourceSpec { id: SourceId::SurgeDeployments, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
     /// The source for the Deployments that may lack Ready pods. [`crate::gates::follow_up`] narrows it.
     pub const OF_WORKLOADS: SourceSpec = SourceSpec { id: SourceId::WorkloadDeployments, ..Self::OF_SURGES };
+    /// The source for the Deployments whose ReplicaSets do not show their size. [`crate::gates::follow_up`] narrows it.
+    pub const OF_ROLLBACKS: SourceSpec = SourceSpec { id: SourceId::RolledBackDeployments, ..Self::OF_SURGES };
 }
 
 /// How a Deployment with one replica replaces its pod.

@@ -21,6 +21,12 @@ use crate::gates::replacements::node_services::{is_node_service, serves_volumes}
 /// The number of rounds in which the follow-ups are read.
 pub const ROUNDS: usize = 3;
 
+/// The sources to read for these. The ReplicaSets alone do not always show what their Deployment wants.
+pub fn with_implied(sources: &BTreeSet<SourceId>) -> BTreeSet<SourceId> {
+    let implied = sources.contains(&SourceId::ReplicaSets).then_some(SourceId::RolledBackDeployments);
+    sources.iter().copied().chain(implied).collect()
+}
+
 /// Whether a source that has not been read yet is selected in this round. A selection can depend on an earlier round.
 pub const fn is_due(source: SourceId, round: usize) -> bool {
     match round {
@@ -159,6 +165,10 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             let is_failing = |pod: &&Pod| pod.deployment().is_some() && !pod.is_ready() && !pod.is_finished();
             let failing = facts.workload_pods.valid().filter(is_failing);
             failing.map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
+        }
+        SourceId::RolledBackDeployments => {
+            let namespaces = crate::gates::recovery::namespaces_of_rollbacks(facts);
+            namespaces.into_iter().map(|namespace| (namespace.to_owned(), String::new())).collect()
         }
         SourceId::SurgeEndpoints => released().map(|pod| (pod.metadata.namespace.clone(), String::new())).collect(),
         SourceId::DatabasePods => {

@@ -23,7 +23,7 @@ pub(crate) fn broken_workloads(
         return Vec::new();
     };
     let pods = facts.workload_pods.valid().collect();
-    let all = recovery::group(pods, facts.replica_sets.valid().collect(), facts.stateful_sets.valid().collect());
+    let all = recovery::group(pods, facts);
     let accepted = Accepted::of(facts, settings, now);
     let is_accepted = |object: &str| accepted.workloads().any(|(_, fault)| fault.object == object && fault.ready == 0);
     let worked: Vec<_> =

@@ -439,6 +439,22 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn lists_deployments_with_the_replica_sets_only_for_an_empty_one_after_a_rollback() {
+    let rollback = json!({"deployment.kubernetes.io/revision-history": "1"});
+    for (annotations, replicas, lists) in [(&rollback, 0, 1), (&rollback, 1, 0), (&json!({}), 0, 0)] {
+        let owner = json!({"kind": "Deployment", "name": "web", "controller": true});
+        let set = json!({"spec": {"replicas": replicas}, "status": {},
+            "metadata": {"name": "web-1", "namespace": "shop", "annotations": annotations, "ownerReferences": [owner]}});
+        let (env, _owner) = env();
+        let script = Script::default().with("replicasets -", [page(&[set], None)]);
+        let observer = observer(script, FakeServers::default(), env.clock.clone());
+
+        let _ = observer.observe(&wanted(&[SourceId::ReplicaSets])).await;
+        assert_eq!(observer.reader.request_count("deployments "), lists, "{annotations} {replicas}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn lists_cnpg_pods_only_if_a_cluster_exists() {
     let cluster = json!({"metadata": {"name": "pg", "namespace": "db"}, "spec": {"instances": 1}, "status": {}});
     let rows: [(&str, ScriptedResponse, usize); 4] = [

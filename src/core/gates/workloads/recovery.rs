@@ -3,20 +3,22 @@
 //! Pods are counted directly. This works for any controller, and a controller's status is stale while the controller
 //! manager is down. The ReplicaSets of one Deployment are counted together, so a rollout during the run has no effect.
 
+mod desired;
 #[cfg(test)]
 mod tests;
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use crate::api::v1alpha1::{Regression, Software, WorkloadStatus};
 use crate::api::{Evidence, GateId, Policy, Reason, Remediation, SourceId, after};
-use crate::facts::{Cause, Facts, Metadata, Node, Pod, ReplicaSet, StatefulSet};
+use crate::facts::{Cause, Facts, Node, Pod, ReplicaSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput, RunContext};
 use crate::text::{excerpt, hash};
 use crate::working::{self, Crash, STABLE_SECONDS, has_worked, is_failing, is_stable, is_working, readiness_changed};
+
+pub(crate) use desired::{desired_by, namespaces_of_rollbacks};
 
 /// The sources needed to record and check a run's workloads. The Maintenances supply the namespaces to list.
 pub(crate) const READS: [SourceId; 4] =
@@ -81,6 +83,14 @@ fn key_of(set: &ReplicaSet) -> Key<'_> {
     }
 }
 
+fn replica_sets_by_owner(facts: &Facts) -> BTreeMap<Key<'_>, Vec<&ReplicaSet>> {
+    let mut sets_of: BTreeMap<Key<'_>, Vec<&ReplicaSet>> = BTreeMap::new();
+    for set in facts.replica_sets.valid() {
+        sets_of.entry(key_of(set)).or_default().push(set);
+    }
+    sets_of
+}
+
 /// The workload of a pod, if the facts or the pod's name show it.
 pub(crate) fn key_of_pod<'a>(pod: &'a Pod, facts: &'a Facts) -> Option<Key<'a>> {
     let (namespace, owner) = (pod.metadata.namespace.as_str(), pod.controller.as_ref()?);
@@ -107,35 +117,13 @@ pub(crate) fn live_pods<'a>(recorded: &WorkloadStatus, facts: &'a Facts) -> Vec<
     candidates.filter(|pod| pod.is_live() && belongs_to(pod, recorded, facts)).collect()
 }
 
-/// A controller that is being deleted creates no pods.
-const fn desired(controller: &Metadata, replicas: i64) -> i64 {
-    if controller.deletion_timestamp.is_some() { 0 } else { replicas }
-}
-
-/// The pods that the owner of these ReplicaSets wants.
-pub(crate) fn desired_by(mut sets: Vec<&ReplicaSet>) -> i64 {
-    let sum = sets.iter().map(|set| desired(&set.metadata, set.replicas)).fold(0, i64::saturating_add);
-    if sum > 0 || !sets.iter().all(|set| set.controller.as_ref().is_some_and(|owner| owner.kind == "Deployment")) {
-        return sum;
-    }
-
-    // With strategy Recreate, no ReplicaSet wants a pod from the start of a rollout until after the old pods are gone.
-    // A Deployment that is scaled to zero says so on its last ReplicaSet. A rollback at zero replicas makes an earlier
-    // one the last without updating its number, so each one counts up to the last that a rollout has created.
-    sets.sort_by_key(|set| Reverse(set.revision));
-    let reused = sets.iter().take_while(|set| set.is_reused).count();
-    let latest = sets.iter().take(reused + 1);
-    latest.map(|set| desired(&set.metadata, set.replicas_of_owner.unwrap_or(0))).min().unwrap_or(0)
-}
-
 /// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.
 pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
     let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
-    let replica_sets = read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
-    let stateful_sets =
-        read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
-    Some(group(pods.items, replica_sets.items, stateful_sets.items))
+    read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
+    read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
+    Some(group(pods.items, facts))
 }
 
 /// Why [`read`] fails, if it does.
@@ -148,29 +136,23 @@ pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
 pub(crate) fn all(facts: &Facts) -> Option<BTreeMap<Key<'_>, Workload<'_>>> {
     let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
     let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
-    is_read.then(|| group(pods.valid().collect(), replica_sets.valid().collect(), stateful_sets.valid().collect()))
+    is_read.then(|| group(pods.valid().collect(), facts))
 }
 
 /// Groups the pods by workload.
-pub(crate) fn group<'a>(
-    pods: Vec<&'a Pod>,
-    replica_sets: Vec<&'a ReplicaSet>,
-    stateful_sets: Vec<&'a StatefulSet>,
-) -> BTreeMap<Key<'a>, Workload<'a>> {
+pub(crate) fn group<'a>(pods: Vec<&'a Pod>, facts: &'a Facts) -> BTreeMap<Key<'a>, Workload<'a>> {
     let mut workloads: BTreeMap<Key<'a>, Workload<'a>> = BTreeMap::new();
     let mut owners: BTreeMap<Key<'a>, Key<'a>> = BTreeMap::new();
-    let mut sets_of: BTreeMap<Key<'a>, Vec<&ReplicaSet>> = BTreeMap::new();
-    for set in replica_sets {
-        owners.insert((&set.metadata.namespace, "ReplicaSet", &set.metadata.name), key_of(set));
-        sets_of.entry(key_of(set)).or_default().push(set);
-    }
-    for (key, sets) in sets_of {
+    for (key, sets) in replica_sets_by_owner(facts) {
+        for set in &sets {
+            owners.insert((&set.metadata.namespace, "ReplicaSet", &set.metadata.name), key);
+        }
         let create_failure = sets.iter().find_map(|set| set.failure.as_deref());
-        workloads.insert(key, Workload { pods: Vec::new(), desired: Some(desired_by(sets)), create_failure });
+        workloads.insert(key, Workload { pods: Vec::new(), desired: Some(desired_by(&sets, facts)), create_failure });
     }
-    for set in stateful_sets {
+    for set in facts.stateful_sets.valid() {
         workloads.entry((&set.metadata.namespace, "StatefulSet", &set.metadata.name)).or_default().desired =
-            Some(desired(&set.metadata, set.replicas));
+            Some(desired::unless_deleted(&set.metadata, set.replicas));
     }
     for pod in pods {
         if let Some(owner) = pod.controller.as_ref().filter(|_| is_replaced(pod)) {

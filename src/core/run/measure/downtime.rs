@@ -226,7 +226,7 @@ fn unwanted<'a>(keys: impl Iterator<Item = &'a Key>, facts: &Facts) -> Option<BT
         return None;
     }
 
-    let all = recovery::group(Vec::new(), facts.replica_sets.valid().collect(), facts.stateful_sets.valid().collect());
+    let all = recovery::group(Vec::new(), facts);
     let wants_none = |(namespace, kind, name): &&Key| {
         let found = all.get(&(namespace.as_str(), kind.as_str(), name.as_str()));
         found.unwrap_or(&recovery::Workload::default()).wanted(kind) == Some(0)

@@ -84,5 +84,6 @@ fn replicas(workload: &WorkloadName, facts: &Facts) -> usize {
         kind => set.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == workload.name),
     };
     let sets = facts.replica_sets.valid().filter(|set| set.metadata.namespace == workload.namespace);
-    usize::try_from(recovery::desired_by(sets.filter(is_of_workload).collect())).unwrap_or(0)
+    let sets: Vec<&ReplicaSet> = sets.filter(is_of_workload).collect();
+    usize::try_from(recovery::desired_by(&sets, facts)).unwrap_or(0)
 }

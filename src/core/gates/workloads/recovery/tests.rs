@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::api::SourceId::{ReplicaSets, StatefulSets, TargetPods, WorkloadPods};
+use crate::api::SourceId::{ReplicaSets, RolledBackDeployments, StatefulSets, TargetPods, WorkloadPods};
 use crate::api::{Moment, Status};
-use crate::facts::Observation;
-use crate::gates::testing::{Case, World, ago, known};
+use crate::facts::{FailureKind, Observation};
+use crate::gates::testing::{Case, World, ago, dns_deployment, known};
 use crate::gates::workloads::GATE;
-use crate::testing::pod;
+use crate::testing::{failed, pod};
 
 fn replica_set(name: &str, replicas: i64) -> Value {
     json!({
@@ -85,12 +85,14 @@ fn scale_down_for(world: &mut World, wanted: &[&str]) {
     }
 }
 
-/// The same after so many rollbacks, each of which has made an earlier ReplicaSet the last.
-fn roll_back(world: &mut World, wanted: &[&str], rollbacks: usize) {
+/// The same after a rollback, which has made an earlier ReplicaSet the last. The Deployment now wants `replicas`.
+fn roll_back(world: &mut World, wanted: &[&str], replicas: i64) {
     scale_down_for(world, wanted);
-    for set in world.of(ReplicaSets).iter_mut().rev().take(rollbacks) {
-        set["metadata"]["annotations"][ReplicaSet::HISTORY_ANNOTATION] = json!("1");
-    }
+    world.of(ReplicaSets)[wanted.len() - 1]["metadata"]["annotations"][ReplicaSet::HISTORY_ANNOTATION] = json!("1");
+
+    let mut deployment = dns_deployment(replicas);
+    deployment["metadata"] = json!({"name": "web", "namespace": "shop"});
+    world.of(RolledBackDeployments).push(deployment);
 }
 
 fn exceed_quota(world: &mut World) {
@@ -103,7 +105,10 @@ fn exceed_quota(world: &mut World) {
 fn the_annotation_of_a_replica_set_without_a_deployment_is_out_of_date() {
     let mut set = replica_set("web-1", 0);
     set["metadata"]["annotations"] = json!({ReplicaSet::DESIRED_ANNOTATION: "3"});
-    let wanted = |set: &Value| desired_by(known::<ReplicaSet>(std::slice::from_ref(set)).valid().collect());
+    let wanted = |set: &Value| {
+        let sets = known::<ReplicaSet>(std::slice::from_ref(set));
+        desired_by(&sets.valid().collect::<Vec<_>>(), &Facts::default())
+    };
     assert_eq!(wanted(&set), 3);
 
     set["metadata"]["ownerReferences"] = json!([]);
@@ -111,21 +116,29 @@ fn the_annotation_of_a_replica_set_without_a_deployment_is_out_of_date() {
 }
 
 #[test]
+fn a_rolled_back_deployment_that_cannot_be_read_is_not_taken_as_scaled_to_zero() {
+    let mut case = settling(unchanged, |world| roll_back(world, &["3", "0"], 0));
+    case.facts.rolled_back_deployments = failed(FailureKind::Partial);
+    assert!(case.evaluate(&GATE).message.contains("(0/3 Ready)"));
+}
+
+#[test]
 fn requires_the_previous_or_desired_ready_count() {
-    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 23] = [
+    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 24] = [
         ("recovered", unchanged, unchanged, None),
         ("being recreated", unchanged, |world| scale_down_for(world, &["3"]), Some("(0/3 Ready)")),
         ("recreated once more", unchanged, |world| scale_down_for(world, &["0", "3", "3"]), Some("(0/3 Ready)")),
         ("scaled to zero", unchanged, |world| scale_down_for(world, &["3", "3", "0"]), None),
-        ("scaled to zero and rolled back", unchanged, |world| roll_back(world, &["0", "3"], 1), None),
-        ("scaled to zero and rolled back twice", unchanged, |world| roll_back(world, &["0", "3", "3"], 2), None),
+        ("scaled to zero and rolled back", unchanged, |world| roll_back(world, &["0", "3"], 0), None),
+        ("scaled to zero and rolled back twice", unchanged, |world| roll_back(world, &["0", "3", "3"], 0), None),
         (
             "recreated after a rollout at zero",
             unchanged,
             |world| scale_down_for(world, &["0", "3"]),
             Some("(0/3 Ready)"),
         ),
-        ("recreated after a rollback", unchanged, |world| roll_back(world, &["0", "3", "3"], 1), Some("(0/3 Ready)")),
+        ("recreated after a rollback", unchanged, |world| roll_back(world, &["0", "3"], 3), Some("(0/3 Ready)")),
+        ("recreated by a rollback", unchanged, |world| roll_back(world, &["3", "0"], 3), Some("(0/3 Ready)")),
         (
             "a replacement fails",
             unchanged,
