@@ -118,7 +118,7 @@ fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTre
         draft.warn(Reason::NotAsked, "pods were not checked, because the dump does not have all of them", evidence);
         return None;
     }
-    Some(recovery::group(pods.valid().collect(), input.facts))
+    recovery::read_rollbacks(draft, input.facts).then(|| recovery::group(pods.valid().collect(), input.facts))
 }
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.

@@ -123,7 +123,16 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
     read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
     read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
-    Some(group(pods.items, facts))
+    read_rollbacks(draft, facts).then(|| group(pods.items, facts))
+}
+
+/// Whether the Deployments that only a rollback makes necessary were read. If not, records an unknown in the draft.
+pub(crate) fn read_rollbacks<'a>(draft: &mut Draft<'a>, facts: &'a Facts) -> bool {
+    if namespaces_of_rollbacks(facts).is_empty() {
+        return true;
+    }
+    read_built_in(draft, SourceId::RolledBackDeployments, &facts.rolled_back_deployments)
+        .is_some_and(|list| list.complete)
 }
 
 /// Why [`read`] fails, if it does.
@@ -136,7 +145,8 @@ pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
 pub(crate) fn all(facts: &Facts) -> Option<BTreeMap<Key<'_>, Workload<'_>>> {
     let (pods, replica_sets, stateful_sets) = (&facts.workload_pods, &facts.replica_sets, &facts.stateful_sets);
     let is_read = pods.is_complete() && replica_sets.is_complete() && stateful_sets.is_complete();
-    is_read.then(|| group(pods.valid().collect(), facts))
+    let has_sizes = facts.rolled_back_deployments.is_complete() || namespaces_of_rollbacks(facts).is_empty();
+    (is_read && has_sizes).then(|| group(pods.valid().collect(), facts))
 }
 
 /// Groups the pods by workload.

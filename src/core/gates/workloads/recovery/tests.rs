@@ -116,10 +116,11 @@ fn the_annotation_of_a_replica_set_without_a_deployment_is_out_of_date() {
 }
 
 #[test]
-fn a_rolled_back_deployment_that_cannot_be_read_is_not_taken_as_scaled_to_zero() {
+fn a_rolled_back_deployment_that_cannot_be_read_is_unknown() {
     let mut case = settling(unchanged, |world| roll_back(world, &["3", "0"], 0));
-    case.facts.rolled_back_deployments = failed(FailureKind::Partial);
-    assert!(case.evaluate(&GATE).message.contains("(0/3 Ready)"));
+    case.facts.rolled_back_deployments = failed(FailureKind::Timeout);
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown);
+    assert!(all(&case.facts).is_none());
 }
 
 #[test]
