@@ -57,6 +57,8 @@ pub struct MaintenanceSummary {
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
     pub held_at: Option<Timestamp>,
+    /// `status.haltedSince`: since when a halt has paused it. After the commit, a reboot continues during a halt.
+    pub halted_since: Option<Timestamp>,
     /// Whether the run has started (`status.node` is set).
     pub started: bool,
     /// When the run started, if its timeline still shows that.
@@ -294,6 +296,7 @@ impl Source for MaintenanceSummary {
             outcome: status.optional_str("outcome")?.unwrap_or_default().into(),
             step_started: status.optional_time("stepStartedAt")?,
             held_at: status.optional_time("heldAt")?,
+            halted_since: status.optional_time("haltedSince")?,
             started: status.optional_object("node")?.is_some(),
             started_at: start_time(&status),
             approved: status.object_or_empty("approval")?.optional_bool("valid")? == Some(true),

@@ -113,6 +113,9 @@ pub struct NodeForecast {
     pub need: Option<Need>,
     /// The phase of its run in flight.
     pub phase: Option<Lenient<Phase>>,
+    /// Whether a halt has paused that run.
+    #[serde(skip)]
+    pub is_paused: bool,
     /// Its position among the nodes that start, from 1.
     pub order: Option<usize>,
     /// Its expected start. Set only if it [starts](Expectation::Starts).
@@ -145,6 +148,7 @@ impl NodeForecast {
             expected,
             need,
             phase: None,
+            is_paused: false,
             order: None,
             starts_at: None,
             starts_if_allowed: None,
@@ -367,7 +371,8 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     for run in input.facts.maintenances.valid().filter(|run| run.in_flight()) {
         let message = format!("{} is {}", run.metadata.name, run.phase);
         let node = NodeForecast::new(&run.node_name, Expectation::InFlight, Some(Need::of(run)), message);
-        found.insert(&run.node_name, NodeForecast { phase: Some(run.phase.clone()), ..node });
+        let is_paused = run.halted_since.is_some();
+        found.insert(&run.node_name, NodeForecast { phase: Some(run.phase.clone()), is_paused, ..node });
     }
     let mut nodes: Vec<NodeForecast> = found.into_values().collect();
     if unknown.is_some() {

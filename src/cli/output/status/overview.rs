@@ -138,6 +138,7 @@ fn mark(node: &NodeForecast) -> Status {
     match node.expected {
         Expectation::NotNeeded => Status::NotApplicable,
         Expectation::InFlight if is_held(node) => Status::Block,
+        Expectation::InFlight if node.is_paused => Status::Warn,
         Expectation::Starts if !node.failed_surges.is_empty() => Status::Warn,
         Expectation::InFlight | Expectation::Starts => Status::Pass,
         Expectation::Unknown => Status::Unknown,
@@ -180,6 +181,7 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
     let text = match node.expected {
         Expectation::NotNeeded => "",
         Expectation::InFlight if is_held(node) => "held",
+        Expectation::InFlight if node.is_paused => "paused",
         Expectation::InFlight => "in progress",
         Expectation::Starts => return node.starts_at.map_or_default(time),
         Expectation::Unknown => "unknown",

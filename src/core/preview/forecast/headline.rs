@@ -49,7 +49,7 @@ impl Fate {
         Some(match node.expected {
             Expectation::NotNeeded => return None,
             Expectation::InFlight if node.phase == Some(Phase::Held.into()) => Self::Held,
-            Expectation::InFlight if is_halted(input) => Self::Paused,
+            Expectation::InFlight if node.is_paused => Self::Paused,
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
             Expectation::Starts if is_delayed => Self::Delayed,
@@ -90,10 +90,6 @@ impl Fate {
             Self::Later => (Status::Warn, "waits for a later window", "wait for a later window"),
         }
     }
-}
-
-fn is_halted(input: &Input<'_>) -> bool {
-    input.facts.user_halt(input.settings, input.now).is_ok_and(|halt| halt.is_set())
 }
 
 fn is_manual(node: &NodeForecast) -> bool {

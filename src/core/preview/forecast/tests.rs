@@ -428,13 +428,22 @@ fn a_skip_covers_the_first_window_after_a_backoff() {
 }
 
 #[test]
-fn a_halt_pauses_a_run_in_flight() {
-    let forecast = forecast_of(AUTO, |world| {
-        world.of(Maintenances).truncate(1);
-        world.of(Maintenances)[0]["status"]["phase"] = json!("Draining");
-        halt(world, "2026-11-30T05:00:00Z");
-    });
-    assert!(forecast.headline.starts_with("worker2 is paused, because maint is halted. "), "{}", forecast.headline);
+fn a_halt_pauses_a_drain_but_not_a_reboot() {
+    let rows = [
+        (
+            json!({"phase": "Draining", "haltedSince": "2026-11-30T00:59:00Z"}),
+            "worker2 is paused, because maint is halted. ",
+        ),
+        (json!({"phase": "Returning"}), "worker2 is being maintained. "),
+    ];
+    for (status, expected) in rows {
+        let forecast = forecast_of(AUTO, |world| {
+            world.of(Maintenances).truncate(1);
+            world.of(Maintenances)[0]["status"] = status;
+            halt(world, "2026-11-30T05:00:00Z");
+        });
+        assert!(forecast.headline.starts_with(expected), "{}", forecast.headline);
+    }
 }
 
 #[test]
