@@ -116,7 +116,7 @@ fn init_prints_values_and_the_remaining_steps() {
 }
 
 #[test]
-fn init_offers_the_surge_for_the_workloads_that_would_gain() {
+fn init_turns_the_surge_on_and_names_the_workloads_that_gain() {
     let mut items = vec![
         json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a", "namespace": "blog"}, "spec": {}}),
     ];
@@ -144,7 +144,8 @@ fn init_offers_the_surge_for_the_workloads_that_would_gain() {
     let offer = "1 Deployment with one replica would stay up during a drain: blog/web.";
     let (plain, values) = (init(&[]), init(&["--values"]));
     assert!(plain.stderr.contains(offer) && !plain.stdout.contains("surge"), "{plain}");
-    assert!(values.stdout.contains("blog/web.\nsurge:\n  enabled: false\n"), "{values}");
+    assert!(values.stdout.contains("blog/web.\nsurge:\n  enabled: true\n"), "{values}");
+    assert!(values.stderr.contains("The values turn surge on") && values.stderr.contains(offer), "{values}");
     let report: Value = serde_json::from_str(&init(&["-o", "json"]).stdout).expect("one document");
     assert_eq!(report["surge"], json!(["blog/web"]));
 }

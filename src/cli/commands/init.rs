@@ -72,7 +72,12 @@ impl Init {
         let surge = SurgeOffer::of(&input, settings, installed);
         let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
 
-        let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, settings)).await?;
+        // The chart adds the rule for the surge. An installation keeps its own values.
+        let gets_surge = self.values && installed.is_none();
+        let surges = gets_surge || installed.is_some_and(|installed| installed.drain.has_surge());
+        let reviewed = if surges { init::with_surge(settings) } else { settings.clone() };
+
+        let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, &reviewed)).await?;
         let advice = describe_unpinned(&review) + &describe_rules(&review.rules);
         let Review { mut obstacles, mut lasting_effects, unpinned, rules, risks, .. } = review;
         lasting_effects.extend(risks);
@@ -100,9 +105,7 @@ impl Init {
                     terminal::stderr(&format!("\nwarning: {}\n", sanitize(effect)))?;
                 }
                 if let Some(offer) = &surge {
-                    let offer = offer.describe(if terminal::is_verbose() { usize::MAX } else { MAX_SURGING });
-                    let guide = "runbooks/guide/drain.md";
-                    terminal::stderr(&format!("\nWith the chart's surge.enabled ({guide}), {offer}\n"))?;
+                    terminal::stderr(&describe_surge(offer, gets_surge))?;
                 }
                 if let Some(values) = &values {
                     terminal::stderr(&describe_steps(&values.steps, installed.is_some(), chart.is_some()))?;
@@ -210,6 +213,19 @@ fn describe_rules(rules: &[AcceptingRule]) -> String {
         }
     }
     text
+}
+
+fn describe_surge(offer: &SurgeOffer, is_in_values: bool) -> String {
+    let offer = offer.describe(if terminal::is_verbose() { usize::MAX } else { MAX_SURGING });
+    let guide = "runbooks/guide/drain.md";
+    if !is_in_values {
+        return format!("\nWith the chart's surge.enabled ({guide}), {offer}\n");
+    }
+    format!(
+        "\nThe values turn surge on ({guide}), so {offer} Two pods of each then run for a moment, as in a rollout. To \
+         prevent that for one, annotate its pod template with {}: \"false\".\n",
+        names::ANNOTATION_SURGE
+    )
 }
 
 fn describe_sentinel(found: &UnwrittenSentinel) -> String {

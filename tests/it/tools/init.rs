@@ -54,6 +54,7 @@ fn the_values_of_every_fixture_render_a_configuration_that_can_reboot() {
         expected.action.pod.enabled = !text.contains("for Talos");
         expected.kured.sentinel.enabled = settings.kured.sentinel.enabled;
         expected.drain.steer = true;
+        expected.drain.enable_surge();
         expected.drain.pre_pull = true;
         expected.canary.enabled = true;
         // The chart adds kured's namespace.

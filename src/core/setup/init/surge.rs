@@ -1,4 +1,5 @@
-//! Offers the surge, which is never on by default, with the workloads that would gain from it.
+//! Names the workloads that gain from the surge. The values turn it on, because only a Deployment whose own rollout runs two
+//! pods at once surges without a rule.
 
 use std::fmt;
 

@@ -83,8 +83,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
          unprivileged pods in the namespace maint-canary.",
         "prePull:\n  enabled: true",
     );
-    let has_surge = input.installed.is_some_and(|settings| settings.drain.has_surge());
-    file.add_surge(has_surge, SurgeOffer::of(&input.init, &file.config.settings, input.installed));
+    file.add_surge(SurgeOffer::of(&input.init, &file.config.settings, input.installed));
     file.add_monitoring(input);
     file.add(
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
@@ -193,13 +192,13 @@ impl Values {
         }
     }
 
-    fn add_surge(&mut self, is_enabled: bool, offer: Option<SurgeOffer>) {
+    fn add_surge(&mut self, offer: Option<SurgeOffer>) {
         let words = format!(
-            "Starts the replacement of a Deployment's only pod before it is evicted, so both run for a moment. It lets \
-             maint patch pods, which an admission policy limits to moving one label.{}",
+            "Starts the replacement of a Deployment's only pod before it is evicted, if its own rollout does so too. It \
+             lets maint patch pods, which an admission policy limits to moving one label.{}",
             offer.map_or_default(|offer| format!(" With it, {offer}"))
         );
-        self.add(&words, &format!("surge:\n  enabled: {is_enabled}"));
+        self.add(&words, "surge:\n  enabled: true");
     }
 
     fn add_monitoring(&mut self, input: &ValuesInput<'_>) {

@@ -49,10 +49,10 @@ fn with_kured(labels: Value, args: Value) -> World {
 }
 
 #[test]
-fn without_kured_only_the_action_is_granted() {
+fn without_kured_its_lock_is_not_granted() {
     let values = values_of(&mut World::healthy());
     let switches = ["actions", "steering", "prePull", "kured", "corednsFloor", "monitoring", "canary", "surge"];
-    assert_eq!(switches.map(|switch| is_on(&values, switch)), [true, true, true, false, false, false, true, false]);
+    assert_eq!(switches.map(|switch| is_on(&values, switch)), [true, true, true, false, false, false, true, true]);
     assert!(!values.config.settings.canary.always_pull);
     assert!(values.text.contains("tag: \"amd64-3f9c\"") && !values.text.contains("digest:"), "{}", values.text);
     assert_eq!((kured_step(&values), values.warnings), (None, Vec::new()));
@@ -228,7 +228,7 @@ fn an_installation_gets_only_the_steps_that_remain() {
     let mut installed = Settings { image: Some(IMAGE.to_owned()), namespace: "ops".to_owned(), ..Settings::default() };
     let values = values_in(&mut world, None, Some(&installed), None);
     assert_eq!(outline(&values), "Reboot Connect For");
-    assert!(values.text.contains("tag: \"amd64-3f9c\"") && !is_on(&values, "surge"), "{}", values.text);
+    assert!(values.text.contains("tag: \"amd64-3f9c\"") && is_on(&values, "surge"), "{}", values.text);
     let upgrade = values_in(&mut world, Some("maint.invalid/maint:new"), Some(&installed), None);
     assert_eq!(outline(&upgrade), "Load Copy Reboot Connect For");
 
