@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::command;
 use crate::config::Then;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::order::database;
@@ -16,7 +15,6 @@ use crate::drain::pod::classify::{Disposition, StayReason};
 use crate::drain::pod::pinning::ReturnCause;
 use crate::drain::pod::rules::{Treatment, TreatmentSource};
 use crate::drain::pod::workload::cluster_of_instance;
-use crate::facts::Pod;
 
 crate::api::names! {
     /// What a warning is about.
@@ -220,18 +218,6 @@ fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     view.entries.iter().filter_map(describe).collect()
 }
 
-/// Suggests how to keep a single-replica workload available. maint never scales workloads itself. StatefulSets get no
-/// suggestion, because a second pod is another member and not a replacement.
-fn scale_up_remedy(pod: &Pod) -> Option<String> {
-    let owner = pod.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
-    let (kind, name) = pod.deployment().map_or(("replicaset", owner.name.as_str()), |name| ("deployment", name));
-    let namespace = &pod.metadata.namespace;
-    Some(format!(
-        "if it supports two replicas, scale up first: {}",
-        command!("kubectl -n {namespace} scale {kind} {name} --replicas=2")
-    ))
-}
-
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     let mut here: BTreeMap<(String, String), (&PodEntry<'_>, i64)> = BTreeMap::new();
     for entry in view.to_evict().filter(|entry| !entry.surge.is_planned()) {
@@ -250,8 +236,7 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
                 Destination::NoNode => "a node admits it",
             };
             let message = format!("has one replica and is unavailable until {until}");
-            let remedy = scale_up_remedy(pod).filter(|_| first.scalable).unwrap_or_default();
-            found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
+            found.push(Warning::new(WarningKind::SingleReplica, object, message));
         } else if count >= replicas && replicas > 1 {
             let is_kept = |entry: &PodEntry<'_>| entry.returns.is_none() && is_replaceable(view, entry);
             if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_kept(entry)) {
@@ -271,9 +256,7 @@ mod tests {
     use super::*;
     use crate::command::plain;
     use crate::drain::DrainPlan;
-    use crate::drain::testing::{
-        Cluster, now, pod_document, settings, stateful_pod, with_kured_view, with_view, workload,
-    };
+    use crate::drain::testing::{Cluster, now, pod_document, settings, stateful_pod, with_view, workload};
 
     fn warnings_for(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
         cluster_warnings(&Cluster { pods, stateful_sets, replica_sets, ..Cluster::default() })
@@ -302,52 +285,18 @@ mod tests {
     }
 
     #[test]
-    fn suggests_scaling_a_single_replica_deployment() {
+    fn names_a_single_replica_and_does_not_advise_a_second() {
         let pod = pod_document(
             "web-7d9c-x",
             json!({"metadata": {"labels": {"pod-template-hash": "7d9c"}, "ownerReferences": [
                 {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d9c", "uid": "uid-web", "controller": true}]}}),
         );
         let cluster = Cluster { pods: vec![pod], replica_sets: vec![workload("web", 1, 1)], ..Cluster::default() };
-        let expected = "single-replica ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere \
-             if it supports two replicas, scale up first: kubectl -n shop scale deployment web --replicas=2";
+        let expected =
+            "single-replica ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere";
         assert_eq!(cluster_warnings(&cluster), [expected]);
         let plan = with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
         assert!(plan.ends_with("note: has one replica, and is briefly down: shop/web\n"), "{plan}");
-    }
-
-    #[test]
-    fn suggests_no_second_replica_where_it_cannot_help() {
-        use crate::facts::{Observation, PersistentVolume, Source as _};
-        let claim = || json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}});
-        let rows = [
-            ("a shared volume that it writes to", claim(), Some("ReadWriteMany"), None, false),
-            ("an exclusive volume", claim(), Some("ReadWriteOnce"), None, false),
-            ("an unknown volume", claim(), None, None, false),
-            ("a node selector", json!({"spec": {"nodeSelector": {"kubernetes.io/hostname": "n1"}}}), None, None, false),
-            (
-                "a host device",
-                json!({"spec": {"volumes": [{"hostPath": {"path": "/dev/ttyUSB0"}}]}}),
-                None,
-                None,
-                false,
-            ),
-            ("nodeName", json!({}), None, Some("n1"), false),
-        ];
-        for (row, over, mode, node_name, expected) in rows {
-            let mut set = workload("web", 1, 1);
-            set["spec"]["template"] = json!({"spec": {"nodeName": node_name}});
-            let cluster =
-                Cluster { pods: vec![pod_document("a", over)], replica_sets: vec![set], ..Cluster::default() };
-            let volume = mode.map(|mode| {
-                PersistentVolume::item(&json!({"metadata": {"name": "pv"},
-                    "spec": {"accessModes": [mode], "claimRef": {"namespace": "shop", "name": "data"}}}))
-            });
-            let mut facts = cluster.facts(now());
-            facts.persistent_volumes = Observation::Known { value: volume.into_iter().collect(), at: now() };
-            let found = with_kured_view(&facts, &settings(""), now(), workload_warnings);
-            assert_eq!(found[0].remedy.contains("scale up"), expected, "{row}: {found:?}");
-        }
     }
 
     #[test]
@@ -411,9 +360,7 @@ mod tests {
             (
                 "one replica",
                 warnings_for(spec(json!({})), vec![], vec![workload("web", 1, 1)]),
-                &["single-replica ReplicaSet shop/web has one replica and is unavailable until it runs \
-                     elsewhere if it supports two replicas, scale up first: kubectl -n shop scale replicaset web \
-                     --replicas=2"],
+                &["single-replica ReplicaSet shop/web has one replica and is unavailable until it runs elsewhere"],
             ),
             (
                 "one replica of a StatefulSet",

@@ -263,16 +263,10 @@ fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
     }
 }
 
-/// Names the workloads that have no replica during the drain, with the first available remedy.
+/// Names the workloads that have no replica during the drain.
 fn downtime_note(short: &[&Warning]) -> Option<String> {
-    let more = short.len().saturating_sub(MAX_NAMED_WORKLOADS);
-    let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-    let named =
-        short.iter().take(MAX_NAMED_WORKLOADS).map(|workload| workload.object.as_str()).collect::<Vec<_>>().join(", ");
-    let remedy = short.iter().find(|workload| !workload.remedy.is_empty());
-    let remedy = remedy.map_or_else(String::new, |remedy| format!("; {}: {}", remedy.object, remedy.remedy));
-    (!short.is_empty())
-        .then(|| format!("temporarily unavailable, with no replica on another node: {named}{more}{remedy}"))
+    let names = crate::text::list(short.iter().map(|workload| &workload.object), MAX_NAMED_WORKLOADS);
+    (!short.is_empty()).then(|| format!("temporarily unavailable, with no replica on another node: {names}"))
 }
 
 fn count(number: usize) -> i64 {
@@ -408,21 +402,17 @@ mod tests {
     }
 
     #[test]
-    fn downtime_note_names_workloads_and_a_remedy() {
-        let of = |name: &str, remedy: &str| Warning {
+    fn downtime_note_names_the_workloads() {
+        let of = |name: &str| Warning {
             kind: WarningKind::SingleReplica,
             object: format!("ReplicaSet shop/{name}"),
             message: "has one replica".into(),
-            remedy: remedy.into(),
+            remedy: String::new(),
         };
-        let (db, web) = (of("db", ""), of("web", "kubectl -n shop scale deployment web --replicas=2"));
         assert_eq!(downtime_note(&[]), None);
-        let prefix = "temporarily unavailable, with no replica on another node: ReplicaSet shop/db";
-        assert_eq!(downtime_note(&[&db]).as_deref(), Some(prefix));
-        let expected = format!(
-            "{prefix}, ReplicaSet shop/web; ReplicaSet shop/web: kubectl -n shop scale deployment web --replicas=2"
-        );
-        assert_eq!(downtime_note(&[&db, &web]), Some(expected));
+        let expected =
+            "temporarily unavailable, with no replica on another node: ReplicaSet shop/db, ReplicaSet shop/web";
+        assert_eq!(downtime_note(&[&of("db"), &of("web")]).as_deref(), Some(expected));
     }
 
     #[test]

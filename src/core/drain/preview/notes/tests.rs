@@ -62,9 +62,6 @@ fn one_line_lists_the_workloads_of_each_effect() {
         "note: loses its emptyDir or ephemeral data: shop/flux (data)",
     ];
     assert_eq!(remarks(&facts), expected);
-    let warnings = plan(&facts).warnings;
-    let scalable: Vec<_> = warnings.iter().filter(|warning| !warning.remedy.is_empty()).map(|w| &w.object).collect();
-    assert_eq!(scalable, ["ReplicaSet shop/flux-7d", "ReplicaSet shop/sonarr-7d"]);
 }
 
 #[test]
