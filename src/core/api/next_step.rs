@@ -100,7 +100,7 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
         Phase::Held => run.held(),
         Phase::Succeeded | Phase::Failed | Phase::Cancelled => {
             let mut steps = run.finished();
-            steps.extend(status.regressions.first().map(Regression::next_step));
+            steps.extend(status.open_regressions(spec.resume.as_ref()).next().map(Regression::next_step));
             let down = status.left_down();
             if !down.is_empty() {
                 // A retry would be blocked, but an uncordon may be all that the pods need.

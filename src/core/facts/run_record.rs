@@ -66,6 +66,8 @@ pub struct RunRecord {
     /// The workloads that are watched, and those that are not because of a crash.
     pub(crate) workloads: Vec<WorkloadStatus>,
     pub(crate) harmed: Vec<Harmed>,
+    /// The workloads that have left the address of the node, also if a user has accepted that.
+    pub(crate) moved: Vec<WorkloadName>,
     /// `namespace/name` of the cluster's workloads that were failing at the cordon, if the run has looked at all of them.
     failing_before: Option<Vec<String>>,
     /// The user who has accepted what the finished run does not wait for.
@@ -85,9 +87,7 @@ impl RunRecord {
         let boots = status.node.as_ref().map(|node| (&node.boot_id_before, &node.boot_id_after));
         let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty() || workload.crashed_at.is_some();
 
-        // The leader has no reason to look at a finished run, so the command counts before it is answered.
-        let command = resume.filter(|command| command.accept && !command.is_handled(status.heard_resume.as_ref()));
-        let accepted_by = command.filter(|_| phase.is_terminal()).map(|command| command.author().to_string());
+        let moves = status.regressions.iter().filter(|entry| entry.is_lost_address());
 
         Self {
             name: name.to_owned(),
@@ -101,11 +101,17 @@ impl RunRecord {
             has_drained: status.drain.is_some(),
             software_before: status.software_before(),
             workloads: status.watched().filter(is_kept).cloned().collect(),
-            harmed: harmed(status),
+            harmed: harmed(status, resume),
+            moved: moves.filter_map(|entry| WorkloadName::parse(&entry.object)).collect(),
             failing_before: failing_before(status),
-            accepted_by: accepted_by.or_else(|| status.result_accepted_by.clone()),
+            accepted_by: status.result_acceptor(resume),
             calls: if is_troubled(status) { OpenCalls::of(&status.outbox) } else { OpenCalls::default() },
         }
+    }
+
+    /// Whether the list of failures or a later run needs what it has recorded.
+    pub(crate) const fn has_recorded_harm(&self) -> bool {
+        !self.harmed.is_empty() || !self.moved.is_empty()
     }
 
     /// Whether it has ended within the longest watch, and has moved or restarted a workload that is watched.
@@ -136,7 +142,7 @@ fn failing_before(status: &MaintenanceStatus) -> Option<Vec<String>> {
     Some(names)
 }
 
-fn harmed(status: &MaintenanceStatus) -> Vec<Harmed> {
+fn harmed(status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Vec<Harmed> {
     let phase = status.phase.effective();
     let mut all: Vec<(HarmKind, &str, Option<&Regression>)> = Vec::new();
 
@@ -151,7 +157,7 @@ fn harmed(status: &MaintenanceStatus) -> Vec<Harmed> {
     if phase.is_in_flight() {
         all.extend(status.outages.iter().map(|object| (HarmKind::Outage, object.as_str(), None)));
     }
-    for entry in &status.regressions {
+    for entry in status.open_regressions(resume) {
         match entry.reason.parse() {
             Ok(Reason::WorkloadNotRecovered) => all.push((HarmKind::Regression, &entry.object, Some(entry))),
             Ok(Reason::PodAddressChanges) => all.push((HarmKind::LostAddress, &entry.object, Some(entry))),
@@ -175,6 +181,6 @@ fn harmed(status: &MaintenanceStatus) -> Vec<Harmed> {
 impl Maintenance {
     /// Whether the run has recorded a workload that a user can accept.
     pub fn has_harmed_workloads(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| !harmed(status).is_empty())
+        self.status.as_ref().is_some_and(|status| !harmed(status, None).is_empty())
     }
 }

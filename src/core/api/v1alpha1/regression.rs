@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{MaintenanceStatus, Software, WorkloadStatus};
+use super::{MaintenanceStatus, OperatorCommand, Software, WorkloadStatus};
 use crate::api::Reason;
 
 /// A problem at the end of a run that did not exist at its start, or has become worse.
@@ -45,6 +45,22 @@ pub struct Remedy {
 }
 
 impl MaintenanceStatus {
+    /// The user who has accepted what the finished run does not wait for. `resume` is that of the run's spec. The leader has
+    /// no reason to look at a finished run, so the command counts before it is answered.
+    pub fn result_acceptor(&self, resume: Option<&OperatorCommand>) -> Option<String> {
+        let command = resume.filter(|command| command.accept && !command.is_handled(self.heard_resume.as_ref()));
+        match command {
+            Some(command) if self.phase.effective().is_terminal() => Some(command.author().to_string()),
+            _ => self.result_accepted_by.clone(),
+        }
+    }
+
+    /// The regressions without the moves that a user has accepted. Nothing is left to repair after those.
+    pub fn open_regressions(&self, resume: Option<&OperatorCommand>) -> impl Iterator<Item = &Regression> + use<'_> {
+        let is_accepted = self.result_acceptor(resume).is_some();
+        self.regressions.iter().filter(move |entry| !(is_accepted && entry.is_lost_address()))
+    }
+
     /// The entries of `unrecovered` for the workloads that are away from their data.
     pub fn away_from_data(&self) -> impl Iterator<Item = &Regression> {
         self.unrecovered.iter().filter(|entry| entry.is_away_from_data())
@@ -71,6 +87,11 @@ impl MaintenanceStatus {
 }
 
 impl Regression {
+    /// Whether the workload served at the address of the node, and has moved.
+    pub fn is_lost_address(&self) -> bool {
+        self.reason == Reason::PodAddressChanges.as_str()
+    }
+
     /// Whether it is about a workload that is away from its data.
     pub fn is_away_from_data(&self) -> bool {
         self.reason == Reason::PodAwayFromData.as_str()

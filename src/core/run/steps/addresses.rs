@@ -6,7 +6,7 @@
 use crate::api::v1alpha1::{Regression, Remedy};
 use crate::api::{GateId, Reason, WorkloadName};
 use crate::drain::pin_to_node;
-use crate::facts::{HarmKind, RunRecord};
+use crate::facts::RunRecord;
 use crate::host_data::was_moved_by_user;
 use crate::run::state::Run;
 
@@ -15,8 +15,7 @@ const REASON: Reason = Reason::PodAddressChanges;
 /// Whether an earlier run answers for the workload: it has left the address of another node, or a user has accepted that.
 pub fn is_known(run: &Run<'_>, workload: &WorkloadName) -> bool {
     let answers = |earlier: &RunRecord| {
-        let has_moved = earlier.harmed.iter().any(|one| one.kind == HarmKind::LostAddress && one.workload == *workload);
-        has_moved && (earlier.node != run.node_name() || earlier.accepted_by.is_some())
+        earlier.moved.contains(workload) && (earlier.node != run.node_name() || earlier.accepted_by.is_some())
     };
     RunRecord::all(run.input.facts).into_iter().any(answers)
 }

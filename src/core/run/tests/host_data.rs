@@ -437,10 +437,24 @@ fn a_lost_address_fails_status_until_the_pod_is_back_or_the_user_has_decided() {
             settings: &sim.scene.settings,
             now: sim.scene.now,
         });
-        let is_it =
-            |problem: &Problem| problem.level == Level::Attention && problem.summary.contains("lost its address");
-        assert_eq!(health.problems.iter().any(is_it), fails, "{row}: {:?}", health.problems);
+        let problem = health.problems.iter().find(|problem| problem.summary.contains("lost its address"));
+        assert_eq!(problem.map(|one| one.level), fails.then_some(Level::Attention), "{row}: {:?}", health.problems);
     }
+}
+
+#[test]
+fn no_pin_is_advised_after_a_move_is_accepted() {
+    let advises_pin = |sim: &Simulation| {
+        let spec = &sim.scene.maintenance.as_ref().expect("a run").spec;
+        crate::api::next_steps("run", spec, &sim.status()).iter().any(|step| step.advice.starts_with("Pin it"))
+    };
+    let mut sim = finish(request(&[serving("web-0", "worker2")]), &[serving("web-1", "worker3")]);
+    assert!(advises_pin(&sim));
+
+    sim.edit_spec(|spec| spec.resume = operator_command(true));
+    assert!(!advises_pin(&sim), "before the leader has answered");
+    sim.advance();
+    assert!(!advises_pin(&sim), "after its answer");
 }
 
 #[test]
