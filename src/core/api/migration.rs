@@ -3,7 +3,7 @@
 //! The specs and statuses migrate in their `Deserialize`, so no reader can miss it. The decoders of `facts`, which read single
 //! fields, and the snapshot call the functions for those.
 //!
-//! A rule fills in a field from what the record has, and must keep these properties:
+//! A rule fills in a field from what the record has, or leaves out an entry that was never true. It must keep these properties:
 //!
 //! - It changes nothing in a record of this release, and so nothing in its own result.
 //! - It depends only on stored data, never on the time.
@@ -71,6 +71,7 @@ fn status(status: &mut MaintenanceStatus) {
         status.message_topic = message_topic(&status.message).map_or_default(Into::into);
     }
     status.deadline_extended |= was_deadline_extended(status);
+    forget_service_lb(status);
     for workload in &mut status.unrecovered {
         workload.message = without_logs(&workload.message);
     }
@@ -78,6 +79,15 @@ fn status(status: &mut MaintenanceStatus) {
         workload.unknown |=
             workload.message.ends_with("may not have recovered: its pods or controllers cannot be read");
     }
+}
+
+/// Release 0.8.0 took k3s's ServiceLB for an address of the node, although every node answers. The warnings and the timeline
+/// keep what such a run said.
+fn forget_service_lb(status: &mut MaintenanceStatus) {
+    if let Some(node) = &mut status.node {
+        node.served_at.retain(|_, address| !address.starts_with("Service "));
+    }
+    status.regressions.retain(|entry| !(entry.is_lost_address() && entry.message.contains(" served on Service ")));
 }
 
 fn report_status(status: &mut MaintenanceReportStatus) {

@@ -28,7 +28,8 @@
 //!   and the network, the backends of webhooks, Flux, Argo CD and the known operators. A StatefulSet among them still
 //!   stays for its state.
 //! - A system's data directory is one such as `/var/lib/containers` or `/var/lib/longhorn`.
-//! - A single replica's address is the host network, a host port, or ServiceLB with `externalTrafficPolicy: Local`.
+//! - A single replica's address is the host network, a host port, or the node's address in the `externalIPs` of a
+//!   Service with `externalTrafficPolicy: Local`. k3s's ServiceLB is none of these, because every node answers.
 //! - Every path in `/dev` counts as a device, except common ones such as `/dev/dri` and `/dev/net/tun`.
 //! - A pod cannot move to a node that its required anti-affinity to another replica excludes, unless runs can overlap.
 //! - The descheduler can evict a pod that stays, unless its `excludedTaints` has `node.kubernetes.io/unschedulable`.
@@ -40,7 +41,7 @@
 //!   443.
 //! - Only a rule with `namespaces` or `pods` can accept a move. Its `order` and `grace_seconds` do not apply to a pod
 //!   that stays.
-//! - ServiceLB is not recognized in a large cluster.
+//! - A Service's `externalIPs` are not recognized in a large cluster.
 
 #[cfg(test)]
 mod tests;

@@ -18,6 +18,8 @@ pub struct Service {
     pub cluster_ip: String,
     /// `spec.clusterIPs`, falling back to `spec.clusterIP`.
     pub cluster_ips: Vec<String>,
+    /// `spec.externalIPs`
+    pub external_ips: Vec<String>,
     /// `spec.externalIPs`, and the IP addresses and host names of its load balancer.
     pub external_addresses: Vec<String>,
     /// `spec.ports[].port`
@@ -26,7 +28,7 @@ pub struct Service {
     pub is_external_name: bool,
     /// Whether `spec.type` is `LoadBalancer`, and its status has no address.
     pub awaits_address: bool,
-    /// Whether `spec.externalTrafficPolicy` is `Local`, so that only the nodes with its pods answer.
+    /// Whether `spec.externalTrafficPolicy` is `Local`, which keeps the address of a client on the nodes with its pods.
     pub has_local_traffic: bool,
 }
 
@@ -79,6 +81,7 @@ impl Source for Service {
             selector: spec.string_map("selector")?,
             cluster_ip: spec.optional_str("clusterIP")?.unwrap_or_default().to_owned(),
             cluster_ips,
+            external_ips: spec.strings("externalIPs")?,
             external_addresses: external_addresses(root, &spec)?,
             ports,
             is_external_name: spec.optional_str("type")? == Some("ExternalName"),

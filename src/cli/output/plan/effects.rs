@@ -38,6 +38,7 @@ pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
         | NoteKind::StaysDespiteSurge
         | NoteKind::Descheduler
         | NoteKind::LeavesNode
+        | NoteKind::ClientAddress
         | NoteKind::EmptyDir
         | NoteKind::MatchesNoNode
         | NoteKind::CommitsWait => usize::MAX,

@@ -148,3 +148,21 @@ fn a_record_without_containers_follows_the_shutdowns_before_its_time() {
         assert_eq!(record.after_shutdown == shutdown, follows, "{stored}");
     }
 }
+
+#[test]
+fn a_move_behind_service_lb_has_lost_no_address() {
+    let moved = |name: &str, address: &str| {
+        json!({"gate": "workloads", "reason": "PodAddressChanges", "object": format!("Deployment home/{name}"),
+            "message": format!("home/{name} served on {address}, and clients that use the address of n1 no longer reach it")})
+    };
+    let others = [("hub", "the host network"), ("mail", "the external IP of Service mail")];
+    let all = || [("dns", "Service dns")].into_iter().chain(others);
+    let served_at: Value = all().map(|(name, address)| (format!("Deployment home/{name}"), address)).collect();
+    let regressions: Value = all().map(|(name, address)| moved(name, address)).collect();
+
+    let stored = json!({"phase": "Succeeded", "node": {"servedAt": served_at}, "regressions": regressions});
+    let status = serde_json::from_value::<MaintenanceStatus>(migrated::<MaintenanceStatus>(&stored)).unwrap();
+    let kept = ["Deployment home/hub", "Deployment home/mail"];
+    assert_eq!(status.regressions.iter().map(|entry| &entry.object).collect::<Vec<_>>(), kept);
+    assert_eq!(status.node.unwrap().served_at.keys().collect::<Vec<_>>(), kept);
+}

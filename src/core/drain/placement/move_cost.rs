@@ -12,7 +12,7 @@ use crate::drain::pod::obstacle::pod_security;
 use crate::drain::pod::operator::Operator;
 use crate::drain::pod::pinning::is_pinned;
 use crate::drain::pod::workload::{cluster_of_instance, workload_of};
-use crate::facts::{Access, Content, Facts, LastingVolume, OwnVolume, Pod, Storage, components};
+use crate::facts::{Access, Content, Facts, LastingVolume, Node, OwnVolume, Pod, Service, Storage, components};
 
 /// A pod that listens on one of these ports of its node is an entry to the cluster, such as an ingress controller.
 const WEB_PORTS: [i64; 2] = [80, 443];
@@ -110,11 +110,27 @@ fn node_address(view: &DrainView<'_>, pod: &Pod) -> Option<NodeAddress> {
         return Some(NodeAddress::HostPort(*port));
     }
 
-    // k3s's ServiceLB gives such a Service the addresses of the nodes with a Ready pod (`getStatus` in servicelb.go).
-    let is_of_node = |address| view.facts.nodes.named(view.node).is_some_and(|node| node.addresses().contains(address));
-    let mut local = components::services_of(pod, view.facts).filter(|service| service.has_local_traffic);
-    let service = local.find(|service| service.external_addresses.iter().any(is_of_node))?;
-    Some(NodeAddress::Service(service.metadata.name.clone()))
+    // kube-proxy drops the traffic for such an address on a node without a pod of the Service.
+    let service = local_services(view, pod).find(|service| has_address_of_node(view, &service.external_ips))?;
+    Some(NodeAddress::ExternalIp(service.metadata.name.clone()))
+}
+
+/// Whether the pod is behind k3s's ServiceLB with `externalTrafficPolicy: Local`, whose status has the addresses of the
+/// nodes with a Ready pod. A move costs it no address: on every node, a pod of ServiceLB forwards to the node port, and
+/// kube-proxy sends the traffic of a pod to any endpoint (`newDaemonSet` in servicelb.go).
+pub(in crate::drain) fn is_behind_local_service_lb(view: &DrainView<'_>, pod: &Pod) -> bool {
+    local_services(view, pod).any(|service| {
+        has_address_of_node(view, &service.external_addresses) && !has_address_of_node(view, &service.external_ips)
+    })
+}
+
+fn local_services<'a>(view: &DrainView<'a>, pod: &'a Pod) -> impl Iterator<Item = &'a Service> + use<'a> {
+    components::services_of(pod, view.facts).filter(|service| service.has_local_traffic)
+}
+
+fn has_address_of_node(view: &DrainView<'_>, addresses: &[String]) -> bool {
+    let own = view.facts.nodes.named(view.node).map_or_default(Node::addresses);
+    addresses.iter().any(|address| own.contains(address))
 }
 
 impl NodeDependencies {

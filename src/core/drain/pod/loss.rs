@@ -62,8 +62,8 @@ pub enum NodeAddress {
     HostNetwork,
     /// A container has this `hostPort`.
     HostPort(i64),
-    /// The Service of this name has the node's address, and only a node with a pod answers.
-    Service(String),
+    /// The Service of this name has the node's address in `spec.externalIPs`, and `externalTrafficPolicy: Local`.
+    ExternalIp(String),
 }
 
 impl std::fmt::Display for NodeAddress {
@@ -71,7 +71,7 @@ impl std::fmt::Display for NodeAddress {
         match self {
             Self::HostNetwork => f.write_str("the host network"),
             Self::HostPort(port) => write!(f, "host port {port}"),
-            Self::Service(name) => write!(f, "Service {name}"),
+            Self::ExternalIp(name) => write!(f, "the external IP of Service {name}"),
         }
     }
 }

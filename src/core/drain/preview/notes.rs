@@ -35,6 +35,8 @@ crate::api::names! {
         Descheduler = "descheduler",
         /// Pods that cannot stay start on another node, without the data, device, image or address of this one.
         LeavesNode = "leaves-node",
+        /// Pods behind k3s's ServiceLB with `externalTrafficPolicy: Local` move, so clients may reach them through another node.
+        ClientAddress = "client-address",
         /// Not even this node admits the replacements of these pods.
         MatchesNoNode = "matches-no-node",
         /// The images of these workloads are pulled before the cordon.
@@ -88,6 +90,10 @@ impl NoteKind {
             }
             Self::Descheduler => DESCHEDULER_RISK.to_owned(),
             Self::LeavesNode => format!("moves away from what it has on {node}"),
+            Self::ClientAddress => {
+                "answers on every node after its move, but a node without its pod may hide the client's address"
+                    .to_owned()
+            }
             Self::MatchesNoNode => format!("matches no node, not even {node}, and stays Pending"),
             Self::PulledFirst => "has its images pulled before the cordon".to_owned(),
             Self::NotPulledFirst => "has a pull secret, so its images are not pulled before the cordon".to_owned(),
@@ -134,6 +140,12 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         }
         if let Some(left) = left_behind(view, entry) {
             add(NoteKind::LeavesNode, format!("{} ({left})", workload_name(entry.pod)));
+        }
+        if entry.pod.would_move()
+            && move_cost::is_behind_local_service_lb(view, entry.pod)
+            && view.destination(entry) == Destination::OtherNode
+        {
+            add(NoteKind::ClientAddress, workload_name(entry.pod));
         }
         let least = if entry.pod.is_controlled_by("StatefulSet") { Content::Home } else { Content::State };
         let volumes = deleted_volumes(entry.pod).iter().filter(|volume| volume.content >= least);

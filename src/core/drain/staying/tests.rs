@@ -79,7 +79,7 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[host_network],
             &[host_network, host_port, critical],
             &[host_port, |w| webhook(w, "networking.k8s.io", "ingresses")],
-            &[critical, |w| service(w, "Local", "192.0.2.2")],
+            &[critical, external_ip],
         ],
     );
 }
@@ -123,6 +123,9 @@ fn what_moves_harmlessly_leaves() {
             &[host_network, |w| webhook(w, "cert-manager.io", "certificates")],
             &[|w| service(w, "Cluster", "192.0.2.2")],
             &[|w| service(w, "Local", "192.0.2.9")],
+            &[|w| service(w, "Local", "192.0.2.2")],
+            &[|w| service(w, "Local", "192.0.2.2"), kured],
+            &[external_ip, |w| w.of(LoadBalancers)[0]["spec"]["externalTrafficPolicy"] = json!("Cluster")],
         ],
     );
 }
@@ -443,7 +446,7 @@ fn a_pod_that_stays_waits_for_the_other_replicas() {
 #[test]
 fn a_run_keeps_its_decisions_when_it_reads_less() {
     let rows: [(&[Change], usize); 4] = [
-        (&[|w| service(w, "Local", "192.0.2.2")], 1),
+        (&[external_ip], 1),
         (&[host_volume], 1),
         (&[member, empty_dir, receiver], 0),
         (&[host_path, second_replica], 0),
@@ -512,4 +515,30 @@ fn a_kured_that_does_not_query_maint_still_reboots_at_night() {
         assert_eq!(drain_input(&case.input()).action, Some(expected), "{trigger}");
         assert_eq!(finding(&case, GateId::Kured).blocks(), expected == Action::Kured, "{trigger}");
     }
+}
+
+/// The objects of the plan's note of this kind.
+fn noted(changes: &[Change], kind: NoteKind) -> Vec<String> {
+    let plan = DrainPlan::of(&view(&cluster(changes).case()), 1800);
+    plan.notes.into_iter().filter(|note| note.kind == kind).flat_map(|note| note.objects).collect()
+}
+
+#[test]
+fn a_move_behind_service_lb_can_hide_the_clients_and_needs_no_pin() {
+    let local: Change = |w| service(w, "Local", "192.0.2.2");
+    let rows: [(&[Change], bool); 7] = [
+        (&[local], true),
+        (&[local, |w| scale(w, 2, 2)], true),
+        (&[local, pinned], false),
+        (&[local, host_path], false),
+        (&[|w| service(w, "Cluster", "192.0.2.2")], false),
+        (&[|w| service(w, "Local", "192.0.2.9")], false),
+        (&[external_ip, kured], false),
+    ];
+    for (row, (changes, is_noted)) in rows.into_iter().enumerate() {
+        assert_eq!(noted(changes, NoteKind::ClientAddress) == ["shop/web"], is_noted, "row {row}");
+    }
+
+    let case = cluster(&[local]).case();
+    assert!(view(&case).served_at().is_empty() && crate::drain::pin_advice(&view(&case)).is_empty());
 }

@@ -147,6 +147,11 @@ pub(super) fn service(world: &mut World, policy: &str, address: &str) {
         "status": {"loadBalancer": {"ingress": [{"ip": address}]}}}));
 }
 
+pub(super) fn external_ip(world: &mut World) {
+    service(world, "Local", "192.0.2.9");
+    world.of(LoadBalancers)[0]["spec"]["externalIPs"] = json!(["192.0.2.2"]);
+}
+
 pub(super) fn webhook(world: &mut World, group: &str, resource: &str) {
     service(world, "Cluster", "192.0.2.9");
     let rule = json!({"apiGroups": [group], "apiVersions": ["*"], "operations": ["CREATE"], "resources": [resource]});
