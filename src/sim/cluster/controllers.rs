@@ -292,13 +292,14 @@ pub fn slices(store: &Store) -> Vec<Write> {
     writes
 }
 
-/// k3s's ServiceLB publishes the nodes' own addresses. For local traffic, only nodes with a ready endpoint count.
+/// k3s's ServiceLB publishes the nodes' own addresses. For local traffic it lists only the nodes with a ready endpoint,
+/// although the others answer too.
 fn publish_addresses(store: &Store, service: &Value, endpoints: &[Value]) -> Write {
-    let serves = |node: &str| {
+    let is_listed = |node: &str| {
         service["spec"]["externalTrafficPolicy"] != "Local"
             || endpoints.iter().any(|endpoint| endpoint["nodeName"] == node && endpoint["conditions"]["ready"] == true)
     };
-    let nodes = store.all("", "nodes").filter(|node| object::is_true(node, "Ready") && serves(object::name(node)));
+    let nodes = store.all("", "nodes").filter(|node| object::is_true(node, "Ready") && is_listed(object::name(node)));
 
     let mut new = service.clone();
     new["status"]["loadBalancer"]["ingress"] =

@@ -40,7 +40,7 @@ pub enum Need {
     HostPort(u16),
     /// A Service of k3s's ServiceLB.
     LoadBalancer {
-        /// With `externalTrafficPolicy: Local`, only the nodes of its pods serve.
+        /// With `externalTrafficPolicy: Local`, its status lists only the nodes of its pods. Every node serves all the same.
         is_local: bool,
     },
 }

@@ -9,7 +9,6 @@ use super::views::{self, all, changes, node_of, overrides_gate};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::object::{self, At as _};
-use crate::apiserver::select::Labels;
 use crate::cluster::needs::{MOVABLE_LABEL, SCRATCH_VOLUME, USB_DEVICE};
 use crate::cluster::{DATA_DISK, controller_uid, lacks_image};
 
@@ -60,14 +59,9 @@ fn left_behind<'a>(objects: &'a Objects, pod: &'a Value) -> Option<&'a str> {
     (!is_pinned(objects, pod) && !is_movable(pod)).then_some(needed)
 }
 
-fn has_node_address(objects: &Objects, pod: &Value) -> bool {
-    let is_local = |service: &Value| {
-        service["spec"]["externalTrafficPolicy"] == "Local"
-            && Labels::of_map(service.at("/spec/selector")).is_some_and(|selector| selector.matches(pod))
-    };
-    pod["spec"]["hostNetwork"] == true
-        || pod.at("/spec/containers/0/ports/0/hostPort").is_some()
-        || all(objects, "", "services").any(|(_, service)| is_local(service))
+/// ServiceLB gives a pod no address of its node, because every node answers.
+fn has_node_address(pod: &Value) -> bool {
+    pod["spec"]["hostNetwork"] == true || pod.at("/spec/containers/0/ports/0/hostPort").is_some()
 }
 
 /// Whether the pod has state in an `emptyDir` and no other volume, and is a member of a StatefulSet or the only replica of
@@ -104,7 +98,7 @@ pub(super) fn may_stay(objects: &Objects, run: &Value, pod: &Value) -> bool {
     }
 
     let is_single = controller(objects, pod).is_some_and(|found| found["spec"]["replicas"] == 1);
-    let has_address = is_single && has_node_address(objects, pod) && !is_pinned(objects, pod);
+    let has_address = is_single && has_node_address(pod) && !is_pinned(objects, pod);
     left_behind(objects, pod).is_some() || has_only_own_state(objects, pod) || has_address
 }
 

@@ -98,7 +98,7 @@ fn harm(site: &Site, index: usize, night: &Night, history: &History) -> Option<S
         return Some(format!("{name} was not evicted"));
     }
 
-    let is_stateless = matches!(workload.need, Need::Nothing | Need::LoadBalancer { is_local: false })
+    let is_stateless = matches!(workload.need, Need::Nothing | Need::LoadBalancer { .. })
         && matches!(workload, Workload { kind: "Deployment", replicas: 1, disk: Disk::None, tolerates_all: false, .. });
     let must_surge =
         site.surges && is_stateless && site.can_move(workload) && !night.before.on_target(index).is_empty();
@@ -190,7 +190,7 @@ fn applications_keep_what_a_plain_drain_takes() {
         (on_target(Need::Scratch), None),
         (on_target(Need::HostNetwork), Some(Loss::Address)),
         (on_target(Need::HostPort(8123)), Some(Loss::Address)),
-        (on_target(Need::LoadBalancer { is_local: true }), Some(Loss::Address)),
+        (on_target(Need::LoadBalancer { is_local: true }), None),
         (Workload { disk: Disk::SharedWithAffinity, ..on_target(Need::Nothing) }, None),
         (on_target(Need::Nothing), None),
     ];

@@ -119,8 +119,7 @@ impl Workload {
 
     /// Whether its clients know it by the address of one node.
     pub(super) const fn has_node_address(&self) -> bool {
-        self.replicas == 1
-            && matches!(self.need, Need::HostNetwork | Need::HostPort(_) | Need::LoadBalancer { is_local: true })
+        self.replicas == 1 && matches!(self.need, Need::HostNetwork | Need::HostPort(_))
     }
 
     /// If it does not work on another node, the reason with which maint may refuse its move.
