@@ -65,6 +65,7 @@ mod source;
 mod stateful_set;
 mod stopped_pods;
 mod trace;
+pub(crate) mod traefik;
 pub mod upgrade;
 mod volume;
 mod volume_attachment;

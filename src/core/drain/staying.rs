@@ -27,6 +27,7 @@
 //! - The components of the cluster are the pods in `kube-system` or with a system priority class, those of DNS, storage
 //!   and the network, the backends of webhooks, Flux, Argo CD and the known operators. A StatefulSet among them still
 //!   stays for its state.
+//! - Traefik's `emptyDir` is scratch space, unless its arguments store ACME certificates there. It then stays if it can.
 //! - A system's data directory is one such as `/var/lib/containers` or `/var/lib/longhorn`.
 //! - A single replica's address is the host network, a host port, or the node's address in the `externalIPs` of a
 //!   Service with `externalTrafficPolicy: Local`. k3s's ServiceLB is none of these, because every node answers.

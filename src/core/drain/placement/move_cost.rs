@@ -46,22 +46,35 @@ pub(in crate::drain) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Ve
     losses
 }
 
-/// The loss of the volumes that are deleted with the pod, if they are the only writable storage of an application.
+/// The loss of the volumes that are deleted with the pod, if they are the only writable storage of an application or hold
+/// certificates.
 pub fn own_state(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
-    let content = deleted_volumes(pod).iter().map(|volume| volume.content).max()?;
+    workload_of(pod)?;
+    let certificates = volumes_with(pod, Content::Certificates);
+    only_storage(pod, facts, settings)
+        .or_else(|| (!certificates.is_empty()).then_some(Loss::Certificates(certificates)))
+}
+
+fn volumes_with(pod: &Pod, content: Content) -> Vec<String> {
     let volumes = deleted_volumes(pod).iter().filter(|volume| volume.content == content);
-    let names = volumes.map(|volume| volume.name.clone()).collect();
+    volumes.map(|volume| volume.name.clone()).collect()
+}
+
+fn only_storage(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
+    let contents = deleted_volumes(pod).iter().map(|volume| volume.content);
+    let content = contents.filter(|content| *content != Content::Certificates).max()?;
+    let names = volumes_with(pod, content);
     let is_member = pod.is_controlled_by("StatefulSet");
 
     let loss = match content {
         Content::State if components::is_alertmanager(pod) => Loss::PossibleState(names),
         Content::State => Loss::State(names),
         Content::Home if is_member => Loss::PossibleState(names),
-        Content::Home | Content::Scratch => return None,
+        Content::Home | Content::Scratch | Content::Certificates => return None,
     };
     // A StatefulSet with state is taken at its word, also in the namespace of a component.
     let is_exempt = || !(is_member && content == Content::State) && is_component(pod, facts, settings);
-    let is_disposable = workload_of(pod).is_none() || writes_elsewhere(pod) || has_twin(pod, facts) || is_exempt();
+    let is_disposable = writes_elsewhere(pod) || has_twin(pod, facts) || is_exempt();
     (!is_disposable).then_some(loss)
 }
 

@@ -75,6 +75,7 @@ fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle>
         obstacles.push(match loss {
             Loss::OnlyNode(taint) => Obstacle::Tainted(taint),
             Loss::State(volumes) | Loss::PossibleState(volumes) => Obstacle::State { volumes, blocks },
+            Loss::Certificates(volumes) => Obstacle::Certificates(volumes),
             Loss::SystemData(paths) if can_leave() => Obstacle::SystemData { paths, selector: selector() },
             Loss::Address(address) if can_leave() => Obstacle::Address { address, selector: selector() },
             Loss::Dependencies(_) | Loss::Admission | Loss::SystemData(_) | Loss::Address(_) => continue,

@@ -13,6 +13,8 @@ pub enum Loss {
     State(Vec<String>),
     /// The same, if they often hold nothing of value: a StatefulSet's home directory, or the silences of Alertmanager.
     PossibleState(Vec<String>),
+    /// These volumes, in which Traefik stores its ACME certificates.
+    Certificates(Vec<String>),
     /// These directories, in which it writes below a system's data directory.
     SystemData(Vec<String>),
     /// Its admission, because its namespace has since got a Pod Security level that it violates.
@@ -37,7 +39,11 @@ impl Loss {
         match self {
             Self::Dependencies(_) | Self::OnlyNode(_) => Weight::Breaks,
             Self::State(_) => Weight::Erases,
-            Self::PossibleState(_) | Self::SystemData(_) | Self::Admission | Self::Address(_) => Weight::Doubtful,
+            Self::PossibleState(_)
+            | Self::Certificates(_)
+            | Self::SystemData(_)
+            | Self::Admission
+            | Self::Address(_) => Weight::Doubtful,
         }
     }
 }
@@ -48,6 +54,7 @@ impl std::fmt::Display for Loss {
             Self::Dependencies(dependencies) => write!(f, "{dependencies}"),
             Self::OnlyNode(taint) => write!(f, "place despite the taint {taint}"),
             Self::State(volumes) | Self::PossibleState(volumes) => write!(f, "emptyDir {}", list(volumes, 3)),
+            Self::Certificates(volumes) => write!(f, "emptyDir {} with ACME certificates", list(volumes, 3)),
             Self::SystemData(paths) => write!(f, "host path {}", list(paths, 3)),
             Self::Admission => f.write_str("admission despite its namespace's Pod Security level"),
             Self::Address(address) => write!(f, "address through {address}"),

@@ -67,6 +67,8 @@ pub enum Obstacle {
         /// Whether that blocks the node.
         blocks: bool,
     },
+    /// Its replacement starts without the ACME certificates in these volumes.
+    Certificates(Vec<String>),
     /// Its replacement can be scheduled on another node, without what it has written below a system's data directory.
     SystemData {
         /// The paths.
@@ -130,6 +132,7 @@ impl Obstacle {
             | Self::SharedClaim { .. }
             | Self::Tainted(_)
             | Self::State { .. }
+            | Self::Certificates(_)
             | Self::SystemData { .. }
             | Self::Address { .. }
             | Self::PodSecurity { .. } => false,
@@ -170,6 +173,7 @@ impl Obstacle {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
             }
             Self::State { volumes, .. } => ("only storage".to_owned(), text::list(volumes, 3), "a claim"),
+            Self::Certificates(volumes) => ("ACME storage".to_owned(), text::list(volumes, 3), "a claim"),
             Self::Address { address, .. } => ("address".to_owned(), address.to_string(), "one that follows the pod"),
             Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
         };
@@ -188,7 +192,7 @@ impl Obstacle {
             Self::HostDevice { .. } => Reason::HostDeviceLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
             Self::Tainted(_) => Reason::TaintNotTolerated,
-            Self::State { .. } => Reason::EmptyDirDataLost,
+            Self::State { .. } | Self::Certificates(_) => Reason::EmptyDirDataLost,
             Self::SystemData { .. } => Reason::SystemPathLeftBehind,
             Self::Address { .. } => Reason::PodAddressChanges,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
@@ -218,6 +222,7 @@ impl Obstacle {
             }
             Self::Tainted(_) => "give the pod a toleration, or remove the taint",
             Self::State { .. } => "if you need that data, give it a PersistentVolumeClaim",
+            Self::Certificates(_) => "to keep them, give it a PersistentVolumeClaim",
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
             Self::DeletedController(_) => "finish the deletion, and recreate the workload if you need it",
@@ -269,6 +274,10 @@ impl std::fmt::Display for Obstacle {
             Self::State { volumes, .. } => {
                 let volumes = text::list(volumes, 3);
                 return write!(f, "has only emptyDir or ephemeral storage ({volumes}), which its eviction erases");
+            }
+            Self::Certificates(volumes) => {
+                let volumes = text::list(volumes, 3);
+                return write!(f, "stores its ACME certificates in emptyDir {volumes}, which its eviction erases");
             }
             Self::Address { address, .. } => {
                 return write!(f, "serves at its node's address through {address}, and gets another when it moves");

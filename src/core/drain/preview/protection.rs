@@ -23,7 +23,7 @@ use crate::text::{list, quoted};
 pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
     match obstacle {
         Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
-        Obstacle::State { .. } | Obstacle::Tainted(_) => None,
+        Obstacle::State { .. } | Obstacle::Certificates(_) | Obstacle::Tainted(_) => None,
         // The replicas of DNS must run on different nodes.
         _ if serves_dns(entry.pod, view.settings) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),

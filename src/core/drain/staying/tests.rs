@@ -542,3 +542,21 @@ fn a_move_behind_service_lb_can_hide_the_clients_and_needs_no_pin() {
     let case = cluster(&[local]).case();
     assert!(view(&case).served_at().is_empty() && crate::drain::pin_advice(&view(&case)).is_empty());
 }
+
+#[test]
+fn the_empty_dir_of_traefik_counts_only_with_certificates() {
+    fn on_claim(world: &mut World) {
+        attached(world);
+        spec(world)["containers"][0]["volumeMounts"][0]["mountPath"] = json!("/other");
+    }
+    assert_outcomes("stays", &[&[traefik, acme], &[traefik, acme, sparing_kured], &[traefik, acme, member]]);
+    assert_outcomes("leaves, warn EmptyDirDataLost", &[&[traefik, acme, kured], &[traefik, acme, member, kured]]);
+    assert_outcomes("leaves", &[&[traefik], &[traefik, kured], &[traefik, member], &[traefik, acme, on_claim]]);
+
+    assert_eq!(noted(&[traefik], NoteKind::EmptyDir), [""; 0]);
+    assert_eq!(noted(&[traefik, acme, kured], NoteKind::EmptyDir), ["shop/web (data)"]);
+    assert_eq!(noted(&[traefik, acme], NoteKind::Stays), ["shop/web (emptyDir data with ACME certificates)"]);
+
+    let message = finding(&cluster(&[traefik, acme, kured]).case(), GateId::Workloads).message;
+    assert!(message.contains("stores its ACME certificates in emptyDir data"), "{message}");
+}

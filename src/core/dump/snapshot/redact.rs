@@ -12,7 +12,7 @@ use crate::facts::components::IGNORE_EXCLUSION;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
     CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceSummary, Manager,
-    Metadata, NetworkIdentity, Node, Pod, ReplicaSet, Source, SourceSpec, Violations, cnpg, fields_read,
+    Metadata, NetworkIdentity, Node, Pod, ReplicaSet, Source, SourceSpec, Violations, cnpg, fields_read, traefik,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -46,7 +46,7 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
     if spec.is_same_kind(&Pod::SPEC) {
         containers(saved.get_mut("spec"), |container| {
             let env = container.env.iter().filter(|(name, _)| name == NetworkIdentity::TAILSCALE_SECRET);
-            Container { env: env.cloned().collect(), ..Container::default() }
+            Container { args: certificate_storage(container), env: env.cloned().collect(), ..Container::default() }
         });
         for container in entries(saved.pointer_mut("/spec/initContainers")) {
             if let Some(env) = container.get_mut("env").and_then(Value::as_array_mut) {
@@ -84,6 +84,16 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
         urls(&mut saved);
     }
     saved
+}
+
+/// Arguments that say which mounts hold the certificates of Traefik, in place of the container's own.
+fn certificate_storage(container: &Container) -> Vec<String> {
+    if !traefik::is_image(&container.image) {
+        return Vec::new();
+    }
+    let mounts: Vec<&str> = container.mounts.iter().map(|mount| mount.path.as_str()).collect();
+    let used = traefik::certificate_mounts(&container.command, &container.args, &mounts);
+    used.into_iter().map(traefik::redacted_argument).collect()
 }
 
 /// Keeps the names of a node's images that cannot be pulled, or that a pod expects there. The others tell what it ran.

@@ -172,3 +172,31 @@ fn a_node_keeps_only_the_names_of_images_that_are_not_pulled() {
     ]);
     assert_eq!(items[0]["status"]["images"], json!([{"names": names[..2]}]));
 }
+
+#[test]
+fn of_the_arguments_of_traefik_only_the_mount_with_its_certificates_is_saved() {
+    use crate::facts::Content::{Certificates, Scratch};
+
+    let storage = format!("--certificatesResolvers.{SECRET}.acme.storage=/data/{SECRET}.json");
+    let key = format!("--certificatesResolvers.le.acme.eab.hmacEncoded={SECRET}");
+    let rows = [
+        (json!([key, storage]), json!(["--certificatesresolvers.REDACTED.acme.storage=/data"]), Certificates),
+        (json!([key]), Value::Null, Scratch),
+    ];
+    for (args, kept, content) in rows {
+        let container = json!({"name": "traefik", "image": "rancher/mirrored-library-traefik:3.6.7", "args": args,
+            "volumeMounts": [{"name": "data", "mountPath": "/data"}]});
+        let mut sidecar = container.clone();
+        (sidecar["restartPolicy"], sidecar["volumeMounts"]) = (json!("Always"), json!([]));
+        let pod = json!({"metadata": metadata("traefik"), "status": {},
+            "spec": {"containers": [container], "initContainers": [sidecar], "volumes": [{"name": "data", "emptyDir": {}}]}});
+
+        let saved = reduced(&Pod::SPEC, &pod);
+        assert!(!saved.to_string().contains(SECRET), "{saved}");
+        assert_eq!(saved["spec"]["containers"][0]["args"], kept);
+        for document in [&pod, &saved] {
+            let Item::Valid(decoded) = Pod::item(document) else { panic!("malformed: {document}") };
+            assert_eq!(decoded.placement.own_volumes[0].content, content);
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::facts::{Fields, Malformed};
+use crate::facts::{Fields, Malformed, traefik};
 
 /// Directories whose content need not last.
 #[rustfmt::skip]
@@ -32,6 +32,8 @@ pub enum Content {
     Home,
     /// The state of an application.
     State,
+    /// The ACME certificates of Traefik. It orders new ones, of which the issuer allows only a few in a week.
+    Certificates,
 }
 
 impl OwnVolume {
@@ -63,7 +65,15 @@ impl Content {
                 }
             }
         }
-        for container in lasting_containers(spec)? {
+        let mut writers = sidecars(spec)?;
+        for container in spec.objects("containers")? {
+            if !container.optional_str("image")?.is_some_and(traefik::is_image) {
+                writers.push(container);
+            } else if has_certificates(volume, &container)? {
+                return Ok(Self::Certificates);
+            }
+        }
+        for container in writers {
             for mount in container.objects("volumeMounts")? {
                 has_writer |=
                     mount.optional_str("name")? == Some(volume) && mount.optional_bool("readOnly")? != Some(true);
@@ -74,7 +84,7 @@ impl Content {
         Ok(if paths.is_empty() {
             if is_named(&SCRATCH_WORDS) { Self::Scratch } else { Self::State }
         } else if !has_writer {
-            // An init container fills it, and does so again in the replacement.
+            // An init container or Traefik fills it, and does so again in the replacement.
             Self::Scratch
         } else if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
             Self::State
@@ -95,9 +105,24 @@ impl Content {
     }
 }
 
-/// The containers that run as long as the pod, including its sidecars.
-fn lasting_containers<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
-    let mut containers = spec.objects("containers")?;
+/// Whether the arguments of this container of Traefik store certificates in the volume.
+fn has_certificates(volume: &str, container: &Fields<'_>) -> Result<bool, Malformed> {
+    let (mut all, mut own) = (Vec::new(), Vec::new());
+    for mount in container.objects("volumeMounts")? {
+        let path = mount.optional_str("mountPath")?;
+        all.extend(path);
+        if mount.optional_str("name")? == Some(volume) {
+            own.extend(path);
+        }
+    }
+
+    let used = traefik::certificate_mounts(&container.strings("command")?, &container.strings("args")?, &all);
+    Ok(used.iter().any(|path| own.contains(path)))
+}
+
+/// The init containers that run as long as the pod. Their arguments must not be read, because a snapshot would keep them.
+fn sidecars<'a>(spec: &Fields<'a>) -> Result<Vec<Fields<'a>>, Malformed> {
+    let mut containers = Vec::new();
     for container in spec.objects("initContainers")? {
         if container.optional_str("restartPolicy")? == Some("Always") {
             containers.push(container);

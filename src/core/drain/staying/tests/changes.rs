@@ -86,6 +86,17 @@ pub(super) fn empty_dir(world: &mut World) {
     mount(world, "db", json!({"emptyDir": {}}));
 }
 
+/// The Traefik of k3s.
+pub(super) fn traefik(world: &mut World) {
+    critical(world);
+    mount(world, "data", json!({"emptyDir": {}}));
+    spec(world)["containers"][0]["image"] = json!("rancher/mirrored-library-traefik:3.6.7");
+}
+
+pub(super) fn acme(world: &mut World) {
+    spec(world)["containers"][0]["args"] = json!(["--certificatesresolvers.le.acme.storage=/data/acme.json"]);
+}
+
 pub(super) fn scratch(world: &mut World) {
     mount(world, "home", json!({"emptyDir": {}}));
     spec(world)["containers"][0]["volumeMounts"][0]["mountPath"] = json!("/home/web");
