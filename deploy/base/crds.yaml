@@ -1017,6 +1017,11 @@ spec:
                         failingBefore:
                           description: The workload had no working pod before the run.
                           type: boolean
+                        ingressController:
+                          description: >-
+                            The workload is an ingress controller, so every Ingress that it serves was down
+                            with it.
+                          type: boolean
                         kind:
                           default: ""
                           description: The workload's kind, such as Deployment.
@@ -2271,6 +2276,11 @@ spec:
                                   failingBefore:
                                     description: The workload had no working pod before the run.
                                     type: boolean
+                                  ingressController:
+                                    description: >-
+                                      The workload is an ingress controller, so every Ingress that it serves was down
+                                      with it.
+                                    type: boolean
                                   kind:
                                     default: ""
                                     description: The workload's kind, such as Deployment.
@@ -3344,6 +3354,11 @@ spec:
                         failingBefore:
                           description: The workload had no working pod before the run.
                           type: boolean
+                        ingressController:
+                          description: >-
+                            The workload is an ingress controller, so every Ingress that it serves was down
+                            with it.
+                          type: boolean
                         kind:
                           default: ""
                           description: The workload's kind, such as Deployment.
@@ -3449,6 +3464,11 @@ spec:
                                     type: boolean
                                   failingBefore:
                                     description: The workload had no working pod before the run.
+                                    type: boolean
+                                  ingressController:
+                                    description: >-
+                                      The workload is an ingress controller, so every Ingress that it serves was down
+                                      with it.
                                     type: boolean
                                   kind:
                                     default: ""

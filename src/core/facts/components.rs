@@ -107,6 +107,19 @@ pub fn is_ingress_controller(pod: &Pod) -> bool {
         || pod.node_content.all_images().any(is_ingress_image)
 }
 
+/// Whether the requests for Ingresses pass through the pod. A gateway has routes instead, Contour only configures its
+/// proxies, and a default backend has the labels of its controller.
+pub fn serves_ingresses(pod: &Pod) -> bool {
+    let labels = &pod.metadata.labels;
+    let has_label = |key: &str, value: &str| labels.get(key).is_some_and(|found| found == value);
+
+    is_ingress_controller(pod)
+        && !GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
+        && !has_label("app.kubernetes.io/component", "default-backend")
+        && !has_label("app.kubernetes.io/name", "contour")
+        && !pod.node_content.all_images().any(|image| ImageName::of(image).repository.ends_with("contour"))
+}
+
 /// Whether evicted pods could not start, or maint could not write or notify, while this pod is down.
 pub fn is_needed_by_run(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
     let webhooks = facts.fail_closed_webhooks().filter(|webhook| webhook.affects_drain() || webhook.affects_shutdown());

@@ -13,6 +13,9 @@ pub const MOVABLE_LABEL: &str = "movable";
 /// The name of the `emptyDir` whose content need not last.
 pub const SCRATCH_VOLUME: &str = "tmp";
 
+/// The image of k3s's Traefik.
+pub const TRAEFIK_IMAGE: &str = "docker.io/rancher/mirrored-library-traefik:3.6.7";
+
 /// What an application uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
@@ -38,6 +41,11 @@ pub enum Need {
     HostNetwork,
     /// This port of the node.
     HostPort(u16),
+    /// What k3s's Traefik has: its image, and an `emptyDir`.
+    Traefik {
+        /// Whether it stores ACME certificates there.
+        has_acme: bool,
+    },
     /// A Service of k3s's ServiceLB.
     LoadBalancer {
         /// With `externalTrafficPolicy: Local`, its status lists only the nodes of its pods. Every node serves all the same.
@@ -76,6 +84,13 @@ impl Need {
             Self::Scratch => mount(spec, json!({"name": SCRATCH_VOLUME, "emptyDir": {}})),
             Self::HostNetwork => spec["hostNetwork"] = json!(true),
             Self::HostPort(port) => spec["containers"][0]["ports"] = json!([{"containerPort": 80, "hostPort": port}]),
+            Self::Traefik { has_acme } => {
+                mount(spec, json!({"name": "data", "emptyDir": {}}));
+                spec["containers"][0]["image"] = json!(TRAEFIK_IMAGE);
+                if has_acme {
+                    spec["containers"][0]["args"] = json!(["--certificatesresolvers.le.acme.storage=/data/acme.json"]);
+                }
+            }
             Self::LoadBalancer { is_local } => return load_balancer(&name, is_local).to_vec(),
         }
         Vec::new()

@@ -1,6 +1,7 @@
 //! The invariant that compares what a run says about its workloads with what their pods did.
 
 mod availability;
+mod ingresses;
 mod kubelet;
 #[cfg(test)]
 pub(super) mod tests;
@@ -34,7 +35,8 @@ const ROUNDING: i64 = 2;
 
 /// `result-is-true`: a workload that a run evicted works when the run ends, or else the result, the headline and the
 /// health verdict name it, and no other run starts. The headline also names any other workload that has stopped working.
-/// The time without a Ready pod is within the reported range, and a changed kubelet is named.
+/// The time without a Ready pod is within the reported range, and a changed kubelet is named. If an ingress controller
+/// was down, the result says so of its Ingresses.
 /// After a day, a workload that no reboot has broken is only named.
 pub fn result_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     let (pods, kubelets) = (Availability::of(history), Kubelets::of(history));
@@ -98,6 +100,7 @@ fn follow<'a>(
         let unnamed = run.broken_elsewhere(objects, step).into_iter().filter(|name| !headline_names(maintenance, name));
         wrong.extend(unnamed.map(|name| format!("ended while {name} was broken, and says: {}", headline(maintenance))));
         wrong.extend(run.false_downtime(maintenance, truth, step));
+        wrong.extend(run.untold_ingresses(objects, maintenance, step));
         run.losses.retain(|loss| !run.unrelated.includes(objects, loss.workload, run.started, step.at));
     }
     if is_accepted(maintenance) {

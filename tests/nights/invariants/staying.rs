@@ -9,7 +9,7 @@ use super::views::{self, all, changes, node_of, overrides_gate};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::object::{self, At as _};
-use crate::cluster::needs::{MOVABLE_LABEL, SCRATCH_VOLUME, USB_DEVICE};
+use crate::cluster::needs::{MOVABLE_LABEL, SCRATCH_VOLUME, TRAEFIK_IMAGE, USB_DEVICE};
 use crate::cluster::{DATA_DISK, controller_uid, lacks_image};
 
 fn volumes(pod: &Value) -> impl Iterator<Item = &Value> {
@@ -64,8 +64,12 @@ fn has_node_address(pod: &Value) -> bool {
     pod["spec"]["hostNetwork"] == true || pod.at("/spec/containers/0/ports/0/hostPort").is_some()
 }
 
+pub(super) fn is_traefik(pod: &Value) -> bool {
+    object::text(pod, "/spec/containers/0/image") == TRAEFIK_IMAGE
+}
+
 /// Whether the pod has state in an `emptyDir` and no other volume, and is a member of a StatefulSet or the only replica of
-/// an application.
+/// an application. The only state of Traefik is its certificates.
 pub(super) fn has_only_own_state(objects: &Objects, pod: &Value) -> bool {
     let is_member = object::text(pod, "/metadata/ownerReferences/0/kind") == "StatefulSet";
     let is_single_application = object::namespace(pod) != "kube-system"
@@ -73,6 +77,7 @@ pub(super) fn has_only_own_state(objects: &Objects, pod: &Value) -> bool {
 
     volumes(pod).any(|volume| volume["name"] != SCRATCH_VOLUME)
         && volumes(pod).all(|volume| volume.get("emptyDir").is_some())
+        && (!is_traefik(pod) || object::text(pod, "/spec/containers/0/args/0").contains(".acme.storage="))
         && !is_movable(pod)
         && (is_member || is_single_application)
 }
@@ -102,9 +107,11 @@ pub(super) fn may_stay(objects: &Objects, run: &Value, pod: &Value) -> bool {
     left_behind(objects, pod).is_some() || has_only_own_state(objects, pod) || has_address
 }
 
-/// What the pod loses if this run moves it. An `emptyDir` is given up only if the node may be away for long.
+/// What the pod loses if this run moves it. An `emptyDir` is given up only if the node may be away for long, and
+/// certificates also if the pod cannot stay.
 fn lost_by_move<'a>(objects: &'a Objects, run: &Value, pod: &'a Value) -> Option<&'a str> {
-    let erases = run["spec"]["scope"] == "reboot" && has_only_own_state(objects, pod);
+    let must_keep = !is_traefik(pod) || may_stay(objects, run, pod);
+    let erases = run["spec"]["scope"] == "reboot" && has_only_own_state(objects, pod) && must_keep;
     left_behind(objects, pod).or(erases.then_some("its emptyDir"))
 }
 
@@ -206,6 +213,8 @@ pub(super) mod tests {
         ("the only storage of a member", true, |history| evict_of(history, Need::EmptyDir, "StatefulSet", 3)),
         ("that of a single replica", true, |history| evict_of(history, Need::EmptyDir, "ReplicaSet", 1)),
         ("that of one of several", false, |history| evict_of(history, Need::EmptyDir, "ReplicaSet", 2)),
+        ("a stock Traefik", false, |history| evict_of(history, Need::Traefik { has_acme: false }, "ReplicaSet", 1)),
+        ("its certificates", true, |history| evict_of(history, Need::Traefik { has_acme: true }, "ReplicaSet", 1)),
         ("scratch space", false, |history| evict_of(history, Need::Scratch, "StatefulSet", 1)),
         ("an emptyDir beside a claim", false, |history| {
             history.spec("n1", |spec| spec["scope"] = json!("reboot"));

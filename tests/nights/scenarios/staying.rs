@@ -5,7 +5,7 @@ use std::time::Duration;
 use maint_core::api::Trigger;
 
 use super::inject::home_apps::{
-    DASHBOARDS, NOTES, add, add_notes, bring_back, close_budget, keep_away, retire_stateful,
+    DASHBOARDS, NOTES, TRAEFIK, add, add_notes, bring_back, close_budget, keep_away, retire_stateful,
 };
 use super::inject::readiness::on_node;
 use super::scenario::{SUCCESS, window};
@@ -157,6 +157,35 @@ fn a_run_waits_for_the_restart_of_a_container_that_lacks_its_disk() {
 #[test]
 fn the_reboot_waits_for_the_budget_of_a_pod_that_stays() {
     assert_eq!(left_at(&checked(&UNDER_BUDGET)), None);
+}
+
+#[test]
+fn traefik_surges_or_the_user_is_told_that_every_ingress_was_down() {
+    const STOCK: Scenario =
+        Scenario { prepare: |inner, now| add(inner, TRAEFIK, Need::Traefik { has_acme: false }, now), ..STAYS };
+    const SURGES: Scenario = Scenario {
+        configure: |settings| {
+            (STAYS.configure)(settings);
+            settings.drain.enable_surge();
+        },
+        ..STOCK
+    };
+    const WITH_ACME: Scenario =
+        Scenario { prepare: |inner, now| add(inner, TRAEFIK, Need::Traefik { has_acme: true }, now), ..SURGES };
+
+    for (scenario, is_evicted, is_down) in [(STOCK, true, true), (SURGES, true, false), (WITH_ACME, false, true)] {
+        let result = checked(&scenario);
+        let mut evictions = result.history.steps.iter().filter(|step| step.subresource == "eviction");
+        let mut texts = result.history.notifications.iter().map(|(_, text)| text);
+
+        assert_eq!(evictions.any(|step| step.name.starts_with(TRAEFIK)), is_evicted, "{}", result.details());
+        assert_eq!(
+            texts.any(|text| text.contains("every Ingress of default/traefik")),
+            is_down,
+            "{}",
+            result.details()
+        );
+    }
 }
 
 #[test]

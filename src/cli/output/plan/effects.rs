@@ -7,14 +7,18 @@ use maint_core::text::list;
 use super::PlanReport;
 use crate::cli::terminal;
 
-/// One line for each length of downtime, the longest first. `limit` gives the most names in it.
+/// One line for each ingress controller, and then one for each length of downtime, the longest first. `limit` gives the most
+/// names in it.
 pub(super) fn downtime_lines(workloads: &[ExpectedDowntime], limit: impl Fn(DownUntil) -> usize) -> Vec<String> {
+    let (controllers, others): (Vec<_>, Vec<_>) = workloads.iter().partition(|one| one.ingress_controller);
+    let of_ingresses =
+        |one: &ExpectedDowntime| format!("{}: every Ingress of {}/{}", one.until.label(), one.namespace, one.name);
     let line = |until: &DownUntil| {
-        let names = workloads.iter().filter(|one| one.until == *until);
+        let names = others.iter().filter(|one| one.until == *until);
         let names = list(names.map(|one| format!("{}/{}", one.namespace, one.name)), limit(*until));
         (!names.is_empty()).then(|| format!("{}: {names}", until.label()))
     };
-    DownUntil::ALL.iter().rev().filter_map(line).collect()
+    controllers.into_iter().map(of_ingresses).chain(DownUntil::ALL.iter().rev().filter_map(line)).collect()
 }
 
 /// The rows about downtime. `limit` applies only to the workloads that are briefly down.

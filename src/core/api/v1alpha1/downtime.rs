@@ -49,6 +49,9 @@ pub struct WorkloadDowntime {
     /// Its operator switched over to another instance.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub switchover: bool,
+    /// The workload is an ingress controller, so every Ingress that it serves was down with it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ingress_controller: bool,
     /// The workload had no working pod before the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub failing_before: bool,
@@ -75,6 +78,12 @@ impl WorkloadDowntime {
         let time = if self.still_down { format!("{time} and still down when last observed") } else { time };
         if self.failing_before { format!("{time} (not working before either)") } else { time }
     }
+
+    /// What the time of an ingress controller means for the applications.
+    fn of_ingresses(&self) -> String {
+        let verb = if self.seconds > 0 { "was down for" } else { "may have been down:" };
+        format!("every Ingress of {}/{} {verb} {}", self.namespace, self.name, self.time())
+    }
 }
 
 impl fmt::Display for WorkloadDowntime {
@@ -84,7 +93,7 @@ impl fmt::Display for WorkloadDowntime {
 }
 
 impl DowntimeStatus {
-    /// The number of databases, and of other workloads, that [`Self::summary`] names.
+    /// The number of ingress controllers, of databases, and of other workloads, that [`Self::summary`] names.
     const NAMED: usize = 5;
 
     /// The workloads that were or may have been down.
@@ -96,7 +105,8 @@ impl DowntimeStatus {
     #[must_use]
     pub fn truncated(mut self, limit: usize) -> Self {
         let seconds = |one: &WorkloadDowntime| one.seconds.saturating_add(one.unknown_seconds);
-        self.workloads.sort_by_key(|one| (one.failing_before, Reverse((one.still_down, seconds(one)))));
+        let harm = |one: &WorkloadDowntime| (one.still_down, one.ingress_controller && one.is_affected(), seconds(one));
+        self.workloads.sort_by_key(|one| (one.failing_before, Reverse(harm(one))));
         let surplus = i64::try_from(self.workloads.len().saturating_sub(limit)).unwrap_or(i64::MAX);
         self.workloads.truncate(limit);
         self.workloads_left_out = self.workloads_left_out.saturating_add(surplus);
@@ -141,11 +151,15 @@ impl DowntimeStatus {
         if self.affected().next().is_none() && !self.complete {
             return None;
         }
-        let (databases, others): (Vec<_>, Vec<_>) = self.affected().partition(|one| one.database);
+        let (mut controllers, mut others): (Vec<_>, Vec<_>) = self.affected().partition(|one| one.ingress_controller);
+        others.extend(controllers.split_off(controllers.len().min(Self::NAMED)));
+        let (databases, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|one| one.database);
         let state = if self.complete { "" } else { " (incomplete)" };
         let groups = [("a Ready pod", times(&others, self.workloads_left_out)), ("a primary", times(&databases, 0))];
         let part = |(what, times): (&str, Option<String>)| Some(format!("time without {what}{state}: {}", times?));
-        let parts: Vec<String> = groups.into_iter().filter_map(part).collect();
+        // This comes first, because it takes down applications whose own pods are Ready.
+        let ingresses = controllers.into_iter().map(|one| one.of_ingresses() + state);
+        let parts: Vec<String> = ingresses.chain(groups.into_iter().filter_map(part)).collect();
         Some(if parts.is_empty() { "no workload was down".to_owned() } else { parts.join("; ") })
     }
 }
@@ -189,6 +203,24 @@ mod tests {
             DowntimeStatus::total([Some(&first), Some(&second)]).and_then(|total| total.truncated(9).summary());
         let expected = "time without a Ready pod: shop/web 17s, shop/old 15m and still down when last observed (not working before either)";
         assert_eq!(summary.as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn an_ingress_controller_is_never_hidden_among_the_others() {
+        let others = "time without a Ready pod: shop/a 40s, and 1 more";
+        let rows = [
+            (3, 0, format!("every Ingress of shop/traefik was down for 3s; {others}")),
+            (0, 9, format!("every Ingress of shop/traefik may have been down: unknown (at most 9s); {others}")),
+            (0, 0, "time without a Ready pod: shop/a 40s, shop/b 30s, and 1 more".to_owned()),
+        ];
+        for (seconds, unknown, expected) in rows {
+            let mut status =
+                run(true, &[("a", 40, 0, false), ("b", 30, 0, false), ("traefik", seconds, unknown, false)]);
+            status.workloads[2].ingress_controller = true;
+
+            let total = DowntimeStatus::total([Some(&status.truncated(2))]);
+            assert_eq!(total.and_then(|total| total.summary()), Some(expected));
+        }
     }
 
     #[test]

@@ -11,6 +11,8 @@
 //! A workload that mounts a share of the node is down until the node returns, wherever it runs. Its pods can stay Ready
 //! while they hang, so the run may measure no downtime.
 //!
+//! An ingress controller is listed first, as `every Ingress of NAMESPACE/NAME`, and has `ingressController` in JSON.
+//!
 //! A workload is not listed if it is already down, or if the drain starts its replacement first or keeps its last
 //! replica. In JSON, `downtime` is `null` if the node's pods cannot be read.
 
@@ -30,7 +32,7 @@ use crate::drain::placement::node_content::fails_elsewhere;
 use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
-use crate::facts::components::{only_announcing_node, services_of};
+use crate::facts::components::{only_announcing_node, serves_ingresses, services_of};
 use crate::facts::{Facts, Listed, Pod};
 
 /// A workload that is expected to have no Ready pod during a run.
@@ -45,6 +47,9 @@ pub struct ExpectedDowntime {
     pub name: String,
     /// Until when it is down.
     pub until: DownUntil,
+    /// Whether it is an ingress controller, so that every Ingress that it serves is down too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ingress_controller: bool,
 }
 
 /// The number of Ready pods in the status of the pod's DaemonSet, if it has one and that is known.
@@ -117,11 +122,14 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
         }
     }
 
+    let pods = view.entries.iter().map(|entry| entry.pod);
+    let controllers: BTreeSet<_> = pods.filter(|pod| serves_ingresses(pod)).filter_map(key_of).collect();
     let downtime = |((namespace, name, kind), until): ((&str, &str, &str), DownUntil)| ExpectedDowntime {
         kind: kind.into(),
         namespace: namespace.into(),
         name: name.into(),
         until,
+        ingress_controller: controllers.contains(&(namespace, name, kind)),
     };
     found.into_iter().map(downtime).collect()
 }

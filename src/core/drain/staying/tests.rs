@@ -560,3 +560,22 @@ fn the_empty_dir_of_traefik_counts_only_with_certificates() {
     let message = finding(&cluster(&[traefik, acme, kured]).case(), GateId::Workloads).message;
     assert!(message.contains("stores its ACME certificates in emptyDir data"), "{message}");
 }
+
+#[test]
+fn the_downtime_says_which_workload_serves_ingresses() {
+    let nginx: Change = |w| label(w, "app.kubernetes.io/name", "ingress-nginx");
+    let rows: [(&[Change], Option<bool>); 8] = [
+        (&[traefik], Some(true)),
+        (&[traefik, acme], Some(true)),
+        (&[nginx], Some(true)),
+        (&[traefik, |w| scale(w, 2, 2)], None),
+        (&[nginx, |w| label(w, "app.kubernetes.io/component", "default-backend")], Some(false)),
+        (&[|w| label(w, "app.kubernetes.io/name", "contour")], Some(false)),
+        (&[|w| label(w, "gateway.networking.k8s.io/gateway-name", "home")], Some(false)),
+        (&[], Some(false)),
+    ];
+    for (row, (changes, expected)) in rows.into_iter().enumerate() {
+        let down = crate::drain::expected_downtime(&view(&cluster(changes).case()), true, true);
+        assert_eq!(down.first().map(|one| one.ingress_controller), expected, "row {row}");
+    }
+}

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 
 use crate::api::v1alpha1::{DnsStatus, DowntimeStatus, WorkloadStatus};
 use crate::api::{Moment, Phase};
+use crate::drain::workload_of;
 use crate::facts::cnpg::Database;
+use crate::facts::components::serves_ingresses;
 use crate::gates::parallel::busy_nodes;
 use crate::matrix::PathVerdict;
 use crate::run::measure::downtime::{self, DATABASE_KIND, DowntimeTracker, MAX_MEASURED};
@@ -73,8 +75,9 @@ impl Run<'_> {
 
     /// Starts the measurement, once the run's workloads are stored.
     pub fn start_downtime(&mut self) {
-        self.status.downtime =
-            Some(downtime::initial(&self.status, self.input.facts, self.node_name(), self.input.now));
+        let mut downtime = downtime::initial(&self.status, self.input.facts, self.node_name(), self.input.now);
+        self.mark_ingress_controllers(&mut downtime);
+        self.status.downtime = Some(downtime);
     }
 
     /// Adds a workload that joins the run later. Its pods may not account for the time since the start.
@@ -112,6 +115,25 @@ impl Run<'_> {
         for one in &mut downtime.workloads {
             one.failing_before = failing.contains(&(one.namespace.as_str(), one.kind.as_str(), one.name.as_str()));
         }
+        self.mark_ingress_controllers(&mut downtime);
         self.status.downtime = Some(downtime.truncated(MAX_MEASURED));
+    }
+
+    /// Only a pod shows that its workload is one, so the stored figures keep that for the steps that see none.
+    fn mark_ingress_controllers(&self, downtime: &mut DowntimeStatus) {
+        let mut known = BTreeSet::new();
+        for one in self.status.downtime.iter().flat_map(|stored| &stored.workloads) {
+            if one.ingress_controller {
+                known.insert((one.namespace.as_str(), one.kind.as_str(), one.name.as_str()));
+            }
+        }
+        let facts = self.input.facts;
+        for pod in facts.target_pods.valid().chain(facts.workload_pods.valid()).filter(|pod| serves_ingresses(pod)) {
+            known.extend(workload_of(pod).map(|(kind, name)| (pod.metadata.namespace.as_str(), kind, name)));
+        }
+
+        for one in &mut downtime.workloads {
+            one.ingress_controller = known.contains(&(one.namespace.as_str(), one.kind.as_str(), one.name.as_str()));
+        }
     }
 }

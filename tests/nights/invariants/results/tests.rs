@@ -3,9 +3,11 @@
 use serde_json::{Value, json};
 
 use crate::apiserver::ObjectKey;
+use crate::cluster::needs::TRAEFIK_IMAGE;
 use crate::invariants::testing::{HistoryBuilder, Row};
 
 const NAMED: &str = "StatefulSet default/db has not recovered";
+const INGRESSES: &str = "every Ingress of default/db was down for 1m";
 
 fn pod(name: &str, node: &str, ready: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": node},
@@ -152,7 +154,29 @@ fn reboot_into(history: &mut HistoryBuilder, version: &str, result: &str) {
     });
 }
 
+/// Moves the only pod of an application with this image, and ends the run with this result and notification.
+fn move_image(history: &mut HistoryBuilder, image: &str, [result, notification]: [&str; 2]) {
+    let with_image = |name, node| {
+        let mut pod = pod(name, node, "True");
+        pod["spec"]["containers"] = json!([{"name": "main", "image": image}]);
+        pod
+    };
+    history.seed("world", vec![stateful_set(), with_image("db-0", "n1")]);
+    start_drain(history);
+    history.evict("db-0", None);
+    history.wait(60);
+    history.seed("world", vec![with_image("db-1", "n2")]);
+    history.wait(30);
+
+    let entry = json!({"id": "a", "kind": "finished", "severity": "info", "createdAt": "", "text": notification});
+    history.record("n1", |status| *status = json!({"phase": "Succeeded", "message": result, "outbox": [entry]}));
+}
+
 pub const RESULT_IS_TRUE: &[Row] = &[
+    ("the Ingresses are named", false, |history| move_image(history, TRAEFIK_IMAGE, [INGRESSES; 2])),
+    ("the result omits them", true, |history| move_image(history, TRAEFIK_IMAGE, ["", INGRESSES])),
+    ("the notification omits them", true, |history| move_image(history, TRAEFIK_IMAGE, [INGRESSES, ""])),
+    ("another application has none", true, |history| move_image(history, "db:1", [INGRESSES; 2])),
     ("a new kubelet is named", false, |history| reboot_into(history, "v1.34.4", "kubelet v1.34.3 -> v1.34.4")),
     ("a new kubelet is omitted", true, |history| reboot_into(history, "v1.34.4", "")),
     ("the same kubelet", false, |history| reboot_into(history, "v1.34.3", "")),

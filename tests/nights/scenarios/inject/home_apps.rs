@@ -36,6 +36,8 @@ const SETTLED: [(&str, Need); 3] =
 /// The StatefulSet and the Deployment among them whose only storage is an `emptyDir`.
 const HISTORY: &str = "history";
 pub const DASHBOARDS: &str = "dashboards";
+/// The ingress controller.
+pub const TRAEFIK: &str = "traefik";
 /// How long a fault waits for its phase before it is skipped.
 const MAX_WAIT: Duration = Duration::from_secs(400);
 /// Longer than a node's grace period and its pods' toleration together.
@@ -65,6 +67,9 @@ pub fn prepare(plan: &Plan, inner: &mut Inner, now: Timestamp) {
     }
     if random.chance(333) {
         inner.store.seed(backup(20 + random.below(60)), now);
+    }
+    if random.chance(333) {
+        add(inner, TRAEFIK, Need::Traefik { has_acme: random.chance(500) }, now);
     }
 }
 
