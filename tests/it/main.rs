@@ -31,6 +31,7 @@ mod health;
 mod inputs;
 mod installation;
 mod k3s_plan;
+mod k3s_snapshots;
 mod live;
 mod logs;
 mod notify;
