@@ -91,6 +91,8 @@ pub enum ClusterEvent {
     Boot(String),
     /// The kubelet of a node that has booted updates the statuses of its pods.
     PodStatuses(String),
+    /// k3s listens on a node, ahead of its API server.
+    ServerStarting(String),
     /// The API server of a node comes back.
     ServerUp(String),
     /// The EndpointSlice `default/kubernetes` is updated.
@@ -152,6 +154,8 @@ pub enum Write {
     Kubelet(String, bool),
     /// The API servers of a node go down or come up.
     Servers(String, bool),
+    /// The API servers of a node respond with 503 until they come up.
+    ServersStarting(String),
     /// Schedules an event after a delay.
     Later(Duration, ClusterEvent),
 }
@@ -335,6 +339,8 @@ impl World {
     pub fn restart_k3s(&mut self, inner: &mut Inner, node: &str, down: Duration, now: Timestamp) {
         let (due, leave) = (ClusterEvent::Restarted(node.to_owned()), self.state.settings.server_leave);
         let mut writes = nodes::stop_k3s(&mut self.state, node, leave);
+        let listens = down.saturating_sub(self.state.settings.server_lag);
+        writes.push(Write::Later(listens, ClusterEvent::ServerStarting(node.to_owned())));
         writes.push(Write::Later(down, due.clone()));
         self.apply(inner, &due, writes, now);
     }
@@ -399,11 +405,16 @@ impl World {
                 }
                 Write::Servers(node, up) => {
                     for server in inner.servers.iter_mut().filter(|server| server.node.as_deref() == Some(&*node)) {
-                        server.down = !up;
+                        (server.down, server.is_starting) = (!up, false);
                         server.watch_epoch += 1;
                     }
                     inner.record_network(now);
                     inner.store.wake_all();
+                }
+                Write::ServersStarting(node) => {
+                    for server in inner.servers.iter_mut().filter(|server| server.node.as_deref() == Some(&*node)) {
+                        server.is_starting = server.down;
+                    }
                 }
                 Write::Later(delay, due) => self.schedule(now, delay, due),
             }
@@ -477,6 +488,7 @@ fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) ->
         ClusterEvent::Etcd => nodes::etcd(state, store, now),
         ClusterEvent::Boot(node) => nodes::boot(state, store, node, now),
         ClusterEvent::PodStatuses(node) => nodes::restart_pods(state, store, node, now),
+        ClusterEvent::ServerStarting(node) => nodes::server_starting(state, node),
         ClusterEvent::ServerUp(node) => nodes::server_up(state, store, node),
         ClusterEvent::ServerSlice => nodes::server_slice(state, store),
         ClusterEvent::Taints(node) => nodes::taints(store, node, now),

@@ -30,7 +30,7 @@ pub use reader::TypedReader;
 pub use servers::{TypedServer, TypedServers};
 pub use watches::TypedWatches;
 
-use crate::apiserver::http::{Cluster, Inner};
+use crate::apiserver::http::{Cluster, Inner, Server};
 use crate::apiserver::link::{ServerCall, ServerLink};
 use crate::trace::Read;
 
@@ -65,7 +65,9 @@ impl ApiEndpoints {
         let server = turn.index().and_then(|passage| self.order.get(passage)).copied();
         let server = server.ok_or("no API endpoint is known")?;
         let response = send_to(&self.cluster, server, self.client, request).await?;
-        turn.mark_responded();
+        if !self.cluster.lock().servers.get(server).is_some_and(Server::responds_not_ready) {
+            turn.mark_responded();
+        }
         Ok(keep(server, response))
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 use kube::client::Body;
 use tower::{BoxError, Service};
 
@@ -90,10 +90,18 @@ impl Service<Request<Body>> for Failover {
         Box::pin(async move {
             let client = client.ok_or("no API endpoint is known")?;
             let response = client.send(request).await?;
-            attempt.mark_responded();
+            if !is_without_api_server(&response) {
+                attempt.mark_responded();
+            }
             Ok(response)
         })
     }
+}
+
+/// k3s responds with 503 until its API server runs, which never happens if it cannot join etcd. The API server's own 503,
+/// such as that for the metrics, has an audit ID.
+fn is_without_api_server(response: &Response<Body>) -> bool {
+    response.status() == StatusCode::SERVICE_UNAVAILABLE && !response.headers().contains_key("audit-id")
 }
 
 #[cfg(test)]
@@ -123,6 +131,18 @@ mod tests {
         assert_eq!(responder(&client).await, None, "nothing is retried");
         assert_eq!(responder(&client).await.as_deref(), Some("b"));
         assert_eq!(responder(&client).await.as_deref(), Some("b"), "it keeps using the working endpoint");
+    }
+
+    #[tokio::test]
+    async fn leaves_a_k3s_that_is_starting() {
+        for (header, next) in [("connection", "b"), ("audit-id", "a")] {
+            let unavailable = tower::service_fn(move |_: Request<Body>| async move {
+                Response::builder().status(503).header("way", "a").header(header, "close").body(Body::empty())
+            });
+            let client = Failover::client(vec![kube::Client::new(unavailable, "default"), endpoint("b", true)]);
+            assert_eq!(responder(&client).await.as_deref(), Some("a"));
+            assert_eq!(responder(&client).await.as_deref(), Some(next), "{header}");
+        }
     }
 
     #[tokio::test]

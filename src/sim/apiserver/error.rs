@@ -101,6 +101,11 @@ impl StatusError {
         refusal
     }
 
+    /// 503 from k3s, which listens before its API server has started (`APIServer` in `pkg/server/handlers`).
+    pub fn not_ready() -> Self {
+        Self::new(503, "ServiceUnavailable", "apiserver not ready")
+    }
+
     /// 400.
     pub fn bad_request(message: impl Into<String>) -> Self {
         Self::new(400, "BadRequest", message)

@@ -48,14 +48,21 @@ pub struct Server {
     pub read_at: Option<u64>,
     /// Incremented to end all watches.
     pub watch_epoch: u64,
-    /// Whether its node is down.
+    /// Whether it is down with its node, or with k3s.
     pub down: bool,
+    /// Whether k3s already listens for it while it is down.
+    pub is_starting: bool,
 }
 
 impl Server {
     /// Whether the server is unreachable.
     pub fn is_cut(&self) -> bool {
         self.down || self.cut != Cut::No
+    }
+
+    /// Whether every request gets [`StatusError::not_ready`].
+    pub fn responds_not_ready(&self) -> bool {
+        self.down && self.is_starting && self.cut == Cut::No
     }
 
     fn failure(&self) -> Option<ServerFailure> {

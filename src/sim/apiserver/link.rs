@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use maint_engine::ports::ProbeRequest;
 
 use super::error::StatusError;
-use super::http::{Cluster, Cut, Inner};
+use super::http::{Cluster, Cut, Inner, Server};
 use crate::faults::{Fault, FaultKind};
 
 /// The longest time that a client waits before it repeats a read that was rejected with 429.
@@ -89,6 +89,12 @@ impl ServerLink<'_> {
         }
         let fault = {
             let mut inner = self.cluster.lock();
+            if inner.servers.get(self.server).is_some_and(Server::responds_not_ready) {
+                let refusal = StatusError::not_ready();
+                request.trace_without_effect(&mut inner, &self, refusal.code(), self.now());
+                inner.faults.count_response(self.client, None);
+                return Ok(request.error_response(refusal));
+            }
             let (down, cut) =
                 inner.servers.get(self.server).map_or((false, Cut::No), |server| (server.down, server.cut));
             if down || cut == Cut::Refuse {

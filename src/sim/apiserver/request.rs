@@ -201,7 +201,7 @@ pub struct ServerResponse {
     pub code: u16,
     /// Body.
     pub payload: Payload,
-    /// Whether `Audit-Id` is set. API server responses have it; those passed through from a kubelet do not.
+    /// Whether `Audit-Id` is set. API server responses have it; those of a kubelet or of a starting k3s do not.
     pub audit_id: bool,
     /// `Retry-After` in seconds.
     pub retry_after: Option<u64>,
@@ -255,6 +255,7 @@ impl From<StatusError> for ServerResponse {
             None => Self::text(refusal.code(), &format!("{refusal}\n")),
         };
         response.retry_after = refusal.retry_after();
+        response.audit_id = refusal != StatusError::not_ready();
         response
     }
 }

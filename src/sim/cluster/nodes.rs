@@ -82,6 +82,11 @@ pub fn restarted_k3s(state: &State, node: &str) -> Vec<Write> {
     vec![Write::Kubelet(node.to_owned(), true), Write::Later(Duration::ZERO, ClusterEvent::ServerUp(node.to_owned()))]
 }
 
+/// k3s listens, unless the node went down meanwhile.
+pub fn server_starting(state: &State, node: &str) -> Vec<Write> {
+    if state.down.contains(node) { Vec::new() } else { vec![Write::ServersStarting(node.to_owned())] }
+}
+
 /// The API server of a node is back, unless the node went down again.
 pub fn server_up(state: &mut State, store: &Store, node: &str) -> Vec<Write> {
     if state.down.contains(node) {
@@ -146,6 +151,7 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
 
     let mut writes = vec![
         Write::Kubelet(node.to_owned(), true),
+        Write::ServersStarting(node.to_owned()),
         Write::Later(state.settings.server_lag, ClusterEvent::ServerUp(node.to_owned())),
         renew(store, node, now),
     ];

@@ -322,3 +322,23 @@ async fn k3s_restart_keeps_the_boot_id_and_may_reset_coredns() {
         assert_eq!((harness.boot_id("n1"), harness.pods("coredns").len()), (boot, replicas));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn k3s_responds_with_503_until_its_api_server_runs() {
+    for stop in [World::reboot, World::restart_k3s] {
+        let harness = Harness::new(1);
+        harness.with(|world, inner, now| {
+            world.settings().server_lag = Duration::from_secs(4);
+            stop(world, inner, "n1", Duration::from_secs(10), now);
+        });
+        let (client, mut seen) = (harness.cluster.client(0, "test"), Vec::new());
+        for _ in 0..20 {
+            harness.run_for(1).await;
+            let request = http::Request::get("/version").body(kube::client::Body::empty()).expect("a request");
+            let response = client.send(request).await.ok();
+            seen.push(response.map(|got| (got.status().as_u16(), got.headers().contains_key("audit-id"))));
+        }
+        seen.dedup();
+        assert_eq!(seen, [None, Some((503, false)), Some((200, true))]);
+    }
+}
