@@ -87,7 +87,8 @@ pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -
     }
 
     draft.extend(jobs.iter().filter_map(|job| problem_after_boot(input, job)));
-    draft.finish("no chart of a cluster component is being installed or has failed")
+    // With `failurePolicy: retry`, a Job also completes after a failed upgrade, so it proves nothing about its chart.
+    draft.finish("no Helm Job of a cluster component is running or has failed")
 }
 
 fn problem_after_boot(input: &GateInput<'_>, job: &Job) -> Option<Problem> {
