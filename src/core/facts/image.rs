@@ -1,6 +1,6 @@
 //! Image names, and the images that a node reports.
 
-use super::{Fields, Malformed, Shared, SharedString};
+use super::{Facts, Fields, Malformed, Node, PodPhase, Shared, SharedString};
 
 /// The kubelet lists at most this many images, the largest first (the default of `nodeStatusMaxImages`).
 const MAX_LISTED: usize = 50;
@@ -92,6 +92,17 @@ impl LocalImages {
     pub fn omits(&self, image: &ImageName<'_>, size: Option<i64>) -> bool {
         let is_larger = |smallest| size.is_some_and(|size| (1..size).contains(&smallest));
         self.size_of(image).is_none() && self.cut_at.is_none_or(is_larger)
+    }
+}
+
+impl Facts {
+    /// Whether the node's list omits one of maint's images, and no replica runs it there. The list lags by minutes.
+    pub fn seems_to_lack_image(&self, node: &Node, image: &ImageName<'_>) -> bool {
+        let on_node = self.own_pods.valid().filter(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
+        let mut in_use =
+            on_node.filter(|pod| pod.phase == PodPhase::Running).flat_map(|pod| pod.node_content.all_images());
+        node.local_images.as_ref().is_some_and(|listed| listed.omits(image, None))
+            && !in_use.any(|name| image.is_listed_as(name))
     }
 }
 

@@ -80,7 +80,7 @@ impl Readiness {
         let blocks = no_image.is_some() || (no_action.is_some() && is_triggered);
         let problem = no_image.map(Problem::NoImage).or(no_action.map(Problem::NoAction));
         let missing = images.iter().filter(|image| image.obstacle().is_none()).filter_map(|image| {
-            let remedy = image.remedy(target.filter(|node| image.seems_missing_on(node))?);
+            let remedy = image.remedy(target.filter(|node| image.seems_missing_on(node, facts))?);
             Some(format!("{node} does not list image {}, and cannot pull it; {remedy}", image.name))
         });
         let mut missing_images: Vec<String> = missing.collect();

@@ -16,7 +16,7 @@ use crate::text::list;
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Actions,
     doc: "the pods that request or perform a reboot",
-    reads: &[SourceId::Nodes, SourceId::DaemonSets],
+    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::OwnPods],
     check,
 };
 
@@ -114,14 +114,14 @@ fn check_image(input: &Input<'_>, image: &PodImage<'_>) -> Option<CheckResult> {
     if let Some((why, remedy)) = image.obstacle() {
         return Some(CheckResult::new(Status::Block, None, why).help(remedy));
     }
-    let lacks = |node: &&Node| image.seems_missing_on(node) && !node.is_ignored(input.settings);
+    let lacks = |node: &&Node| image.seems_missing_on(node, input.facts) && !node.is_ignored(input.settings);
     let nodes: Vec<&Node> = input.facts.nodes.valid().filter(lacks).collect();
     let names = list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES);
     let message = format!("image {} cannot be pulled, and seems to be missing on {names}", image.name);
     let mut result = CheckResult::new(Status::Warn, None, message);
     result.remedy.extend(nodes.iter().take(MAX_NAMES).map(|node| image.remedy(node)));
     result.remedy.dedup();
-    (!nodes.is_empty()).then_some(result)
+    (!nodes.is_empty()).then(|| result.help("if you have just loaded it, check again in five minutes"))
 }
 
 fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {

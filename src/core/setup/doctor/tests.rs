@@ -429,6 +429,29 @@ fn an_image_that_cannot_be_pulled_blocks_only_if_that_is_certain() {
 }
 
 #[test]
+fn a_running_replica_proves_that_its_node_has_the_image() {
+    const NEW: &str = "maint.invalid/maint:a";
+    let mut world = World::healthy();
+    world.named(SourceId::Nodes, "worker2")["status"]["images"] = json!([{"names": ["maint.invalid/maint:old"]}]);
+    let mut case = world.case();
+    (case.settings.image, case.settings.action.pod.enabled) = (Some(NEW.to_owned()), true);
+    let rows = [
+        ("worker2", NEW, "Running", false),
+        ("worker2", NEW, "Pending", true),
+        ("worker2", "maint.invalid/maint:old", "Running", true),
+        ("worker1", NEW, "Running", true),
+    ];
+    for (node, image, phase, warns) in rows {
+        let spec = json!({"nodeName": node, "containers": [{"name": "maint", "image": image}]});
+        let pod =
+            json!({"metadata": {"name": "maint-0", "namespace": "maint"}, "spec": spec, "status": {"phase": phase}});
+        case.facts.own_pods = crate::testing::valid(&[pod]);
+        let results = (actions::FAMILY.check)(&input(&case.facts, &case.settings));
+        assert_eq!(results.iter().any(|result| result.message.contains("seems to be missing")), warns, "{results:?}");
+    }
+}
+
+#[test]
 fn kured_on_an_ignored_node_that_is_down_only_warns() {
     for (ignored, expected) in [("worker3", Status::Warn), ("worker1", Status::Block)] {
         let mut world = World::healthy().with_kured();

@@ -87,10 +87,19 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
     if is_provided {
         return None;
     }
-    if nodes().any(|node| node.distribution == Distribution::Talos) {
-        let words = "Talos cannot load an image from a file. Push it to a registry, as deploy/image/README.md \
-                     describes, and run this command again with --image NAME.";
-        return Some(Step::new(words, []));
+    if let Some(node) = nodes().find(|node| !node.can_load_images()) {
+        let cause = match node.distribution {
+            Distribution::Talos => "Talos cannot load an image from a file".to_owned(),
+            _ => format!(
+                "maint has no command to load an image on {}, which does not use containerd",
+                node.metadata.name
+            ),
+        };
+        let words = format!(
+            "{cause}. Push it to a registry, as deploy/image/README.md describes, and run this command again with \
+             --image NAME."
+        );
+        return Some(Step::new(&words, []));
     }
     let Some(name) = image.map(Image::to_string) else {
         let words = "Build the image, and run this command again with --image NAME.";
@@ -101,7 +110,7 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
     // says otherwise, and any other only if it is listed.
     let (parts, is_running) = (ImageName::of(&name), input.installed_image().as_ref() == image);
     let lacks = |node: &&Node| match &node.local_images {
-        Some(listed) if is_running => listed.omits(&parts, None),
+        Some(_) if is_running => input.init.facts.seems_to_lack_image(node, &parts),
         Some(listed) => listed.size_of(&parts).is_none(),
         None => !is_running,
     };
@@ -116,7 +125,7 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
         lacking.iter().filter(|node| node.imports_only_at_start()).map(|node| &node.metadata.name).collect();
     if !old.is_empty() {
         words = format!(
-            "{words} Then restart the service of k3s or RKE2 on {}, one node at a time: before 1.31.5, it imports \
+            "{words} Then restart the service of k3s or RKE2 on {}, one node at a time: that release imports \
              images only when it starts.",
             text::list(old, MAX_NODES)
         );

@@ -1,7 +1,7 @@
 //! The image of a pod that a run needs on its node: whether the node can get it, and what to do if not.
 
 use crate::config::Settings;
-use crate::facts::{ImageName, Node};
+use crate::facts::{Facts, ImageName, Node};
 use crate::run::effect::Preflight;
 
 /// The image of one of maint's pods.
@@ -42,10 +42,10 @@ impl<'a> PodImage<'a> {
         Some((format!("{} always pulls image {}, which no registry can have", self.pod, self.name), remedy))
     }
 
-    /// Whether the node cannot pull the image and does not list it. Only the preflight pod proves that it is missing.
-    pub fn seems_missing_on(&self, node: &Node) -> bool {
+    /// Whether the node cannot pull the image and seems to lack it. Only the preflight pod proves that it is missing.
+    pub fn seems_missing_on(&self, node: &Node, facts: &Facts) -> bool {
         let image = ImageName::of(self.name);
-        image.is_local() && node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, None))
+        image.is_local() && facts.seems_to_lack_image(node, &image)
     }
 
     /// What to do if a node cannot get the image.
@@ -54,7 +54,10 @@ impl<'a> PodImage<'a> {
         match (ImageName::of(self.name).is_local(), self.stop_pulling, node.load_command(self.name)) {
             (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
             (true, None, Some(command)) => format!("load the image's archive: {command}"),
-            (true, None, None) => "Talos cannot load an archive, so push the image to a registry".to_owned(),
+            (true, None, None) => format!(
+                "maint has no command to load an archive on {}, so push the image to a registry",
+                node.metadata.name
+            ),
             (false, None, Some(command)) if self.is_own => format!("{check}, or load its archive: {command}"),
             (false, ..) => check,
         }
