@@ -128,6 +128,9 @@ pub struct Common {
     /// Whether the subcommand waits for the first leader of a new installation. Set by [`Cli::checked`].
     #[arg(skip)]
     awaits_first_leader: bool,
+    /// Whether the subcommand fails while the cluster's settings are unknown. Set by [`Cli::checked`].
+    #[arg(skip)]
+    needs_settings: bool,
     /// Whether times are shown in the zone of the windows. Set by [`Cli::checked`].
     #[arg(skip)]
     shows_local_times: bool,
@@ -347,7 +350,11 @@ impl Cli {
                 | Command::Notify(_)
                 | Command::PreDelete(_)
         );
-        self.common.awaits_first_leader = matches!(self.verb, Command::Reboot(_) | Command::Run(_));
+        // Without settings, `post-check` keeps waiting, and `doctor` and the plan of a shutdown report that as a finding.
+        let requests_run = matches!(self.verb, Command::Reboot(_) | Command::Run(_));
+        self.common.needs_settings = requests_run || matches!(self.verb, Command::Check(_) | Command::Plan(_));
+        let uses_settings = self.common.needs_settings || matches!(self.verb, Command::Doctor(_));
+        self.common.awaits_first_leader = requests_run || (uses_settings && self.common.config.is_none());
         // The status page of these two also has JSON.
         let has_page = matches!(self.verb, Command::Serve(_) | Command::Demo(_));
         self.common.shows_local_times = self.common.format == Format::Text && !has_page;

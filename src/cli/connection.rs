@@ -9,18 +9,19 @@ use std::time::Duration;
 use maint_core::api::names;
 use maint_core::config::Settings;
 use maint_core::const_code;
-use maint_core::state::installation::{Choice, Installation};
+use maint_core::facts::Observation;
+use maint_core::state::installation::{Choice, Installation, UnknownSettings};
 use maint_core::state::parse_api_servers;
 use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
-use maint_engine::observe::installation::{api_server_ips, bound, own_lease, search};
+use maint_engine::observe::installation::{api_server_ips, own_lease, search};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::probe::ProbeServers;
 use maint_engine::runtime::Clock;
 
 use super::live::ConnectError;
-use super::{Common, Failure, Output, config, terminal};
+use super::{Common, Exit, Failure, Output, config, terminal};
 use cache::{Cache, Remembered};
 
 /// How often, and at what interval, a subcommand looks for the settings of a new installation's first leader.
@@ -31,6 +32,8 @@ const FIRST_LEADER_INTERVAL: Duration = Duration::from_secs(2);
 pub struct Connection {
     /// The installation and its settings.
     pub installation: Installation,
+    /// Set if those settings are only the defaults, and must not support a verdict.
+    pub unknown_settings: Option<UnknownSettings>,
     /// The general client. After a request fails, the next one goes to another API server; none is repeated.
     pub client: kube::Client,
     /// The clock.
@@ -50,7 +53,8 @@ impl std::fmt::Debug for Connection {
 impl Connection {
     /// Connects to `--server`. Without it, connects to the kubeconfig's server, or else to one that is in `known`, in
     /// the configuration file or in the cache.
-    /// Fails with a [`ConnectError`] if no server responds, and if the file is invalid or the installation ambiguous.
+    /// Fails with a [`ConnectError`] if no server responds, with an `Ambiguous` if the namespace could only be guessed,
+    /// and if the file is invalid.
     pub async fn open(common: &Common, known: &[String]) -> anyhow::Result<Self> {
         let choice = common.choice()?;
         install_crypto_provider();
@@ -71,28 +75,28 @@ impl Connection {
         let reader = KubeReader::new(client.clone(), clock.clone());
         let default = Settings::default().namespace;
         let likely = [remembered.namespace.as_deref().unwrap_or(&default), access.namespace(), &default];
-        let searching = || async {
-            let bound = bound(&KubeCalls::new(client.clone(), clock.clone())).await;
-            search(&reader, &clock, bound, choice.named_namespace(), &likely).await
+        let calls = KubeCalls::new(client.clone(), clock.clone());
+        let find = || async {
+            let found = search(&reader, &calls, &clock, choice.named_namespace(), &likely).await;
+            let installation = Installation::find(&found, &choice, clock.now())?;
+            let lease = if installation.lacks_state() {
+                own_lease(&reader, &clock, &installation.settings.namespace).await
+            } else {
+                Observation::NotQueried
+            };
+            anyhow::Ok((installation, lease))
         };
-        let (found, ips) = tokio::join!(Box::pin(searching()), api_server_ips(&reader, &clock));
-        let find = |found| {
-            Installation::find(&found, &choice, clock.now()).map_err(|ambiguous| Failure::usage(ambiguous.to_string()))
-        };
-        let mut installation = find(found)?;
+        let (found, ips) = tokio::join!(Box::pin(find()), api_server_ips(&reader, &clock));
+        let (mut installation, mut lease) = found?;
         for poll in 0..FIRST_LEADER_POLLS {
-            if !common.awaits_first_leader || !installation.state.is_empty() {
-                break;
-            }
-            let lease = Box::pin(own_lease(&reader, &clock, &installation.settings.namespace)).await;
-            if !installation.is_starting(&lease, clock.now()) {
+            if !common.awaits_first_leader || !installation.is_starting(&lease, clock.now()) {
                 break;
             }
             if poll == 0 && common.output == Output::Text {
                 terminal::stderr("maint was just installed; waiting up to 1m for its first leader\n")?;
             }
             clock.sleep(FIRST_LEADER_INTERVAL).await;
-            installation = find(Box::pin(searching()).await)?;
+            (installation, lease) = Box::pin(find()).await?;
             if !installation.state.is_empty() {
                 // The leader now creates a post-check, which blocks until its next write marks it as the first one.
                 clock.sleep(FIRST_LEADER_INTERVAL).await;
@@ -109,8 +113,8 @@ impl Connection {
             cache.write(&remembered, Remembered { servers: servers.clone(), namespace, ..Remembered::default() });
         }
         let client = if options.server.is_some() { client } else { access.with_failover(client, &servers) };
-        common.announce(&installation)?;
-        Ok(Self { installation, client, clock, servers, access, probe: options.probe })
+        let unknown_settings = installation.unknown_settings(&lease, clock.now());
+        Ok(Self { installation, unknown_settings, client, clock, servers, access, probe: options.probe })
     }
 
     /// Builds the clients that probe each API server.
@@ -144,8 +148,15 @@ impl From<ClientError> for ConnectError {
 
 impl Common {
     /// The connection of this process. The first call opens it.
+    /// Fails like [`Connection::open`], and if the subcommand needs settings that are unknown.
     pub async fn connection(&self) -> anyhow::Result<&Connection> {
-        self.connection.get_or_try_init(|| Box::pin(Connection::open(self, &[]))).await
+        let connection = self.connection.get_or_try_init(|| Box::pin(Connection::open(self, &[]))).await?;
+        if let Some(unknown) = connection.unknown_settings.as_ref().filter(|_| self.needs_settings) {
+            let text = format!("{}\n  hint: {}", unknown.describe(), UnknownSettings::REMEDY);
+            return Err(Failure { exit: Exit::Unknown, text }.into());
+        }
+        self.announce(&connection.installation)?;
+        Ok(connection)
     }
 
     /// The installation, for a subcommand that also works without a cluster. It contacts the cluster only if there is

@@ -1,6 +1,7 @@
 //! Exit codes and error output.
 
 use maint_core::api::Verdict;
+use maint_core::state::installation::Ambiguous;
 use std::process::ExitCode;
 
 use super::terminal;
@@ -90,6 +91,9 @@ pub fn report_error(error: &anyhow::Error) -> Exit {
     } else {
         terminal::stderr(&format!("error: {}\n", indented(&text)))
     };
+    if error.is::<Ambiguous>() {
+        return Exit::Usage;
+    }
     error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit)
 }
 

@@ -1,6 +1,7 @@
 //! The simulator's API server on loopback, for running the binary. Each invocation finds the same objects.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use jiff::Timestamp;
@@ -34,6 +35,7 @@ pub struct Api {
     /// By `METHOD path`, ignoring the query string.
     responses: BTreeMap<String, (u16, Value)>,
     writes: Arc<Mutex<Vec<(String, Value)>>>,
+    is_starting: Arc<AtomicBool>,
 }
 
 /// When the objects were created, unless they say otherwise.
@@ -82,6 +84,11 @@ impl Api {
         self.with_response(request_line, code, StatusError::new(code, "", message).body().expect("a Status"))
     }
 
+    /// Sets whether the server is a k3s that starts, also while it runs.
+    pub fn set_starting(&self, is_starting: bool) {
+        self.is_starting.store(is_starting, Ordering::Relaxed);
+    }
+
     /// What was written, as (`METHOD path`, body).
     pub fn writes(&self) -> Vec<(String, Value)> {
         self.writes.lock().expect("not poisoned").clone()
@@ -91,6 +98,9 @@ impl Api {
         let line = format!("{} {}", request.method, request.path);
         if request.is_mutating() {
             self.writes.lock().expect("not poisoned").push((line.clone(), request.json().unwrap_or_default()));
+        }
+        if self.is_starting.load(Ordering::Relaxed) {
+            return Some(StatusError::not_ready().into());
         }
         self.responses.get(&line).map(|(code, body)| match body.as_str() {
             Some(text) => ServerResponse::text(*code, text),

@@ -1,11 +1,13 @@
 //! Tests that subcommands find maint's installation, use the leader's settings, and say which settings they use.
 
+use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
+use std::process::{Command, Stdio};
 
 use maint_sim::cluster::fixture;
 use serde_json::{Value, json};
 
-use crate::api::{Api, config_map};
+use crate::api::{Api, CONFIG_MAPS, config_map};
 use crate::support::{Run, copied_dump, folder, maint, maint_with};
 
 const ALL_CONFIG_MAPS: &str = "/api/v1/configmaps";
@@ -78,6 +80,88 @@ fn says_which_settings_it_uses() {
     }
     let run = maint(&["windows"]);
     assert!(run.code == 0 && run.settings.contains("not the cluster's"), "{}", run.settings);
+}
+
+/// An installation whose state cannot be read, although everything else can.
+fn with_unread_state() -> Api {
+    let api = Api::new().with_objects(running("maint")).with_response(&format!("GET {BINDING}"), 200, binding("maint"));
+    api.refuse(&format!("GET {CONFIG_MAPS}"), 500, "etcdserver: leader changed")
+}
+
+#[test]
+fn unknown_settings_support_no_verdict() {
+    let api = with_unread_state();
+    let judging: [&[&str]; 7] = [
+        &["check", "worker1", "--manual"],
+        &["plan", "worker1"],
+        &["post-check", "--timeout", "0s"],
+        &["reboot", "worker1", "--dry-run"],
+        &["run", "worker1", "--scope", "reboot", "--yes", "--", "true"],
+        &["shutdown", "--dry-run"],
+        &["doctor"],
+    ];
+    for arguments in judging {
+        let run = api.maint(arguments);
+        let text = format!("{}{}", run.stdout, run.stderr);
+        assert!(matches!(run.code, 3 | 4) && text.contains("maint's settings are unknown, because"), "{run}");
+        assert!(!text.contains("CLEAR") && !text.contains("READY"), "{run}");
+    }
+
+    let (_folder, path) = folder(&[("maint.toml", "")]);
+    let run = api.maint(&["check", "worker1", "--config", &format!("{path}/maint.toml")]);
+    assert!(run.settings.contains("maint.toml") && run.stdout.contains("worker1"), "{run}");
+}
+
+#[test]
+fn stops_work_without_the_settings() {
+    let api = with_unread_state();
+    let stops: [&[&str]; 4] =
+        [&["halt"], &["cancel", "worker1"], &["shutdown", "--yes", "--deadline", "1s"], &["start"]];
+    for arguments in stops {
+        let run = api.maint(arguments);
+        assert!(run.settings.starts_with("built-in defaults") && !run.stderr.contains("settings are unknown"), "{run}");
+    }
+    assert_eq!(api.writes()[0].0, format!("PATCH {CONFIG_MAPS}/maint-control"));
+}
+
+/// The first lines on stderr of a subcommand that waits. The API server has started once the first is printed.
+fn first_lines(api: &Api, subcommand: &str, number: usize) -> Vec<String> {
+    api.with(|kubeconfig| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
+        command.args([subcommand, "--kubeconfig", kubeconfig]).env_clear();
+        let mut waiting = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+        let stderr = BufReader::new(waiting.stderr.take().expect("its stderr"));
+        let lines = stderr.lines().map_while(Result::ok).inspect(|_| api.set_starting(false)).take(number).collect();
+        waiting.kill().expect("it is stopped");
+        waiting.wait().expect("it ends");
+        lines
+    })
+}
+
+#[test]
+fn a_verdict_waits_for_the_first_leader_and_a_halt_does_not() {
+    let now = maint_engine::runtime::Clock::real().now();
+    let mut lease = fixture::lease("maint", "maint", None, now);
+    lease["metadata"]["creationTimestamp"] = json!(now.to_string());
+    let api = Api::new().with_objects([lease]);
+    for subcommand in ["doctor", "check", "plan", "post-check"] {
+        let lines = first_lines(&api, subcommand, 1);
+        assert!(lines[0].contains("waiting") && lines[0].contains("first leader"), "{subcommand}: {lines:?}");
+    }
+    let run = api.maint(&["halt"]);
+    assert!(run.code == 0 && !run.stderr.contains("first leader"), "{run}");
+}
+
+#[test]
+fn the_post_check_waits_for_the_settings_while_k3s_starts() {
+    let api = Api::new().with_objects(running("maint"));
+    api.set_starting(true);
+    let lines = first_lines(&api, "post-check", 2);
+    assert!(
+        lines[0].contains("waiting for maint's settings") && lines[0].ends_with("apiserver not ready"),
+        "{lines:?}"
+    );
+    assert!(lines[1].starts_with("settings: from the leader"), "{lines:?}");
 }
 
 #[test]

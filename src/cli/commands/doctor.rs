@@ -6,6 +6,7 @@ use maint_core::setup::doctor::{self, Input as Question, Live, Stage};
 use maint_core::setup::init::{self, InitInput, Review};
 use maint_core::shutdown::admission::Replacements;
 use maint_core::shutdown::{self, Plan};
+use maint_core::state::installation::UnknownSettings;
 
 use super::shutdown::TRIAL_TIMEOUT;
 use crate::cli::cluster::Session;
@@ -67,7 +68,8 @@ impl Doctor {
         let (mut live, mut dry_runs) = (None, Vec::new());
         if self.input.is_live() {
             let session = Session::open(common).await?;
-            live = Some(Box::pin(inspect(&session, &gathered.facts, stage, replacements)).await);
+            let unknown = common.connection().await?.unknown_settings.clone();
+            live = Some(Box::pin(inspect(&session, &gathered.facts, stage, replacements, unknown)).await);
             let node = gathered.facts.nodes.valid().next().map_or("", |node| &node.metadata.name);
             for pod in doctor::configured_pods(&gathered.facts, settings).into_iter().filter(|_| !self.pre) {
                 let result = session.requests.dry_run(settings, &pod, node).await;
@@ -99,7 +101,13 @@ async fn try_replacements(common: &Common, facts: &Facts) -> anyhow::Result<Repl
 }
 
 /// Reads what only a live cluster provides.
-async fn inspect(session: &Session, facts: &Facts, stage: Stage, replacements: Replacements) -> Live {
+async fn inspect(
+    session: &Session,
+    facts: &Facts,
+    stage: Stage,
+    replacements: Replacements,
+    unknown_settings: Option<UnknownSettings>,
+) -> Live {
     let Session { requests, settings, installation, .. } = session;
     let access = async {
         let denied = match stage {
@@ -127,6 +135,7 @@ async fn inspect(session: &Session, facts: &Facts, stage: Stage, replacements: R
         kubernetes,
         missing_fields,
         leader_version: installation.source.leader_version.clone(),
+        unknown_settings,
         denied,
         replacements,
         is_in_cluster: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),

@@ -8,6 +8,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Next, PostCheck as Checked, PostCheckInput, Wait, examine, sources};
+use maint_core::state::installation::{Ambiguous, UnknownSettings};
 use maint_core::text::{duration, sanitize};
 use maint_engine::observe::Observer;
 use maint_engine::ports::Wanted;
@@ -32,8 +33,8 @@ Examples:
 
 Checks nodes, API servers, etcd voters, every path from an API server to a kubelet, workloads, devices, CoreDNS,
 Longhorn, volume attachments, databases, cordons and their owners, and clocks. It needs a kubeconfig but no running
-service, and falls back to the other known API servers if the kubeconfig's server is down. Progress goes to stderr. It
-never restarts, uncordons or writes anything.
+service, and falls back to the other known API servers if the kubeconfig's server is down. It waits until it can read
+maint's settings. Progress goes to stderr. It never restarts, uncordons or writes anything.
 
 Exits with 0 if the cluster stayed healthy for the settle time, 3 if something is broken at the timeout, 4 if nothing is
 broken but something could not be checked, and 7 if no API server responded or the settle time was not reached.";
@@ -99,6 +100,7 @@ impl PostCheck {
             args: self,
             common,
             settings: common.settings()?,
+            is_configured: false,
             started,
             clock,
             known: Vec::new(),
@@ -131,8 +133,16 @@ impl PostCheck {
     }
 }
 
-/// The result of one poll, or the errors if no API server responded.
-type PollResult = Result<Sample, Vec<String>>;
+/// The result of one poll.
+type PollResult = Result<Sample, Missing>;
+
+/// What a poll lacked to check anything.
+#[derive(Clone)]
+enum Missing {
+    /// No API server responded. Holds the errors.
+    ApiServer(String),
+    Settings(UnknownSettings),
+}
 
 struct Sample {
     result: Checked,
@@ -145,6 +155,8 @@ struct Watch<'a> {
     common: &'a Common,
     /// The local settings, until a connection finds the leader's.
     settings: Settings,
+    /// Whether a connection has found other settings than the defaults.
+    is_configured: bool,
     clock: Clock,
     started: Instant,
     /// The known API server addresses, from earlier connections and polls.
@@ -167,7 +179,7 @@ impl Watch<'_> {
             };
             wait.settle = self.args.settle(&self.settings);
             let elapsed = self.elapsed();
-            let errors = poll.as_ref().err().cloned();
+            let missing = poll.as_ref().err().cloned();
             let next = wait.observe(poll.as_ref().ok().map(|sample| sample.result.verdict), elapsed);
             match next {
                 Next::Again => self.print_progress(&poll, &wait, elapsed)?,
@@ -176,9 +188,10 @@ impl Watch<'_> {
             if let Ok(sample) = poll {
                 self.last = Some((sample, elapsed));
             }
-            match (next, errors) {
+            match (next, missing) {
                 (Next::Again, _) => {}
-                (_, Some(reasons)) => return Err(self.no_api_server(&reasons).into()),
+                (_, Some(Missing::ApiServer(errors))) => return Err(self.no_api_server(&errors).into()),
+                (_, Some(Missing::Settings(unknown))) => return Err(self.no_settings(&unknown).into()),
                 (next, None) => return self.conclude(&wait, next == Next::Done),
             }
             tokio::select! {
@@ -193,20 +206,45 @@ impl Watch<'_> {
         self.clock.instant().duration_since(self.started)
     }
 
+    /// Opens a connection and adopts its settings. Fails only if waiting cannot help.
+    async fn connect(&mut self) -> anyhow::Result<Result<Observer, Missing>> {
+        let unread = |error: &str| Ok(Err(Missing::Settings(UnknownSettings::Unread(error.to_owned()))));
+        let connection = match Box::pin(Connection::open(self.common, &self.known)).await {
+            Ok(connection) => connection,
+            Err(error) => {
+                if let Some(Ambiguous::Unverified { why, .. }) = error.downcast_ref::<Ambiguous>() {
+                    return unread(why);
+                }
+                return match error.downcast_ref::<ConnectError>() {
+                    Some(ConnectError { cause }) if cause.is_transient() => {
+                        Ok(Err(Missing::ApiServer(cause.to_string())))
+                    }
+                    _ => Err(error),
+                };
+            }
+        };
+        self.known.clone_from(&connection.servers);
+        if let Some(unknown) = &connection.unknown_settings {
+            return Ok(Err(Missing::Settings(unknown.clone())));
+        }
+
+        // An API server that has just restarted can forbid what it allowed before, until it has loaded the roles.
+        let installation = &connection.installation;
+        if self.is_configured && !installation.is_configured() {
+            return unread("the API server no longer returns them");
+        }
+        self.common.announce(installation)?;
+        (self.settings, self.is_configured) = (installation.settings.clone(), installation.is_configured());
+        Ok(Ok(connection.observer(&self.settings)))
+    }
+
     /// Checks the cluster once, through the last working connection or a new one.
     async fn poll(&mut self) -> anyhow::Result<PollResult> {
         let observer = match self.observer.take() {
             Some(observer) => observer,
-            None => match Box::pin(Connection::open(self.common, &self.known)).await {
-                Ok(connection) => {
-                    self.settings = connection.installation.settings.clone();
-                    self.known.clone_from(&connection.servers);
-                    connection.observer(&self.settings)
-                }
-                Err(error) => match error.downcast_ref::<ConnectError>() {
-                    Some(ConnectError { cause }) if cause.is_transient() => return Ok(Err(vec![cause.to_string()])),
-                    _ => return Err(error),
-                },
+            None => match self.connect().await? {
+                Ok(observer) => observer,
+                Err(missing) => return Ok(Err(missing)),
             },
         };
         let wanted = Wanted { sources: sources(&self.settings), target: None, all_paths: true };
@@ -214,7 +252,7 @@ impl Watch<'_> {
         let name = observer.source();
         if let Some(reason) = Checked::connection_error(&facts) {
             // Drop the connection, so that the next poll tries all addresses.
-            return Ok(Err(vec![format!("{name}: {reason}")]));
+            return Ok(Err(Missing::ApiServer(format!("{name}: {reason}"))));
         }
         let addresses = facts.api_servers.known().into_iter().flatten().map(|server| server.address.clone());
         for address in addresses.filter(|address| !address.is_empty()) {
@@ -234,7 +272,8 @@ impl Watch<'_> {
             Ok(sample) => sample.result.summary().unwrap_or_else(|| {
                 format!("the cluster to stay healthy for {}", maint_core::text::duration(wait.settle.as_secs()))
             }),
-            Err(reasons) => format!("an API server to respond: {}", reasons.join("; ")),
+            Err(Missing::ApiServer(errors)) => format!("an API server to respond: {errors}"),
+            Err(Missing::Settings(unknown)) => format!("maint's settings: {unknown}"),
         };
         let again = self
             .last_progress
@@ -277,18 +316,24 @@ impl Watch<'_> {
         Ok(Exit::Interrupted)
     }
 
+    /// The error for a timeout at which the settings are unknown.
+    fn no_settings(&self, unknown: &UnknownSettings) -> Failure {
+        let waited = duration(self.elapsed().as_secs());
+        let text = format!("no result after {waited}: {}\n  hint: {}", unknown.describe(), UnknownSettings::REMEDY);
+        Failure { exit: Exit::Unknown, text }
+    }
+
     /// The error for a timeout at which no API server responds.
-    fn no_api_server(&self, reasons: &[String]) -> Failure {
+    fn no_api_server(&self, errors: &str) -> Failure {
         let before = self.last.as_ref().map_or_else(String::new, |(sample, at)| {
             let ago = self.elapsed().saturating_sub(*at).as_secs();
             let what = sample.result.summary().unwrap_or_else(|| "the cluster was healthy".to_owned());
             format!("; the last response was {} ago: {what}", maint_core::text::duration(ago))
         });
         let text = format!(
-            "no API server responds after {}: {}{before}\n  hint: check k3s or kube-apiserver on a control-plane node; \
+            "no API server responds after {}: {errors}{before}\n  hint: check k3s or kube-apiserver on a control-plane node; \
              list other addresses to try in [control_plane] api_servers",
             maint_core::text::duration(self.elapsed().as_secs()),
-            reasons.join("; "),
         );
         Failure { exit: Exit::TimedOut, text }
     }

@@ -155,6 +155,9 @@ impl Shutdown {
         if self.input.is_live() {
             let session = Session::open(common).await?;
             report.warnings.splice(..0, session.shutdowns().refusals(&plan, TRIAL_TIMEOUT).await);
+            if let Some(unknown) = &common.connection().await?.unknown_settings {
+                report.add_unread(unknown.describe());
+            }
         }
         Ok(report)
     }

@@ -363,7 +363,7 @@ impl Dump {
                 leases: whole(leases, objects, at),
                 deployments: whole(deployments, objects, at),
             },
-            daemon_sets: Observation::NotQueried,
+            ..Search::default()
         }
     }
 }

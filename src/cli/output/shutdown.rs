@@ -104,6 +104,14 @@ impl ShutdownPlanReport {
             unread: plan.unread.iter().map(ToString::to_string).collect(),
         }
     }
+
+    /// Adds something else that the plan depends on, and that could not be read.
+    pub fn add_unread(&mut self, what: String) {
+        self.unread.push(what);
+        if self.verdict == Verdict::Clear {
+            self.verdict = Verdict::Unknown;
+        }
+    }
 }
 
 /// Renders the plan as text.

@@ -35,6 +35,7 @@ use crate::health::Health;
 use crate::run::Preflight;
 use crate::setup::init::Review;
 use crate::shutdown::admission::Replacements;
+use crate::state::installation::UnknownSettings;
 
 pub use access::{Access, install_access, service_access};
 pub use actions::{DryRun, configured_pods};
@@ -89,6 +90,8 @@ pub struct Live {
     pub missing_fields: Observation<Vec<String>>,
     /// The version that the leader published.
     pub leader_version: Option<String>,
+    /// Why the settings are unknown, if so.
+    pub unknown_settings: Option<UnknownSettings>,
     /// What RBAC denies of [`service_access`], or before the installation of [`install_access`].
     pub denied: Observation<Vec<Access>>,
     /// Whether the API server lets the probe's account request any path of a kubelet.

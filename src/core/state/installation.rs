@@ -1,7 +1,8 @@
 //! Finds maint in a cluster, and chooses the settings that a subcommand uses.
 //!
 //! A configuration file takes precedence, then what the leader published. The built-in defaults are the last resort,
-//! and are never presented as the cluster's.
+//! and are never presented as the cluster's. After a failed read, and until a first leader has published its settings,
+//! the defaults support no verdict: the settings are [unknown](UnknownSettings).
 
 mod search;
 #[cfg(test)]
@@ -21,7 +22,7 @@ use crate::text;
 
 use search::{Location, failure};
 
-pub use search::{Ambiguous, Search, Traces, bound_namespaces};
+pub use search::{Ambiguous, Search, Traces, bound_namespaces, fault};
 
 /// A Lease counts as held for at least this many seconds after its renewal. It allows for a hand-over and for clock skew.
 const LEADING_SECONDS: i64 = 120;
@@ -94,6 +95,27 @@ impl fmt::Display for SettingsSource {
     }
 }
 
+/// Why the settings of a live cluster are unknown. A missing permission is no such cause, because it never ends.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UnknownSettings {
+    /// A read failed with this error.
+    #[error("they cannot be read: {0}")]
+    Unread(String),
+    /// The first leader is about to publish them.
+    #[error("maint was just installed, and its first leader has not started yet")]
+    Starting,
+}
+
+impl UnknownSettings {
+    /// What a user can do about it.
+    pub const REMEDY: &'static str = "try again, or pass the leader's file with --config";
+
+    /// The problem as a sentence.
+    pub fn describe(&self) -> String {
+        format!("maint's settings are unknown, because {self}")
+    }
+}
+
 /// The installation that a subcommand works with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Installation {
@@ -109,6 +131,8 @@ pub struct Installation {
     pub state: BTreeMap<String, String>,
     /// Set if the user may not verify the namespace. Nothing may then be stored in it.
     pub doubt: Option<Ambiguous>,
+    /// The error that may have hidden the published settings.
+    read_error: Option<String>,
 }
 
 impl Installation {
@@ -131,8 +155,12 @@ impl Installation {
             (None, Some((_, detail))) => Err(detail.to_owned()),
             (None, None) => Ok(None),
         };
+        let read_error = match state {
+            Some(_) => published.as_ref().err().cloned(),
+            None => search.fault().map(str::to_owned),
+        };
         let doubt = doubt.map(|why| Ambiguous::Unverified { namespace: namespace.clone(), why });
-        let mut found = Self { doubt, ..Self::new(choice, namespace, presence, published, state) };
+        let mut found = Self { doubt, read_error, ..Self::new(choice, namespace, presence, published, state) };
         if found.doubt.is_some() && found.presence == Presence::Here {
             found.source.message.push_str("; the namespace is not verified, so name it with -n");
         }
@@ -183,6 +211,7 @@ impl Installation {
             published,
             state: state.unwrap_or_default(),
             doubt: None,
+            read_error: None,
         }
     }
 
@@ -197,13 +226,28 @@ impl Installation {
         self.source.origin != SettingsOrigin::Defaults
     }
 
+    /// Whether maint is installed, but no leader's state was found. Only its Lease tells whether it is starting.
+    pub fn lacks_state(&self) -> bool {
+        self.presence == Presence::Here && self.state.is_empty()
+    }
+
     /// Whether maint was just installed, and its settings are about to be published. Its pods are Ready at once, but the
     /// first leader starts one lease duration after it has created the Lease.
     pub fn is_starting(&self, own_lease: &Listed<Lease>, now: Timestamp) -> bool {
         let is_new = |created: Timestamp| now.duration_since(created).as_secs().abs() <= LEADING_SECONDS;
-        self.presence == Presence::Here
-            && self.state.is_empty()
-            && own_lease.valid().any(|lease| lease.metadata.created.is_some_and(is_new))
+        self.lacks_state() && own_lease.valid().any(|lease| lease.metadata.created.is_some_and(is_new))
+    }
+
+    /// Why the built-in defaults cannot stand in for the settings of a live cluster, if so. The Lease matters only if the
+    /// installation [lacks its state](Self::lacks_state).
+    pub fn unknown_settings(&self, own_lease: &Listed<Lease>, now: Timestamp) -> Option<UnknownSettings> {
+        if self.is_configured() {
+            return None;
+        }
+        match self.read_error.as_deref().or_else(|| fault(own_lease)) {
+            Some(error) => Some(UnknownSettings::Unread(error.to_owned())),
+            None => self.is_starting(own_lease, now).then_some(UnknownSettings::Starting),
+        }
     }
 
     /// The results that replace queries outside the Kubernetes API, if the settings come from the cluster.

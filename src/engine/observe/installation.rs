@@ -8,34 +8,42 @@ use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::GetParams;
 use maint_core::api::names;
 use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Lease, Listed, Observation, Source};
-use maint_core::state::installation::{Search, Traces, bound_namespaces};
+use maint_core::state::installation::{Search, Traces, bound_namespaces, fault};
 use maint_core::trust::usual_namespaces;
 
 use super::list::{Selectors, read_parts};
 use crate::client::api;
-use crate::execute::Calls;
+use crate::execute::{Calls, WriteError};
 use crate::ports::{Reader, items_of, typed};
 use crate::runtime::Clock;
 
 /// The timeout for all pages of a list.
 const LIMIT: Duration = Duration::from_secs(8);
 
-/// Reads the namespaces that maint's ClusterRoleBinding names. The result is empty if it cannot be read.
-pub async fn bound(calls: &dyn Calls) -> BTreeSet<String> {
+/// Reads the namespaces that maint's ClusterRoleBinding names. The result is empty if it is missing or forbidden.
+async fn bound(calls: &dyn Calls) -> Result<BTreeSet<String>, WriteError> {
     let bindings = api::all::<ClusterRoleBinding>();
     let read = async { calls.read(bindings.get(names::SERVICE_BINDING, &GetParams::default())?).await };
-    read.await.map_or_default(|binding| bound_namespaces(&binding))
+    match read.await {
+        Ok(binding) => Ok(bound_namespaces(&binding)),
+        Err(WriteError::NotFound(_) | WriteError::Forbidden(_) | WriteError::Unauthorized(_)) => Ok(BTreeSet::new()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Reads the traces of maint. If the binding names the namespace and the user `named` no other, reads no other.
 /// Otherwise searches all namespaces, or the `likely` ones as far as the user may not do that.
 pub async fn search(
     reader: &dyn Reader,
+    calls: &dyn Calls,
     clock: &Clock,
-    bound: BTreeSet<String>,
     named: Option<&str>,
     likely: &[&str],
 ) -> Search {
+    let bound = bound(calls).await;
+    let other_fault = bound.as_ref().err().map(ToString::to_string);
+    let bound = bound.unwrap_or_default();
+
     let state = format!("metadata.name={}", names::STATE_CONFIG_MAP);
     let only = bound.first().filter(|_| bound.len() == 1).map(String::as_str);
     if let Some(namespace) = named.or(only).filter(|namespace| bound.contains(*namespace)) {
@@ -50,7 +58,7 @@ pub async fn search(
         list(reader, clock, None, None, Some(&lease)),
         list(reader, clock, None, Some(&label), None),
     );
-    let mut search = Search { bound, traces: Traces { states, leases, deployments }, ..Search::default() };
+    let mut search = Search { bound, traces: Traces { states, leases, deployments }, other_fault, ..Search::default() };
     if search.gap().is_some() {
         let reads = usual_namespaces().map(|name| list::<DaemonSet>(reader, clock, Some(name), None, None));
         search.daemon_sets = Observation::Known { value: readable(&join_all(reads).await), at: clock.now() };
@@ -59,7 +67,11 @@ pub async fn search(
         let mut namespaces = search.candidates();
         namespaces.extend(likely.iter().copied().chain(named).map(str::to_owned));
         let reads = namespaces.iter().map(|name| list::<ConfigMap>(reader, clock, Some(name), None, Some(&state)));
-        let value = readable(&join_all(reads).await);
+        let lists = join_all(reads).await;
+        if let Some(error) = lists.iter().find_map(fault) {
+            search.other_fault = Some(error.to_owned());
+        }
+        let value = readable(&lists);
         // Otherwise the state may be in a namespace that was not tried.
         if !value.is_empty() {
             search.traces.states = Observation::Known { value, at: clock.now() };

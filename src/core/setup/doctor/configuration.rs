@@ -7,6 +7,7 @@ use crate::api::{GateId, Reason, SourceId, Status};
 use crate::config::{Mode, Settings};
 use crate::election::LeaseTiming;
 use crate::facts::Observation;
+use crate::state::installation::UnknownSettings;
 use crate::text::count;
 
 pub(super) const FAMILY: Family = Family {
@@ -30,6 +31,9 @@ pub fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
 }
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    if let Some(unknown) = input.live.and_then(|live| live.unknown_settings.as_ref()) {
+        return vec![CheckResult::new(Status::Unknown, None, unknown.describe()).help(UnknownSettings::REMEDY)];
+    }
     if !input.is_configured {
         return vec![CheckResult::not_applicable("the settings are unknown; pass --config FILE to check them")];
     }

@@ -40,6 +40,8 @@ pub struct Search {
     pub traces: Traces,
     /// The DaemonSets in the [`usual_namespaces`]. They matter only if the search [has a gap](Search::gap).
     pub daemon_sets: Listed<DaemonSet>,
+    /// How the read of the binding or of a single namespace failed, unless it was forbidden.
+    pub other_fault: Option<String>,
 }
 
 /// maint's namespace could only be guessed.
@@ -94,6 +96,12 @@ impl Search {
         let states = failure(&self.traces.states).filter(|(kind, _)| *kind != FailureKind::Forbidden);
         let failures = [states, failure(&self.traces.leases), failure(&self.traces.deployments)];
         failures.into_iter().flatten().min_by_key(|(kind, _)| *kind == FailureKind::Forbidden)
+    }
+
+    /// The error of a read that failed for another reason than a missing permission.
+    pub(super) fn fault(&self) -> Option<&str> {
+        let Traces { states, leases, deployments } = &self.traces;
+        [fault(states), fault(leases), fault(deployments), self.other_fault.as_deref()].into_iter().flatten().next()
     }
 
     /// The namespaces that the installation may be in, for a user who cannot read the binding.
@@ -189,6 +197,11 @@ pub(super) fn failure<T>(list: &Listed<T>) -> Option<(FailureKind, &str)> {
         Observation::Failed { kind, detail, .. } => Some((*kind, detail.as_str())),
         _ => None,
     }
+}
+
+/// The error of a list that failed for another reason than a missing permission.
+pub fn fault<T>(list: &Listed<T>) -> Option<&str> {
+    failure(list).filter(|(kind, _)| *kind != FailureKind::Forbidden).map(|(_, detail)| detail)
 }
 
 /// A node may be named `maint`.

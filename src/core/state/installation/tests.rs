@@ -210,3 +210,48 @@ fn only_a_new_installation_without_state_is_starting() {
         assert_eq!(installation.is_starting(&valid(lease.as_slice()), now()), expected, "{traces} {age:?}");
     }
 }
+
+#[test]
+fn settings_are_unknown_after_a_failed_read_and_before_the_first_leader() {
+    use FailureKind::{Forbidden, Partial, Server, Timeout, Transport};
+    fn failed<T>(kind: FailureKind) -> Listed<T> {
+        Observation::Failed { kind, detail: "no list".to_owned(), at: now() }
+    }
+    fn new_lease(_: &mut Search, lease: &mut Listed<Lease>) {
+        *lease = valid(&[json!({"metadata": {"name": "maint", "creationTimestamp": ago(5)}, "spec": {}})]);
+    }
+    fn damage_state(search: &mut Search, _: &mut Listed<Lease>) {
+        let state = json!({"metadata": {"name": "maint-state", "namespace": "ops"}, "data": {"settings": "{"}});
+        add(&mut search.traces.states, &state);
+    }
+    let rows: [(&str, &str, fn(&mut Search, &mut Listed<Lease>), &str); 14] = [
+        ("published", "ops:BP", new_lease, "known"),
+        ("without maint", "", |_, _| {}, "known"),
+        ("a leader that publishes none", "ops:BS", |_, _| {}, "known"),
+        ("no leader for long", "ops:B", |_, _| {}, "known"),
+        ("forbidden", "ops:B", |s, lease| (s.traces.states, *lease) = (failed(Forbidden), failed(Forbidden)), "known"),
+        ("read despite a failure", "maint:P", |s, _| s.traces.leases = failed(Server), "known"),
+        ("a server error", "", |s, _| s.traces.states = failed(Server), "unread"),
+        ("a timeout", "ops:B", |s, _| s.traces.states = failed(Timeout), "unread"),
+        ("a lost connection", "", |s, _| s.traces.leases = failed(Transport), "unread"),
+        ("a missing page", "", |s, _| s.traces.deployments = failed(Partial), "unread"),
+        ("an unread binding", "", |s, _| s.other_fault = Some("no binding".to_owned()), "unread"),
+        ("an unread Lease", "ops:B", |_, lease| *lease = failed(Server), "unread"),
+        ("damaged settings", "ops:B", damage_state, "unread"),
+        ("the first leader", "ops:B", new_lease, "starting"),
+    ];
+    for (row, traces, change, expected) in rows {
+        let (mut search, mut lease) = (search(&[traces]), Observation::NotQueried);
+        change(&mut search, &mut lease);
+        let judge = |file| {
+            let found = Installation::find(&search, &Choice { namespace: None, file }, now()).expect("one");
+            match found.unknown_settings(&lease, now()) {
+                None => "known",
+                Some(UnknownSettings::Unread(_)) => "unread",
+                Some(UnknownSettings::Starting) => "starting",
+            }
+        };
+        assert_eq!(judge(None), expected, "{row}");
+        assert_eq!(judge(Some(("m.toml".to_owned(), Settings::default()))), "known", "{row}, with a file");
+    }
+}

@@ -43,6 +43,7 @@ impl Setup {
         (facts.maintenances, facts.maintenance_reports) = (known(&[]), known(&[]));
         let live = Live {
             stored: 0,
+            unknown_settings: None,
             health: Health { level: Level::Ok, problems: Vec::new() },
             kubernetes: read("v1.31.0+k3s1".to_owned()),
             missing_fields: read(Vec::new()),
@@ -271,4 +272,13 @@ fn an_action_that_is_admitted_with_any_command_is_a_warning() {
     setup.live.is_action_unconfined = Observation::Known { value: true, at: now() };
     let mut results = setup.examine(Stage::Installed).into_iter().flat_map(|(_, all)| all);
     assert!(results.any(|one| one.status == Status::Warn && one.message.contains("maint-configured does not confine")));
+}
+
+#[test]
+fn an_installation_with_unknown_settings_is_not_ready() {
+    let mut setup = Setup::healthy();
+    setup.live.unknown_settings = Some(crate::state::installation::UnknownSettings::Starting);
+    let found = setup.examine(Stage::Installed);
+    let (_, results) = found.iter().find(|(family, _)| family.id == FamilyId::Configuration).expect("the family");
+    assert!(results[0].status == Status::Unknown && results[0].message.contains("first leader"), "{results:?}");
 }
