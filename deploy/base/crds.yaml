@@ -710,7 +710,7 @@ spec:
                     type: integer
                   bootId:
                     default: ""
-                    description: The boot ID that the attempt verifies.
+                    description: The boot ID that the attempt verifies. Empty for an attempt before the cordon.
                     type: string
                   deadline:
                     default: ""

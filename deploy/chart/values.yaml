@@ -47,8 +47,8 @@ actions:
   enabled: false
   namespace: maint-actions
 
-# Tests DNS on a node after its reboot, with an unprivileged pod in the namespace maint-canary. If that pod is refused,
-# or fails before the drain too, the run continues and says "not checked".
+# Tests DNS on a node before its drain and after each boot, with an unprivileged pod in the namespace maint-canary. If that
+# pod cannot run, or a network policy denies it DNS, maint continues and says "not checked".
 canary:
   enabled: true
 

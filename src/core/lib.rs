@@ -25,6 +25,7 @@ pub mod facts;
 mod working;
 
 // Rules that judge the facts.
+mod canary;
 pub mod cordon;
 pub mod drain;
 pub mod election;

@@ -6,9 +6,9 @@
 //! drain, and `incidents` what fails while another alert is open. The words are in `messages`.
 //!
 //! `causes` detects boots and API server restarts that need a post-check, and `reboots` finds out who caused them.
-//! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `working` and
-//! `hosts` record the workloads and the disks for a later post-check, and `accepted` follows the faults that a user has
-//! accepted. `shutdown` ends a shutdown, and `conditions` derives the node conditions.
+//! `post_check` drives the report from running to failed or clear, and `boots` then sets `maint.dev/proven`. `working`,
+//! `hosts` and `canaries` record the workloads, the disks and the pod network for a post-check, and `accepted` follows the
+//! faults that a user has accepted. `shutdown` ends a shutdown, and `conditions` derives the node conditions.
 //!
 //! State that must survive a leader change is stored in the reports. [`MonitorState`] holds the rest between polls, so
 //! a new leader observes for longer. See `runbooks/decisions/0024-between-runs.md`.
@@ -16,6 +16,7 @@
 mod accepted;
 mod boots;
 mod breaker;
+mod canaries;
 mod causes;
 mod conditions;
 mod dns;
@@ -46,7 +47,8 @@ use jiff::Timestamp;
 
 use self::reports::Condition;
 use crate::api::v1alpha1::{MaintenanceReport, MaintenanceReportStatus};
-use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
+use crate::api::{Document as _, Finding, GateId, Phase, Reason, ReportKind, SourceId, names};
+use crate::canary::records::CanaryRecords;
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
 use crate::facts::{Facts, Metadata, RunRecord, ShutdownPolicy};
@@ -61,7 +63,7 @@ pub use boots::VerifiedBoot;
 pub use conditions::{CONDITION_REASON, ConditionChange, NodeCondition};
 pub use dns::DnsHealth;
 pub use expected::expected_run;
-pub use hosts::HostPod;
+pub use hosts::NodePod;
 pub(crate) use incidents::has_open_call;
 pub use reports::{acceptance, is_monitor_report, open, verdict_of};
 pub use warnings::{MAX_FORECAST_NODES, can_forecast};
@@ -108,9 +110,11 @@ pub struct Step {
     /// The policy of a shutdown to remove, after the reports are written.
     pub lift: Option<ShutdownPolicy>,
     /// The pods to create that examine a host.
-    pub examinations: Vec<HostPod>,
-    /// Those to delete, because their result is stored.
-    pub ended_examinations: Vec<Metadata>,
+    pub examinations: Vec<NodePod>,
+    /// The canaries to create.
+    pub canaries: Vec<NodePod>,
+    /// The pods of both kinds to delete, because their result is stored.
+    pub ended_pods: Vec<Metadata>,
     /// The finished runs that need a step, because a workload that they watch has begun to fail.
     pub reopened: Vec<String>,
     /// A report to delete.
@@ -138,6 +142,7 @@ pub struct MonitorState {
     warnings: warnings::Warnings,
     samples: working::Samples,
     hosts: hosts::Examinations,
+    canaries: canaries::Canaries,
     shutdown: shutdown::Memory,
     incidents: incidents::Incidents,
     /// Whether the pods are read to find out when an accepted workload recovers.
@@ -157,6 +162,7 @@ impl MonitorState {
         let mut required = BTreeSet::from(BASE_SOURCES);
         required.extend(self.samples.sources(now));
         required.extend(self.hosts.sources());
+        required.extend(self.canaries.sources());
         required.extend(self.incidents.sources(reports));
         if open(reports, ReportKind::Shutdown).is_some() {
             required.extend(crate::shutdown::release::SOURCES);
@@ -183,13 +189,15 @@ impl MonitorState {
         let updated = Input { reports: &with_updates(input.reports, &step.reports), ..*input };
         let incident = reports::follow(&updated, ReportKind::Incident, next.incidents.watch(&updated));
         step.reports.extend(reports::changed(input, [incident]));
-        let hosts = next.hosts.step(input);
+        let (hosts, canaries) = (next.hosts.step(input), next.canaries.step(input));
         (next.is_watching, step.reopened) = watch_workloads(input);
 
         step.state.extend(hosts.record.map(|record| (names::STATE_HOSTS_KEY, serde_json::json!(record).to_string())));
-        (step.examinations, step.ended_examinations) = (hosts.create, hosts.delete);
-        if next.hosts.is_busy() {
-            let seconds = if hosts.is_urgent { START_POLL_SECONDS } else { FAST_POLL_SECONDS };
+        step.state.extend(canaries.record.map(|record| (CanaryRecords::KIND, serde_json::json!(record).to_string())));
+        (step.examinations, step.canaries) = (hosts.create, canaries.create);
+        step.ended_pods = [hosts.delete, canaries.delete].concat();
+        if next.hosts.is_busy() || next.canaries.is_busy() {
+            let seconds = if hosts.is_urgent || canaries.is_urgent { START_POLL_SECONDS } else { FAST_POLL_SECONDS };
             step.next_poll_in = step.next_poll_in.min(Duration::from_secs(seconds.unsigned_abs()));
         }
         (step, next)
@@ -273,6 +281,11 @@ impl MonitorState {
     ) -> Option<(MaintenanceReport, MaintenanceReportStatus)> {
         let condition = self.warnings.on_forecast(input, forecast);
         reports::changed(input, [reports::follow(input, ReportKind::Forecast, condition)]).pop()
+    }
+
+    /// Records that the API server has rejected a canary of the last step.
+    pub fn record_refused_canary(&mut self, pod: &NodePod, why: &str) {
+        self.canaries.record_refusal(pod, why);
     }
 
     /// Keeps the API server outages from `next` when its reports could not be written, so that they are still verified

@@ -2,7 +2,7 @@
 //! nothing.
 //!
 //! It evaluates the gates of moment `settle` without a target node, and also checks DaemonSets, other workloads, devices,
-//! hosts, held runs, cordons, clocks, unverified boots, outdated statuses, the effects of an unclean stop, and the shutdown.
+//! hosts, the pod network, held runs, cordons, clocks, unverified boots, outdated statuses, the effects of an unclean stop, and the shutdown.
 //!
 //! Three gates are skipped: `control` (a planned power-off starts with a halt), `kured` (`maint doctor` checks its
 //! setup) and `workloads` (it needs data from a run).
@@ -29,6 +29,7 @@ mod host_data;
 mod hosts;
 mod load_balancers;
 mod onset;
+mod pod_network;
 mod pods;
 mod record;
 mod runs;
@@ -44,8 +45,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{
-    Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SourceId, Status, Strategy, Trigger, Verdict,
-    WorkingPods,
+    Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SelfResolving, SourceId, Status, Strategy, Trigger,
+    Verdict, WorkingPods,
 };
 use crate::command::Command;
 use crate::config::custom::CustomGate;
@@ -65,8 +66,13 @@ pub use unclean::Damage;
 pub use wait::{Next, Wait};
 
 /// The reasons that a post-check reports and no gate does.
-pub const REASONS: &[Reason] =
-    &[Reason::RunHeld, Reason::ClusterShutDown, Reason::UncleanStop, Reason::LoadBalancerWithoutAddress];
+pub const REASONS: &[Reason] = &[
+    Reason::RunHeld,
+    Reason::ClusterShutDown,
+    Reason::UncleanStop,
+    Reason::LoadBalancerWithoutAddress,
+    Reason::PodNetworkNotTested,
+];
 
 /// The sources that `sample_workloads` reads.
 pub const WORKLOAD_SOURCES: [SourceId; 4] =
@@ -166,6 +172,27 @@ impl PostCheck {
         self.lines.iter().find(|line| line.id == HOSTS).map(|line| line.message.as_str())
     }
 
+    /// From which nodes the pod network was tested.
+    pub fn about_pod_network(&self) -> Option<&str> {
+        self.lines.iter().find(|line| line.id == POD_NETWORK).map(|line| line.message.as_str())
+    }
+
+    /// The faults of disks and of the pod network that repeated tests have confirmed. No wait ends them.
+    pub(crate) fn confirmed_faults(&self) -> Vec<(&CheckEntry, &Problem)> {
+        // A node that is down or starting takes its DNS pod and its routes with it.
+        let is_cause = |line: &CheckEntry| self.lines.first().is_some_and(|first| first.id == line.id);
+        let lines = self.lines.iter().filter(|line| line.id == HOSTS || (line.id == POD_NETWORK && is_cause(line)));
+
+        let is_confirmed = |part: &Problem| {
+            let is_tested = [Reason::HostMountMissing, Reason::HostMountReadOnly, Reason::CanaryFailed];
+            part.status == Status::Block && part.outlook.heals == SelfResolving::No && is_tested.contains(&part.reason)
+        };
+        let parts = lines
+            .filter(|line| line.status == Status::Block)
+            .flat_map(|line| line.parts.iter().map(move |part| (line, part)));
+        parts.filter(|(_, part)| is_confirmed(part)).collect()
+    }
+
     /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
     /// are none.
     pub fn summary(&self) -> Option<String> {
@@ -176,7 +203,9 @@ impl PostCheck {
             .filter(|(count, _)| *count > 0)
             .map(|(count, word)| format!("{count} {word}"))
             .collect();
-        Some(format!("{}: {} ({}): {}", counts.join(", "), first.id, first.reason, first.message))
+        // A remedy would be premature while the check waits.
+        let cause = first.explanation.as_ref().map_or(&first.message, |parts| &parts.cause);
+        Some(format!("{}: {} ({}): {cause}", counts.join(", "), first.id, first.reason))
     }
 }
 
@@ -210,6 +239,7 @@ impl From<String> for PassResult {
 /// The ID of the check of the workloads.
 pub(crate) const PODS: &str = "pods";
 const HOSTS: &str = "hosts";
+const POD_NETWORK: &str = "pod-network";
 const LOAD_BALANCERS: &str = "load-balancers";
 const DEVICES: &str = "devices";
 const UNCLEAN_STOP: &str = "unclean-stop";
@@ -274,6 +304,13 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         reads: &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::WorkloadPods],
         evaluate: hosts::hosts,
     },
+    // Pods reach DNS from each node that has booted, and from up to three others, according to the service's canaries.
+    // The check names the nodes that it has left out. For a failure, see `maint explain CanaryFailed`.
+    ExtraCheck {
+        id: POD_NETWORK,
+        reads: &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::Maintenances, SourceId::DnsPods],
+        evaluate: pod_network::pod_network,
+    },
     // No run on a checked node is held. For a failure, see `maint explain RunHeld`.
     ExtraCheck { id: "runs", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: runs::runs },
     // No node is cordoned, unless it is on hold. Longhorn does not rebuild on a cordoned node. Run
@@ -323,6 +360,7 @@ const CAUSES: &[&str] = &[
     "static-pods",
     "kubelet-reachability",
     "network-agent",
+    POD_NETWORK,
     "replacements",
     "cordons",
     "longhorn-system",

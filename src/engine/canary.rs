@@ -23,6 +23,10 @@ const WARM_UP_TIMEOUTS: u32 = 5;
 const WARM_UP_ROUNDS: u32 = 40;
 /// The queries of one such round, over each protocol. A Service spreads them over its endpoints.
 const WARM_UP_QUERIES: u16 = 10;
+/// After this many timeouts without any answer, the other queries are not sent. Under a network policy, applications would
+/// wait for them.
+const SILENT_QUERIES: i64 = 40;
+const TIMEOUT: &str = "timeout";
 /// Size of the receive buffer in bytes. Without EDNS, a response has at most 512.
 const DATAGRAM_BYTES: usize = 4096;
 
@@ -120,6 +124,10 @@ impl<'a> Canary<'a> {
                 Ok(()) => counts.answered += 1,
                 Err(Loss(how)) => *counts.lost.entry(how.to_owned()).or_default() += 1,
             }
+            if counts.answered == 0 && counts.lost.get(TIMEOUT) == Some(&SILENT_QUERIES) {
+                counts.sent = counts.lost.values().sum();
+                break;
+            }
         }
         counts
     }
@@ -129,7 +137,7 @@ impl<'a> Canary<'a> {
         query.set_flags(PacketFlag::RECURSION_DESIRED);
         query.questions.push(self.question.clone());
         let query = query.build_bytes_vec().map_err(|_| MALFORMED)?;
-        let mut on_timeout = Loss("timeout");
+        let mut on_timeout = Loss(TIMEOUT);
         let response = match protocol {
             Protocol::Udp => self.clock.timeout(self.limit, self.over_udp(&query, &mut on_timeout)).await,
             Protocol::Tcp => self.clock.timeout(self.limit, self.over_tcp(&query)).await,

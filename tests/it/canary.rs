@@ -20,6 +20,7 @@ const ROWS: &[(&str, Reply, Reply, &str, i32, &str)] = &[
     ("losses at the limit", one_lost_in::<100>, RIGHT, "", 0, "UDP 198/200 (2 timeout) and TCP 200/200"),
     ("losses above the limit", one_lost_in::<66>, RIGHT, "", 3, "UDP 197/200 (3 timeout) and TCP 200/200"),
     ("only TCP is silent", RIGHT, SILENT, FEW, 3, "UDP 10/10 and TCP 0/10 (10 timeout)"),
+    ("silence ends early", RIGHT, SILENT, "--query-timeout-ms 1000", 3, "UDP 200/200 and TCP 0/40 (40 timeout)"),
     ("silence never passes", SILENT, SILENT, "--queries 2", 3, "UDP 0/2 (2 timeout) and TCP 0/2 (2 timeout)"),
     (
         "truncated",

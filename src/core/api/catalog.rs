@@ -514,6 +514,8 @@ macro_rules! reason_table {
         LoadBalancerWithoutAddress: Cluster, Perhaps, Protected, [], "the load balancer to assign an address";
         /// A volume faulted or a database changed its primary, because nodes went down under running pods.
         UncleanStop: Cluster, No, Protected, [], "a look at the latest data of the applications";
+        /// The pod network has not been tested since a boot.
+        PodNetworkNotTested: Cluster, Perhaps, Protected, [], "maint's service and DNS to run";
 
         // Canary (not a gate)
         /// The canary lost too many DNS queries, or ended without a result.

@@ -342,6 +342,12 @@ pub struct MaintenanceReport {
     pub away_from_data: Option<String>,
     /// Whether the user was told that a workload is down with an error that will not pass.
     pub has_broken_workload: bool,
+    /// The message of its finding that a disk is missing or read-only.
+    pub lost_disk: Option<String>,
+    /// The message of its finding that the pod network loses traffic.
+    pub lossy_network: Option<String>,
+    /// Whether the user was told of one of these two, because repeated tests have confirmed it.
+    pub has_confirmed_fault: bool,
 }
 
 impl MaintenanceReport {
@@ -400,6 +406,9 @@ impl Source for MaintenanceReport {
             unrecovered: message_of(Reason::WorkloadNotRecovered),
             away_from_data: message_of(Reason::PodAwayFromData),
             has_broken_workload: told.iter().any(|entry| entry == CheckStatus::TOLD_BROKEN),
+            lost_disk: message_of(Reason::HostMountMissing).or_else(|| message_of(Reason::HostMountReadOnly)),
+            lossy_network: message_of(Reason::CanaryFailed),
+            has_confirmed_fault: told.iter().any(|entry| entry.starts_with(CheckStatus::TOLD_CONFIRMED)),
             accepted_by: accepted_by(&spec, check.as_ref())?,
             routine: check.as_ref().map_or(Ok(None), |check| check.optional_bool("routine"))? == Some(true),
         })

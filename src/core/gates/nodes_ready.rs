@@ -69,7 +69,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
     let (subject, verb) = (crate::text::count(count, noun), crate::text::plural(count, "is", "are"));
-    draft.finish(format!("{subject} {verb} Ready and healthy (Lease, pressure, network)"))
+    draft.finish(format!("{subject} {verb} Ready and healthy (Lease, conditions)"))
 }
 
 /// Indexes Leases by node, to avoid a quadratic scan in large clusters.

@@ -193,7 +193,10 @@ fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Proble
         return Some(problem.detail(message).since(Some(report.created)));
     }
     if report.verdict.is_none() {
-        return awaited_workloads(report, command).filter(|_| !names_broken);
+        let fault = early_fault(report, command.clone());
+        let workloads = awaited_workloads(report, command).filter(|_| !names_broken);
+        // The fault may be the cause, so it wins a tie.
+        return workloads.into_iter().chain(fault).max_by_key(|problem| problem.level);
     }
 
     let (level, accepted) = match &report.accepted_by {
@@ -204,6 +207,20 @@ fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Proble
     let summary = format!("UNHEALTHY: the {what} failed");
     let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
     Some(problem.detail(&report.message).detail(accepted).since(Some(report.created)))
+}
+
+/// A disk or the pod network that fails a post-check, long before its deadline.
+fn early_fault(report: &MaintenanceReport, command: Command) -> Option<Problem> {
+    let (summary, message) = match (&report.lost_disk, &report.lossy_network) {
+        _ if report.accepted_by.is_some() => return None,
+        (Some(message), _) => ("UNHEALTHY: a disk is not back from the boot", message),
+        (None, Some(message)) => ("UNHEALTHY: the pod network loses traffic", message),
+        (None, None) => return None,
+    };
+
+    let level = if report.has_confirmed_fault { Level::Broken } else { Level::Warning };
+    let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
+    Some(problem.detail(message).since(Some(report.created)))
 }
 
 /// The workloads for which a post-check waits, long before its deadline makes it fail.

@@ -26,6 +26,7 @@ pub(crate) fn subject(reason: Option<Reason>, object: &str, node: &str) -> Strin
         (Some(R::ShutdownInhibited), _) => format!("a process keeps {node} from shutting down"),
         (Some(R::HostMountMissing), "Mount") => format!("{full_name} is not mounted{}", on(node)),
         (Some(R::HostMountReadOnly), "Mount") => format!("{full_name} is read-only{}", on(node)),
+        (Some(R::CanaryFailed), "Node") => format!("the pod network fails on {name}"),
         (Some(R::PodAwayFromData), "Pod") => format!("{name} runs without its data"),
         (Some(R::NodeNotReady | R::TargetNotReady), "Node") => format!("{name} is not Ready"),
         (Some(R::TargetCordonedByOther), "Node") => format!("{name} is cordoned"),

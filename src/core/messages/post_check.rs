@@ -6,8 +6,9 @@ use jiff::Timestamp;
 
 use super::{Notification, OtherProblem, ProblemKey, host_data};
 use crate::api::v1alpha1::{FindingStatus, ShortForm};
-use crate::api::{Acceptance, Attention, CheckStatus, MessageKind, NextStep, Reason, Verdict};
+use crate::api::{Acceptance, Attention, CheckStatus, MessageKind, NextStep, Problem, Reason, Verdict};
 use crate::command;
+use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
 use crate::host_data::AwayFromData;
@@ -124,6 +125,27 @@ impl Report<'_> {
             passed = passed.next_step(NextStep::optional(advice, command!("maint doctor")));
         }
         passed
+    }
+
+    /// The alert before the deadline, for faults of disks or of the pod network.
+    pub(crate) fn confirmed(&self, faults: &[&Problem]) -> Notification {
+        let keys = faults.iter().filter_map(|one| Some(ProblemKey::new(one.reason.as_str(), &one.subject()?.object)));
+        let (reason, first) =
+            faults.first().map_or((Reason::PostCheckRed, ""), |one| (one.reason, one.message.as_str()));
+        let since = if self.check.after_shutdown { "the shutdown" } else { "the boot" };
+        let (headline, shown) = match reason {
+            Reason::CanaryFailed => (format!("the pod network has been losing traffic since {since}"), faults),
+            _ => (first.to_owned(), faults.get(1..).unwrap_or_default()),
+        };
+
+        let lines: Vec<String> = shown.iter().take(SHOWN).map(|one| one.message.clone()).collect();
+        Notification::new(MessageKind::PostCheck, Severity::Critical, headline)
+            .leading(lines)
+            .line(trigger(self.check))
+            .reason(reason.as_str())
+            .about(keys)
+            .needs_action(true)
+            .remedy(NextStep::required("To repair it", Command::explain(reason)))
     }
 
     pub(crate) fn failed(&self, fail: &Fail<'_>, facts: &Facts, settings: &Settings, now: Timestamp) -> Notification {

@@ -17,6 +17,8 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
+
 use super::shutdown::has_just_ended;
 use super::{Input, reports};
 use crate::api::v1alpha1::{HostReport, HostStatus};
@@ -37,21 +39,21 @@ const MAX_PAUSE_SECONDS: i64 = 300;
 /// The longest pause while stopped pods wait for a report.
 const START_PAUSE_SECONDS: i64 = 30;
 
-/// A pod that examines a host.
+/// A pod that examines a host, or a canary.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HostPod {
+pub struct NodePod {
     /// Its name.
     pub name: String,
     /// Its node.
     pub node: String,
 }
 
-/// What one poll does about the hosts.
+/// What one poll does about the pods of one kind and their record.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Effects {
+pub(super) struct Effects<R> {
     /// The record to store, if it has changed.
-    pub record: Option<HostRecords>,
-    pub create: Vec<HostPod>,
+    pub record: Option<R>,
+    pub create: Vec<NodePod>,
     pub delete: Vec<Metadata>,
     /// Whether pods or the post-check wait for an examination that is in progress.
     pub is_urgent: bool,
@@ -75,7 +77,7 @@ impl Examinations {
         self.has_pods
     }
 
-    pub(super) fn step(&mut self, input: &Input<'_>) -> Effects {
+    pub(super) fn step(&mut self, input: &Input<'_>) -> Effects<HostRecords> {
         let Input { facts, settings, .. } = *input;
         if !(facts.config_maps.is_complete() && facts.nodes.is_complete() && facts.maintenances.known().is_some()) {
             return Effects::default();
@@ -114,6 +116,11 @@ impl Examinations {
     }
 }
 
+/// The seconds since a stored time. A clock that was set since makes it old, in whichever direction.
+pub(super) fn age(time: Option<Timestamp>, now: Timestamp) -> i64 {
+    time.map_or(i64::MAX, |time| now.duration_since(time).as_secs().saturating_abs())
+}
+
 fn own_pods<'a>(input: &Input<'a>) -> impl Iterator<Item = &'a Pod> {
     let is_own = |name: &str| name.strip_prefix(POD_PREFIX).is_some_and(|rest| rest.ends_with("-check"));
     input.facts.action_pods.valid().filter(move |pod| is_own(&pod.metadata.name))
@@ -125,8 +132,8 @@ fn pod_name(node: &Node, status: &HostStatus) -> String {
     format!("{POD_PREFIX}{identity:08x}-{}-check", status.attempt)
 }
 
-fn host_pod(name: &str, node: &Node) -> HostPod {
-    HostPod { name: name.to_owned(), node: node.metadata.name.clone() }
+fn host_pod(name: &str, node: &Node) -> NodePod {
+    NodePod { name: name.to_owned(), node: node.metadata.name.clone() }
 }
 
 /// Whether the pod is missing, and would not join earlier ones that the kubelet has failed to remove.
@@ -142,22 +149,22 @@ fn is_compared(record: &HostRecord, node: &Node) -> bool {
     !is_verified(node) && record.status.before.as_ref().is_some_and(|before| before.boot_id != node.boot_id)
 }
 
-/// What applies to all hosts in one poll.
-struct Context<'a> {
-    input: &'a Input<'a>,
-    shutdown: Option<Shutdown>,
+/// What applies to all nodes in one poll.
+pub(super) struct Context<'a> {
+    pub input: &'a Input<'a>,
+    pub shutdown: Option<Shutdown>,
     /// The nodes with a run in flight, which examines the host itself.
-    in_flight: BTreeSet<&'a str>,
+    pub in_flight: BTreeSet<&'a str>,
     /// No post-check will compare the hosts, or a user has accepted them as they are.
-    is_accepted: bool,
+    pub is_accepted: bool,
     /// Whether an examination may start that nothing waits for.
     is_idle: bool,
     /// Whether a halt is known not to be set. Otherwise a host is examined only to learn that it needs a reboot.
-    is_free: bool,
+    pub is_free: bool,
 }
 
 impl<'a> Context<'a> {
-    fn of(input: &'a Input<'a>) -> Self {
+    pub(super) fn of(input: &'a Input<'a>) -> Self {
         let Input { facts, settings, now, .. } = *input;
         let (shutdown, in_flight) = (facts.shutdown(settings).active().cloned(), input.in_flight());
         // The round that a shutdown's end starts is not in the report yet.
@@ -209,10 +216,8 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The seconds since a stored time. A clock that was set since makes it old, in whichever direction.
     fn age(&self, time: Option<&Time>) -> i64 {
-        let time = time.and_then(Time::instant);
-        time.map_or(i64::MAX, |time| self.input.now.duration_since(time).as_secs().saturating_abs())
+        age(time.and_then(Time::instant), self.input.now)
     }
 
     fn is_due(&self, record: &HostRecord, node: &Node, window: Option<&str>, is_settled: bool) -> bool {

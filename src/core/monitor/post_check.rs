@@ -153,8 +153,9 @@ fn handle_success(input: &Input<'_>, update: &mut Update, found: &PostCheck, pas
     }
 
     let hosts = found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned);
-    let notes =
-        hosts.into_iter().chain(found.possible_losses().map(|line| format!("warning: {}", line.message))).collect();
+    let network = found.about_pod_network().filter(|_| input.settings.canary.enabled).map(str::to_owned);
+    let warnings = found.possible_losses().map(|line| format!("warning: {}", line.message));
+    let notes = hosts.into_iter().chain(network).chain(warnings).collect();
     let is_kured_ungated =
         !check.rebooted_by_kured.is_empty() && gating(input.facts, input.settings, input.now).0 == Gating::NotGated;
     let passed = update.for_text(found).passed(pass, !status.outbox.is_empty(), notes, is_kured_ungated);
@@ -207,6 +208,9 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
     let is_late = update.check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| now >= deadline);
     if !was_failed && (!is_late || input.is_run_active()) {
         update.describe(&format!("waiting for {worst}"));
+        if !is_accepted && !update.check.routine {
+            notify_of_confirmed_faults(input, update, found);
+        }
         if has_failed_pods && !is_accepted && !update.check.routine && !input.is_run_active() {
             notify_of_broken_workloads(input, update, findings.len() == 1);
         }
@@ -257,6 +261,18 @@ fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, away: &[AwayFrom
         let keys = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload)).collect();
         update.alert(early(alert, keys, update), input);
     }
+}
+
+/// Tells the user of a disk that stays missing, or of a pod network that keeps losing traffic.
+fn notify_of_confirmed_faults(input: &Input<'_>, update: &mut Update, found: &PostCheck) {
+    let faults = found.confirmed_faults();
+    let Some((line, _)) = faults.first() else { return };
+
+    // One alert names all nodes of a check. Which of them lose queries changes with the place of the DNS pods.
+    let parts: Vec<_> = faults.iter().filter(|(other, _)| other.id == line.id).map(|(_, part)| *part).collect();
+    let alert = update.for_text(found).confirmed(&parts);
+    let key = format!("{}{}", CheckStatus::TOLD_CONFIRMED, line.id);
+    update.alert(early(alert, vec![key], update), input);
 }
 
 /// Tells the user of a workload whose error will not pass, as early as a run does. The post-check goes on until its deadline.

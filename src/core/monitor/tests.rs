@@ -2,6 +2,7 @@
 
 mod accepted;
 mod breaker;
+mod canaries;
 mod conditions;
 mod dns;
 mod hosts;

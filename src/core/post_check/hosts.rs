@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
 use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId};
+use crate::canary::has_run;
 use crate::facts::Node;
 use crate::gates::host::{GATE, compare, pods, why_disabled};
 use crate::gates::{Draft, GateInput};
 use crate::run::is_verified;
 use crate::text::list;
+
+/// The reports in a row after which a disk is not just slow to mount. They take about half a minute.
+const LASTING_REPORTS: i64 = 3;
 
 pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
@@ -44,13 +48,16 @@ fn compare_all<'a>(
     let (mut examined, mut others) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
     for node in nodes {
         let name = node.metadata.name.as_str();
-        match records.of(node).filter(|record| record.boot_id == node.boot_id) {
+        // After a power cut, the record is of the last boot until a replica leads again.
+        let is_awaited = |record: &HostRecord| record.lacks_report_of(&node.boot_id) && !has_run(node, input.facts);
+        match records.of(node).filter(|record| record.boot_id == node.boot_id || is_awaited(record)) {
             None => others.entry("the service has no report").or_default().push(name),
             Some(record) if record.lacks_report_of(&node.boot_id) => report_missing(draft, name, record),
             Some(record) => match (record.reports(), record.status.skipped.as_str()) {
                 (Some((before, after)), _) => {
                     draft.set_host(name);
-                    compare(draft, name, &record.status, before, after);
+                    let is_lasting = record.status.retries >= LASTING_REPORTS;
+                    draft.check_lasting_if(is_lasting, |draft| compare(draft, name, &record.status, before, after));
                     pods::check(draft, name, &record.status, (SourceId::WorkloadPods, &input.facts.workload_pods));
                     examined.push(name);
                 }

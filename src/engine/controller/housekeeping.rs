@@ -1,4 +1,4 @@
-//! The monitor's writes that nothing waits for: node conditions, new requests, examinations of hosts, released pods and
+//! The monitor's writes that nothing waits for: node conditions, new requests, the pods that test nodes, released pods and
 //! the removal of expired objects.
 
 use std::time::Duration;
@@ -8,7 +8,8 @@ use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::config::Settings;
 use maint_core::drain::{EvictionResponse, LEFTOVER_READS, Leftover, leftovers};
 use maint_core::facts::{MaintenanceSummary, Pod};
-use maint_core::monitor::{ConditionChange, Step};
+use maint_core::monitor::{ConditionChange, MonitorState, Step};
+use maint_core::run::Preflight;
 
 use super::heartbeat::NodePatches;
 use super::reboot_requests::RequestCreator;
@@ -61,14 +62,28 @@ impl Housekeeping {
         has_conflict
     }
 
-    /// Creates and deletes the pods that examine hosts.
-    pub(super) async fn examine_hosts(&mut self, context: &ReportContext, step: &Step, settings: &Settings) {
+    /// Creates and deletes the canaries and the pods that examine hosts.
+    pub(super) async fn reconcile_pods(
+        &mut self,
+        context: &ReportContext,
+        step: &Step,
+        settings: &Settings,
+        memory: &mut MonitorState,
+    ) {
         let (ReportContext { reports, guard, clock, .. }, until) = (context, context.clock.instant() + TIME_LIMIT);
         for pod in step.examinations.iter().take_while(|_| clock.instant() < until) {
-            self.may_continue("create a pod that examines a host", reports.examine_host(guard, settings, pod).await);
+            let result = reports.create_pod(guard, settings, &Preflight::Host, pod).await;
+            self.may_continue("create a pod that examines a host", result);
         }
-        for pod in step.ended_examinations.iter().take_while(|_| clock.instant() < until) {
-            self.may_continue("delete a pod that has examined a host", reports.delete_pod(guard, pod).await);
+        for pod in step.canaries.iter().take_while(|_| clock.instant() < until) {
+            let result = reports.create_pod(guard, settings, &Preflight::Canary, pod).await;
+            if let Some(why) = result.as_ref().err().and_then(WriteError::rejection) {
+                memory.record_refused_canary(pod, why);
+            }
+            self.may_continue("create a canary", result);
+        }
+        for pod in step.ended_pods.iter().take_while(|_| clock.instant() < until) {
+            self.may_continue("delete a pod that has tested a node", reports.delete_pod(guard, pod).await);
         }
     }
 

@@ -183,7 +183,7 @@ impl Monitor {
         if !step.reports.is_empty() {
             self.reports(outboxes).await?;
         }
-        Box::pin(housekeeping.examine_hosts(&self.context, &step, settings)).await;
+        Box::pin(housekeeping.reconcile_pods(&self.context, &step, settings, memory)).await;
         let has_conflict = housekeeping.set_conditions(&self.context, &step.conditions, &patches).await;
         housekeeping.requests.update(&*self.ports.maintenances, &self.context, &patches, settings).await;
         for name in &step.reopened {

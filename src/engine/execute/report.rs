@@ -14,7 +14,7 @@ use maint_core::drain::LabelMove;
 use maint_core::facts::{Metadata, Observation, ShutdownPolicy};
 use maint_core::history::thin_reports;
 use maint_core::jiff::Timestamp;
-use maint_core::monitor::{ConditionChange, HostPod, VerifiedBoot};
+use maint_core::monitor::{ConditionChange, NodePod, VerifiedBoot};
 use maint_core::run::Preflight;
 use maint_core::scheduling::requests::TriggerMarks;
 use maint_core::shutdown::Binding;
@@ -107,12 +107,13 @@ pub trait Reports: Send + Sync {
     /// Removes the policy of a shutdown, guarded by its resourceVersion.
     fn lift<'a>(&'a self, guard: &'a LeaseGuard, policy: &'a ShutdownPolicy) -> BoxFuture<'a, Result<(), WriteError>>;
 
-    /// Creates a pod that examines a host.
-    fn examine_host<'a>(
+    /// Creates a pod that examines a host, or a canary.
+    fn create_pod<'a>(
         &'a self,
         guard: &'a LeaseGuard,
         settings: &'a Settings,
-        pod: &'a HostPod,
+        of: &'a Preflight,
+        pod: &'a NodePod,
     ) -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Deletes such a pod, guarded by its uid.
@@ -270,15 +271,16 @@ impl Reports for KubeReports {
         })
     }
 
-    fn examine_host<'a>(
+    fn create_pod<'a>(
         &'a self,
         guard: &'a LeaseGuard,
         settings: &'a Settings,
-        pod: &'a HostPod,
+        of: &'a Preflight,
+        pod: &'a NodePod,
     ) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
-            let manifest = preflight_pod::manifest(settings, &Preflight::Host, &pod.name, &pod.node);
-            let pods = api::namespaced::<Pod>(Preflight::Host.namespace(settings));
+            let manifest = preflight_pod::manifest(settings, of, &pod.name, &pod.node);
+            let pods = api::namespaced::<Pod>(of.namespace(settings));
             fenced(&*self.calls, guard, pods.create(&post_as(FIELD_MANAGER), api::body(&manifest)?)?).await.map(drop)
         })
     }

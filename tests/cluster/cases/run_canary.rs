@@ -27,7 +27,9 @@ pub fn cases() -> Vec<Case> {
 const NAME: &str = "canary";
 const POD: &str = "/api/v1/namespaces/maint-canary/pods/maint-canary";
 const TRIAL_POD: &str = "/api/v1/namespaces/maint-canary/pods/maint-canary-canary-preflight";
-const SETTINGS: &str = "[canary]\nenabled = true\nimage = \"maint:test\"";
+/// The case completes only the canaries of the run, so a post-check would wait for its own.
+const SETTINGS: &str =
+    "monitor = { look_seconds = 3, post_check = false }\n[canary]\nenabled = true\nimage = \"maint:test\"";
 
 async fn run_pod(cluster: &Cluster, path: &str, udp: Reply) -> Result<()> {
     let client = cluster.any_client().await?;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct CanaryStatus {
     /// The attempt number, starting at 1. The pod is annotated with it, so that pods of earlier attempts are ignored.
     pub attempt: i64,
-    /// The boot ID that the attempt verifies.
+    /// The boot ID that the attempt verifies. Empty for an attempt before the cordon.
     pub boot_id: String,
     /// When the attempt times out, RFC 3339 UTC.
     pub deadline: Time,
@@ -63,8 +63,14 @@ pub struct QueryCounts {
 impl CanaryResult {
     /// Whether both protocols work and neither lost more than `max_lost` queries.
     pub fn passes(&self, max_lost: u16) -> bool {
-        let works = |of: &QueryCounts| of.answered > 0 && of.sent.saturating_sub(of.answered) <= max_lost.into();
-        works(&self.udp) && works(&self.tcp)
+        self.udp.passes(max_lost) && self.tcp.passes(max_lost)
+    }
+}
+
+impl QueryCounts {
+    /// Whether the protocol works and lost no more than `max_lost` queries.
+    pub fn passes(&self, max_lost: u16) -> bool {
+        self.answered > 0 && self.sent.saturating_sub(self.answered) <= max_lost.into()
     }
 }
 

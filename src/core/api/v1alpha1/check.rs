@@ -89,6 +89,8 @@ impl CheckStatus {
     pub const MAX_REBOOTED: usize = 100;
     /// The entry in `told` for the notification of the workloads that a boot has broken.
     pub const TOLD_BROKEN: &'static str = "broken workloads";
+    /// The start of the entry in `told` for a check whose fault repeated tests have confirmed.
+    pub const TOLD_CONFIRMED: &'static str = "confirmed: ";
     /// The start of the entry in `told` for a workload that is away from its data.
     pub const TOLD_AWAY: &'static str = "away from its data: ";
 }

@@ -44,7 +44,7 @@ const BEFORE: [Moment; 3] = [Start, Cordoned, Handover];
 
 fn before_the_action() -> Table {
     let rows: &[Row] = &[
-        when("healthy").passes("2 other nodes are Ready and healthy (Lease, pressure, network)"),
+        when("healthy").passes("2 other nodes are Ready and healthy (Lease, conditions)"),
         when("not Ready")
             .cluster(|w| mutate_node(w, "worker3", &[], set("Ready", "False")))
             .blocks(NodeNotReady, "node worker3 is not Ready: False (Why), since 2026-11-30T00:59:00Z"),

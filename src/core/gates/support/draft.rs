@@ -161,6 +161,16 @@ impl<'a> Draft<'a> {
         self.problems.push(problem);
     }
 
+    /// Runs a part of the check. If `is_lasting`, the blocks that it adds need a person.
+    pub(crate) fn check_lasting_if(&mut self, is_lasting: bool, check: impl FnOnce(&mut Self)) {
+        let known = self.problems.len();
+        check(self);
+        for problem in self.problems.split_off(known) {
+            let blocks = problem.status == Status::Block;
+            self.problems.push(problem.lasting_if(is_lasting && blocks));
+        }
+    }
+
     /// Whether the draft contains a block or an unknown.
     pub fn is_blocking(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem.status, Status::Block | Status::Unknown))

@@ -77,7 +77,7 @@ impl Site {
             for pod in &step.examinations {
                 self.examine(pod);
             }
-            let is_ended = |pod: &Value| step.ended_examinations.iter().any(|one| pod["metadata"]["name"] == *one.name);
+            let is_ended = |pod: &Value| step.ended_pods.iter().any(|one| pod["metadata"]["name"] == *one.name);
             self.leader.world.of(ActionPods).retain(|pod| !is_ended(pod));
 
             for binding in step.bindings {
@@ -88,7 +88,7 @@ impl Site {
         }
     }
 
-    fn examine(&mut self, HostPod { name, node }: &HostPod) {
+    fn examine(&mut self, NodePod { name, node }: &NodePod) {
         let boot_id = self.leader.node(node)["status"]["nodeInfo"]["bootID"].as_str().unwrap().to_owned();
         let (phase, terminated) = match if node == "worker2" { self.mounts } else { Some(ALL) } {
             Some(mounts) => {
@@ -293,6 +293,18 @@ fn the_post_check_names_a_disk_that_a_plain_power_cut_has_lost() {
     site.mounts = Some(ALL);
     site.wait(16);
     assert!(site.told().contains("hosts with their mounts again: worker1, worker2, worker3"), "{}", site.told());
+}
+
+#[test]
+fn a_post_check_waits_for_a_service_that_has_not_seen_the_boot() {
+    let mut site = Site::new();
+    site.power_cycle(Some(&["/"]));
+    let mut case = site.leader.world.case();
+    (site.leader.mutate)(&mut case);
+
+    let Case { facts, settings, now, .. } = &case;
+    let found = crate::post_check::examine(&PostCheckInput { facts, settings, nodes: &[], is_dump: false, now: *now });
+    assert!(found.lines.iter().any(|line| line.reason == Reason::HostNotExamined), "{:?}", found.about_hosts());
 }
 
 #[test]

@@ -9,7 +9,8 @@
 //! | `host` | a host that the pod cannot enter, or that has no `systemctl`; a service outside a pod; more mounts than a report holds |
 //! | `host` | the only node, after three failed examinations |
 //! | `host`, `preflight` | an override let the run start on a node that is not Ready or could not be examined |
-//! | `canary` | its pod was refused, or did not pass before the cordon |
+//! | `canary` | its pod was refused, or could not run before the cordon; DNS answered it on no node |
+//! | `canary over TCP`, `canary over UDP` | DNS answered it on no node over that protocol |
 //! | `pre-pull` | its pod was refused, no node had room for it, the pulls exceed their limits, or the node's pods could not be read |
 //! | `other workloads` | their pods could not be read at the cordon or at the end, or more than 100 were failing before |
 //! | any gate | a read failed that only refines the gate, or the gate's policy is `warn` |

@@ -5,18 +5,18 @@
 //! use the same pod name, and an annotation identifies the attempt. A pod with that name that is not the running
 //! attempt is deleted.
 //!
-//! A run goes without the canary, and says so, if the pod is refused or does not pass its [`trial`].
+//! A run goes without the canary, and says so, if the pod is refused or cannot run in its [`trial`].
 
 pub mod trial;
-mod verdict;
 
 use std::ops::ControlFlow::Continue;
 
-use self::verdict::{Verdict, describe_pod, one_line};
 use crate::api::v1alpha1::{CanaryStatus, MaintenanceStatus};
 use crate::api::{Lenient, Phase, Reason, Time, after, names};
+use crate::canary::{Ended, Protocol, Protocols, awaited_dns, describe_denial, describe_pod, one_line, passes};
 use crate::config::Severity;
-use crate::facts::{CanaryPod, Node, Pod};
+use crate::facts::{CanaryPod, Node};
+use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, hold};
@@ -44,6 +44,29 @@ fn is_checked(run: &Run<'_>) -> bool {
 
 fn skip(run: &mut Run<'_>, why: &str) {
     run.skip_check(CHECK, format!("the pod network of {} was not checked, because {why}", run.node_name()));
+}
+
+/// The name of the check of one protocol, if a run goes without it.
+fn check_of(protocol: Protocol) -> String {
+    format!("{CHECK} over {protocol}")
+}
+
+/// Goes without the protocols that a policy denies.
+fn skip_denied(run: &mut Run<'_>, denied: &Protocols) {
+    match denied.first() {
+        None => {}
+        Some(&only) if denied.len() == 1 => run.skip_check(&check_of(only), describe_denial(denied)),
+        Some(_) => skip(run, &describe_denial(denied)),
+    }
+}
+
+/// `None` while the pod of this name may still get a result.
+fn ended(run: &Run<'_>, name: &str, pod: OwnPod<'_, CanaryPod>) -> Option<Ended> {
+    match pod {
+        OwnPod::Found(pod) => Ended::of(pod, run.input.settings.canary.max_lost),
+        OwnPod::Missing => failure::final_rejection(run, name).map(|why| Ended::Refused(one_line(why))),
+        OwnPod::Unreadable => None,
+    }
 }
 
 /// Whether an attempt has started and has no result yet.
@@ -81,7 +104,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
     match current_attempt(run, node).cloned() {
         None if !is_checked(run) => return Continue(()),
         None => {
-            if let Some(what) = awaited_dns(run).filter(|_| !run.is_past_deadline()) {
+            if let Some(what) = awaited_dns(run.input.facts).filter(|_| !run.is_past_deadline()) {
                 run.status.message = format!("all gates passed; the canary waits for {what}");
                 return run.wait(FAST_POLL_SECONDS);
             }
@@ -98,7 +121,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
 /// Starts the first attempt of a boot while other checks of the node are still open. Only a pass of it counts.
 pub fn start_ahead(run: &mut Run<'_>, node: &Node) {
     let is_first = run.status.canary.as_ref().is_none_or(|canary| canary.boot_id != node.boot_id);
-    if is_first && is_checked(run) && awaited_dns(run).is_none() {
+    if is_first && is_checked(run) && awaited_dns(run.input.facts).is_none() {
         start_attempt(run, node);
         if let Some(canary) = &mut run.status.canary {
             canary.ahead = true;
@@ -119,27 +142,12 @@ pub fn passes_early(run: &mut Run<'_>, node: &Node) -> bool {
 /// Whether [`passes_early`] can get anywhere: no attempt has failed, and one has started or could start.
 pub fn can_pass_early(run: &Run<'_>, node: &Node) -> bool {
     let needs_start = is_checked(run) && current_attempt(run, node).is_none();
-    if needs_start { awaited_dns(run).is_none() } else { !has_failed(run, node) }
+    if needs_start { awaited_dns(run.input.facts).is_none() } else { !has_failed(run, node) }
 }
 
 /// Whether the attempt for this boot has failed, and is not to be repeated yet.
 fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason != Reason::Passed)
-}
-
-/// What DNS lacks, if that is no fault of the node's network. The canary waits for it until the phase's deadline.
-fn awaited_dns(run: &Run<'_>) -> Option<String> {
-    crate::mutant!(IgnoresDnsEndpoints => return None);
-    let facts = run.input.facts;
-    if facts.dns_pods.known().is_none() || facts.services.known().is_none() || facts.endpoint_slices.known().is_none() {
-        return Some("the pods and endpoints of DNS to be read".to_owned());
-    }
-    // On the only node, DNS starts after the reboot too.
-    if crate::drain::is_only_node(facts) && !facts.dns_pods.valid().any(Pod::is_ready) {
-        return Some("DNS to start".to_owned());
-    }
-    let pod = crate::gates::outdated_dns_endpoint(facts)?;
-    Some(format!("the controller manager to update the endpoint of DNS pod {}", pod.metadata.full_name()))
 }
 
 fn start_attempt(run: &mut Run<'_>, node: &Node) {
@@ -156,18 +164,23 @@ pub fn evaluate(run: &mut Run<'_>) {
     let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
     let found = find(run);
     let verdict = match found {
-        CanaryPodState::Latest(pod) => verdict::of(run, &pod_name(run), OwnPod::Found(pod)),
-        CanaryPodState::Missing => verdict::of(run, &pod_name(run), OwnPod::Missing),
+        CanaryPodState::Latest(pod) => ended(run, &pod_name(run), OwnPod::Found(pod)),
+        CanaryPodState::Missing => ended(run, &pod_name(run), OwnPod::Missing),
         CanaryPodState::Earlier(_) | CanaryPodState::Unreadable => None,
     };
 
+    let denied = Protocol::ALL.into_iter().filter(|protocol| run.has_skipped(&check_of(*protocol))).collect();
+    let cause = awaited_dns(run.input.facts).map_or_default(|what| format!("; before you resume, wait for {what}"));
+
     let (reason, message, result): (Lenient<Reason>, _, _) = match verdict {
-        Some(Verdict::Passed(result)) => (Reason::Passed.into(), format!("canary passed: {result}"), Some(result)),
-        Some(Verdict::Failed { summary, result }) => {
-            let cause = awaited_dns(run).map(|what| format!("; before you resume, wait for {what}"));
-            (Reason::CanaryFailed.into(), format!("canary failed: {summary}{}", cause.unwrap_or_default()), result)
+        Some(Ended::Counted(result)) if passes(&result, &denied, run.input.settings.canary.max_lost) => {
+            (Reason::Passed.into(), format!("canary passed: {result}"), Some(result))
         }
-        Some(Verdict::Refused(why)) => {
+        Some(Ended::Counted(result)) => {
+            (Reason::CanaryFailed.into(), format!("canary failed: {result}{cause}"), Some(result))
+        }
+        Some(Ended::Crashed(why)) => (Reason::CanaryFailed.into(), format!("canary failed: {why}{cause}"), None),
+        Some(Ended::Refused(why)) => {
             skip(run, &format!("the canary's pod was refused: {why}"));
             (Lenient::default(), "canary not checked".to_owned(), None)
         }

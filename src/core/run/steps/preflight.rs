@@ -10,7 +10,7 @@ use std::ops::ControlFlow::Continue;
 use super::canary::trial;
 use super::{host, pre_pull};
 use crate::api::{Action, Outcome, Phase};
-use crate::facts::{Cause, Node, PodPhase};
+use crate::facts::{CanaryPod, Cause, Node, PodPhase, Source as _};
 use crate::run::actions::failure;
 use crate::run::actions::kured::{request, sentinel};
 use crate::run::effect::{Effect, PodRole, Preflight};
@@ -47,7 +47,7 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
         Some(of) => passes(run, node, of)?,
         None => true,
     };
-    if trial::has_ended(run, node) && action_passes { host::require_result(run) } else { stay() }
+    if trial::has_ended(run, node)? && action_passes { host::require_result(run) } else { stay() }
 }
 
 fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
@@ -84,13 +84,12 @@ pub fn clean_up(run: &mut Run<'_>) -> bool {
         OwnPod::Found(pod) => Some(&pod.metadata),
         OwnPod::Unreadable | OwnPod::Missing => None,
     };
-    let of_canary = match run.unprivileged_pod(&trial::pod_name(run)) {
-        OwnPod::Unreadable if run.input.settings.canary.enabled => return false,
-        OwnPod::Found(pod) => Some(&pod.metadata),
-        OwnPod::Unreadable | OwnPod::Missing => None,
-    };
+    let is_listed = run.current(&run.input.facts.canary_pods, CanaryPod::SPEC.max_age_seconds).is_some();
+    if run.input.settings.canary.enabled && !is_listed {
+        return false;
+    }
 
-    for pod in of_action.into_iter().chain(of_canary) {
+    for pod in of_action.into_iter().chain(trial::pods(run)) {
         run.delete_pod(PodRole::Preflight, pod);
     }
     host::delete_pods(run, None);

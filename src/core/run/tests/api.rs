@@ -82,7 +82,7 @@ impl Scene {
             Effect::CreatePreflightPod { name, node, of } => {
                 let status = match of {
                     Preflight::Host => self.examine_host(name)?,
-                    Preflight::Canary => self.canary_status(name, self.cluster.canary_trial)?,
+                    Preflight::Canary => self.trial_status(name, node)?,
                     Preflight::Pull { .. } => self.cluster.pull_status.clone(),
                     _ => self.cluster.preflight_status.clone(),
                 };

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::simulation::Simulation;
 use super::table::*;
 use super::world::Scene;
-use crate::api::Phase::{Held, Settling, Verifying};
-use crate::api::v1alpha1::SkippedCheck;
+use crate::api::Phase::{Cordoning, Held, Settling, Verifying};
+use crate::api::v1alpha1::{Override, SkippedCheck};
 use crate::api::{Phase, SourceId, names};
 
 /// The behavior of a canary pod.
@@ -14,6 +14,8 @@ use crate::api::{Phase, SourceId, names};
 pub(super) enum CanaryBehavior {
     /// Ends in this phase, with this many of 200 UDP queries answered.
     Counts(&'static str, i64),
+    /// Fails with this many of 200 queries answered over UDP and TCP.
+    Answers(i64, i64),
     /// Ends in this phase with this termination message.
     Outputs(&'static str, &'static str),
     /// Its container has passed, and the kubelet has not ended the pod.
@@ -36,14 +38,15 @@ impl Scene {
             let code = if phase == "Failed" { 3 } else { 0 };
             (phase, json!({"terminated": {"exitCode": code, "message": message}}))
         };
-        let counts = |answered: i64| {
-            let (udp, tcp) = (json!({"asked": 200, "answered": answered}), json!({"asked": 200, "answered": 200}));
+        let counts = |udp: i64, tcp: i64| {
+            let (udp, tcp) = (json!({"asked": 200, "answered": udp}), json!({"asked": 200, "answered": tcp}));
             json!({"server": "10.43.0.10:53", "udp": udp, "tcp": tcp}).to_string()
         };
         let (phase, state): (&str, Value) = match behavior {
-            CanaryBehavior::Counts(phase, answered) => ended(phase, &counts(answered)),
+            CanaryBehavior::Counts(phase, answered) => ended(phase, &counts(answered, 200)),
+            CanaryBehavior::Answers(udp, tcp) => ended("Failed", &counts(udp, tcp)),
             CanaryBehavior::Outputs(phase, output) => ended(phase, output),
-            CanaryBehavior::Lingers => ended("Running", &counts(200)),
+            CanaryBehavior::Lingers => ended("Running", &counts(200, 200)),
             CanaryBehavior::NeverPulls => {
                 ("Pending", json!({"waiting": {"reason": "ImagePullBackOff", "message": "no route"}}))
             }
@@ -53,6 +56,11 @@ impl Scene {
             CanaryBehavior::Lost => return Err("timeout".to_owned()),
         };
         Ok(json!({"phase": phase, "containerStatuses": [{"name": names::CANARY, "restartCount": 0, "state": state}]}))
+    }
+
+    pub(super) fn trial_status(&mut self, name: &str, node: &str) -> Result<Value, String> {
+        let is_target = node == super::world::TARGET;
+        self.canary_status(name, if is_target { self.cluster.canary_trial } else { self.cluster.canary_elsewhere })
     }
 
     pub(super) fn create_canary(&mut self, name: &str, mark: &str) -> Result<(), String> {
@@ -309,11 +317,11 @@ fn assert_not_checked(sim: &mut Simulation, cause: &str) {
 }
 
 #[test]
-fn a_canary_that_does_not_pass_before_the_cordon_is_not_checked() {
+fn a_canary_that_cannot_run_or_has_no_answer_anywhere_is_not_checked() {
     let rows = [
         (CanaryBehavior::Refused, "was refused: violates PodSecurity"),
         (CanaryBehavior::NodeIsFull, "was refused: OutOfpods"),
-        (CanaryBehavior::Counts("Failed", 0), "already failed before the cordon: DNS at 10.43.0.10:53 answered UDP 0/"),
+        (CanaryBehavior::Answers(0, 0), "DNS answered the canary over UDP or TCP on no node"),
         (CanaryBehavior::Outputs("Succeeded", ""), "no result"),
         (CanaryBehavior::NeverPulls, "cannot start: ImagePullBackOff; load the image's archive"),
         (CanaryBehavior::NeverStarts, "already timed out"),
@@ -323,11 +331,94 @@ fn a_canary_that_does_not_pass_before_the_cordon_is_not_checked() {
         for spec in [program, reboot] {
             let mut sim = Simulation::new(spec());
             enable_canary(&mut sim.scene, behavior);
-            sim.scene.cluster.canary_trial = behavior;
+            (sim.scene.cluster.canary_trial, sim.scene.cluster.canary_elsewhere) = (behavior, behavior);
             sim.scene.settings.canary.image = "maint.invalid/maint:a".to_owned();
             assert_not_checked(&mut sim, cause);
             assert_eq!(sim.status().canary, None, "{behavior:?}");
         }
+    }
+}
+
+/// A run whose canary behaves like this before the cordon, on its node and on the others.
+fn with_trial(own: CanaryBehavior, elsewhere: CanaryBehavior) -> Simulation {
+    let mut sim = Simulation::new(manual());
+    passing(&mut sim.scene);
+    (sim.scene.cluster.canary_trial, sim.scene.cluster.canary_elsewhere) = (own, elsewhere);
+    sim
+}
+
+#[test]
+fn lost_queries_prevent_the_cordon() {
+    use CanaryBehavior::Answers;
+
+    let rows = [
+        (Answers(105, 100), PASSING),
+        (Answers(0, 0), PASSING),
+        (Answers(0, 0), Answers(100, 100)),
+        (Answers(200, 0), PASSING),
+        (Answers(100, 0), Answers(200, 0)),
+        (Answers(0, 0), Answers(200, 0)),
+    ];
+    for (own, elsewhere) in rows {
+        let mut sim = with_trial(own, elsewhere);
+        sim.run();
+        let status = sim.status();
+        assert_eq!(sim.effect_line(), "add-finalizer remove-finalizer", "{own:?}: {}", sim.describe());
+        assert_eq!((sim.phase(), status.outcome.as_str()), (Phase::Failed, "HandoverTimeout"));
+        assert!(status.skipped_checks.is_empty() && status.canary.is_some_and(|canary| canary.attempt > 2));
+
+        let text = &status.outbox.last().expect("a result").text;
+        assert!(text.contains("the pod network loses traffic from node worker2: DNS at"), "{text}");
+        assert!(text.contains("--override network-agent=WHY"), "{text}");
+        sim.assert_nothing_left("a failed trial");
+    }
+}
+
+#[test]
+fn only_answers_end_the_wait_before_the_cordon() {
+    let rows = [
+        (PASSING, Phase::Succeeded),
+        (CanaryBehavior::Refused, Phase::Failed),
+        (CanaryBehavior::NeverPulls, Phase::Failed),
+        (CanaryBehavior::Lost, Phase::Failed),
+    ];
+    for (next, phase) in rows {
+        let mut sim = with_trial(CanaryBehavior::Answers(0, 0), PASSING);
+        sim.run_until(Cordoning, 20);
+        let finding = sim.status().findings.remove(0);
+        assert!(finding.blocks() && finding.reason.as_str() == "CanaryFailed", "{}", sim.describe());
+
+        sim.scene.cluster.canary_trial = next;
+        sim.run();
+        assert_eq!((sim.phase(), sim.status().skipped_checks), (phase, Vec::new()), "{}", sim.describe());
+        sim.assert_nothing_left("a repeated trial");
+    }
+}
+
+#[test]
+fn an_override_starts_the_run_and_excuses_nothing_after_it() {
+    for (after, phase) in [(PASSING, Phase::Succeeded), (CanaryBehavior::Answers(0, 0), Held)] {
+        let mut sim = with_trial(CanaryBehavior::Answers(0, 0), PASSING);
+        sim.scene.cluster.canary = after;
+        let entry = Override { gate: "network-agent".to_owned(), reason: "repair".to_owned(), ..Override::default() };
+        sim.edit_spec(|spec| spec.overrides.push(entry));
+        sim.run();
+
+        let warnings = sim.status().warnings;
+        assert_eq!(sim.phase(), phase, "{}", sim.describe());
+        assert!(warnings.iter().any(|warning| warning.starts_with("before the cordon, the pod network")));
+    }
+}
+
+#[test]
+fn a_policy_that_admits_only_udp_leaves_udp_checked() {
+    let only_udp = CanaryBehavior::Answers(200, 0);
+    for (after, phase) in [(only_udp, Phase::Succeeded), (CanaryBehavior::Answers(100, 0), Held)] {
+        let mut sim = with_trial(only_udp, only_udp);
+        sim.scene.cluster.canary = after;
+        sim.run();
+        let skipped = SkippedCheck::names(&sim.status().skipped_checks);
+        assert_eq!((sim.phase(), skipped.as_str()), (phase, "canary over TCP"), "{}", sim.describe());
     }
 }
 

@@ -58,6 +58,8 @@ pub(super) struct Cluster {
     pub canary: super::canary::CanaryBehavior,
     /// The canary before the cordon.
     pub canary_trial: super::canary::CanaryBehavior,
+    /// The same on the other nodes.
+    pub canary_elsewhere: super::canary::CanaryBehavior,
 }
 
 impl Default for Cluster {
@@ -78,6 +80,7 @@ impl Default for Cluster {
             writes_fail: false,
             canary: super::canary::PASSING,
             canary_trial: super::canary::PASSING,
+            canary_elsewhere: super::canary::PASSING,
         }
     }
 }

@@ -1,39 +1,150 @@
-//! Runs the canary once before the cordon, as a preflight pod.
+//! Runs the canary before the cordon, as a preflight pod.
 //!
-//! Only a canary that passes here can blame the reboot later. Any other one is skipped, because a cluster can be healthy
-//! although it denies DNS to this pod, or cannot give it its image.
+//! A drain would move pods to a network that loses traffic, so the run waits and tries again, unless a user has overridden
+//! gate `network-agent`. `status.canary` has the latest failure, without a boot ID. If a protocol has no answer at all, the
+//! canary also runs on the node's peers, and the run goes without that protocol only if they get none either.
+//!
+//! A canary that cannot run is skipped, because a cluster can be healthy although it cannot give this pod its image.
 
-use super::verdict::{self, Verdict, describe_pod};
-use super::{is_checked, skip};
-use crate::api::{Time, after, names};
-use crate::facts::{CanaryPod, Cause, Node};
+use std::ops::ControlFlow::Continue;
+
+use super::{ended, is_checked, skip, skip_denied};
+use crate::api::v1alpha1::{CanaryResult, CanaryStatus, FindingStatus};
+use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Time, after, names};
+use crate::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
+use crate::facts::{CanaryPod, Cause, Metadata, Node};
+use crate::gates::{Draft, Problem};
 use crate::run::actions::failure::START_SECONDS;
-use crate::run::effect::{Effect, Preflight};
+use crate::run::effect::{Effect, PodRole, Preflight};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
+use crate::run::steps::preconditions;
 use crate::run::steps::preflight::image::PodImage;
+use crate::run::transition::Flow;
+use crate::text::hash;
 
-pub fn pod_name(run: &Run<'_>) -> String {
-    format!("maint-{}-canary-preflight", run.name())
+/// The gate under which a failure is reported and overridden.
+const GATE: GateId = GateId::NetworkAgent;
+/// The pause before a trial is repeated.
+const PAUSE_SECONDS: i64 = 15;
+
+/// The state of the canary on one node.
+enum Trial {
+    Running,
+    Counted(CanaryResult),
+    /// Why it has no result, and will get none.
+    Impossible(String),
 }
 
-/// Whether the canary has passed, is skipped or is off. Otherwise its pod is running.
-pub fn has_ended(run: &mut Run<'_>, node: &Node) -> bool {
-    if !is_checked(run) {
-        return true;
+/// The result of the latest trial, once one has failed.
+fn stored<'r>(run: &'r Run<'_>) -> Option<&'r CanaryStatus> {
+    run.status.canary.as_ref().filter(|canary| canary.boot_id.is_empty())
+}
+
+fn failure(run: &Run<'_>) -> Option<CanaryStatus> {
+    stored(run).filter(|canary| canary.reason == Reason::CanaryFailed).cloned()
+}
+
+fn pod_prefix(run: &Run<'_>) -> String {
+    format!("maint-{}-canary-", run.name())
+}
+
+/// Each trial has its own names, so no result counts twice.
+fn pod_name(run: &Run<'_>, node: &Node) -> String {
+    let failures = stored(run).map_or(0, |canary| canary.attempt);
+    match (failures, node.metadata.name == run.node_name()) {
+        (0, true) => format!("{}preflight", pod_prefix(run)),
+        _ => format!("{}{failures}-{:08x}-preflight", pod_prefix(run), hash(&node.metadata.name) & 0xffff_ffff),
     }
-    let name = pod_name(run);
-    let found = run.unprivileged_pod(&name);
-    let problem = match verdict::of(run, &name, found) {
-        Some(Verdict::Passed(_)) => return true,
-        Some(Verdict::Failed { summary, .. }) => {
-            Some(format!("the canary already failed before the cordon: {summary}"))
+}
+
+/// The pods of all trials of the run.
+pub fn pods<'a>(run: &Run<'a>) -> Vec<&'a Metadata> {
+    let prefix = pod_prefix(run);
+    let is_own = |pod: &&Metadata| pod.name.starts_with(&prefix) && pod.name.ends_with("-preflight");
+    run.input.facts.canary_pods.valid().map(|pod| &pod.metadata).filter(is_own).collect()
+}
+
+/// Continues with whether the canary has passed, is skipped, is overridden or is off. Otherwise it has failed, and the run
+/// waits or backs out.
+pub fn has_ended(run: &mut Run<'_>, node: &Node) -> Flow<bool> {
+    if !is_checked(run) {
+        return Continue(true);
+    }
+
+    let has_ended = !is_pausing(run) && advance(run, node);
+    match failure(run) {
+        Some(failed) if !has_ended => wait(run, node, &failed),
+        _ => Continue(has_ended),
+    }
+}
+
+fn is_pausing(run: &Run<'_>) -> bool {
+    let ended_at = failure(run).and_then(|failed| failed.ended_at?.instant());
+    ended_at.is_some_and(|ended| (ended..after(ended, PAUSE_SECONDS)).contains(&run.input.now))
+}
+
+/// Starts the pods of the current trial, and stores its result. Returns whether the node may be cordoned.
+fn advance(run: &mut Run<'_>, node: &Node) -> bool {
+    let result = match (try_on(run, node), failure(run)) {
+        (Trial::Running, _) => return false,
+        (Trial::Counted(result), _) => result,
+        // Only answers disprove the lost queries.
+        (Trial::Impossible(_), Some(failed)) => {
+            store(run, Reason::CanaryFailed, failed.message, failed.result);
+            return false;
         }
-        Some(Verdict::Refused(why)) => Some(format!("the canary's pod was refused: {why}")),
-        None => why_hopeless(run, node, found),
+        (Trial::Impossible(why), None) => {
+            skip(run, &why);
+            return true;
+        }
     };
-    if let Some(problem) = problem {
-        skip(run, &problem);
-        return true;
+
+    let Some(denied) = denied_protocols(run, node, &result) else { return false };
+    if passes(&result, &denied, run.input.settings.canary.max_lost) {
+        if failure(run).is_some() {
+            store(run, Reason::Passed, format!("the canary before the cordon no longer fails: {result}"), Some(result));
+        }
+    } else if run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GATE.as_str()) {
+        run.warn(format!("before the cordon, {}", describe_fault(run.node_name(), &result)));
+    } else {
+        store(run, Reason::CanaryFailed, describe_fault(run.node_name(), &result), Some(result));
+        return false;
+    }
+    skip_denied(run, &denied);
+    true
+}
+
+/// The protocols that have no answer on the node or on its peers. `None` until that is known.
+fn denied_protocols(run: &mut Run<'_>, node: &Node, own: &CanaryResult) -> Option<Protocols> {
+    if unanswered(&[own]).is_empty() {
+        return Some(Protocols::new());
+    }
+
+    let (facts, settings) = (run.input.facts, run.input.settings);
+    let (mut results, mut is_running) = (vec![own.clone()], false);
+    for peer in peers(node, facts, |peer| !peer.is_ignored(settings)) {
+        match try_on(run, peer) {
+            Trial::Running => is_running = true,
+            Trial::Counted(result) => results.push(result),
+            // A peer that had answers in the last trial may be the one that is missing now.
+            Trial::Impossible(_) if failure(run).is_some() => return Some(Protocols::new()),
+            Trial::Impossible(_) => {}
+        }
+    }
+    (!is_running).then(|| unanswered(&results.iter().collect::<Vec<_>>()))
+}
+
+fn try_on(run: &mut Run<'_>, node: &Node) -> Trial {
+    let name = pod_name(run, node);
+    let found = run.unprivileged_pod(&name);
+    match ended(run, &name, found) {
+        Some(Ended::Counted(result)) => return Trial::Counted(result),
+        Some(Ended::Crashed(why)) => return Trial::Impossible(format!("the canary cannot run: {why}")),
+        Some(Ended::Refused(why)) => return Trial::Impossible(format!("the canary's pod was refused: {why}")),
+        None => {}
+    }
+    if let Some(why) = why_hopeless(run, node, found) {
+        return Trial::Impossible(why);
     }
 
     run.status.message = format!("waiting for preflight pod {}/{name}", names::CANARY);
@@ -41,16 +152,16 @@ pub fn has_ended(run: &mut Run<'_>, node: &Node) -> bool {
         run.emit(Effect::CreatePreflightPod { name, node: node.metadata.name.clone(), of: Preflight::Canary });
     }
     run.requeue_in(FAST_POLL_SECONDS);
-    false
+    Trial::Running
 }
 
 /// Why the run no longer waits for a pod that has no result.
 fn why_hopeless(run: &Run<'_>, node: &Node, found: OwnPod<'_, CanaryPod>) -> Option<String> {
     let (now, settings) = (run.input.now, run.input.settings);
-    // The other half of the phase's time is left for the cordon.
+    // The other half of the phase's time is left for the cordon. After a failure, only a result leads to that.
     let half = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds / 2);
     let deadline = run.status.deadline.as_ref().and_then(Time::instant);
-    let is_late = deadline.is_none_or(|deadline| now >= after(deadline, -half));
+    let is_late = failure(run).is_none() && deadline.is_none_or(|deadline| now >= after(deadline, -half));
 
     let pod = match found {
         OwnPod::Found(pod) => pod,
@@ -67,4 +178,47 @@ fn why_hopeless(run: &Run<'_>, node: &Node, found: OwnPod<'_, CanaryPod>) -> Opt
 
     let has_timed_out = is_late || is_older_than(settings.canary.timeout_seconds);
     has_timed_out.then(|| format!("the canary already timed out before the cordon: {}", describe_pod(pod)))
+}
+
+/// `attempt` counts the failures. The pods of a trial that has passed keep their names, because they are the evidence.
+fn store(run: &mut Run<'_>, reason: Reason, message: String, result: Option<CanaryResult>) {
+    let failures = stored(run).map_or(0, |canary| canary.attempt);
+    if failures == 0 || reason == Reason::Passed {
+        run.note(&message);
+    }
+
+    let (attempt, now) = (failures.saturating_add(i64::from(reason != Reason::Passed)), Time::from(run.input.now));
+    let (reason, deadline, ended_at) = (reason.into(), now.clone(), Some(now));
+    run.status.canary =
+        Some(CanaryStatus { attempt, deadline, ended_at, reason, message, result, ..CanaryStatus::default() });
+}
+
+/// Reports a failure like a gate that blocks, and deletes the pods of the trials that have ended.
+fn wait<T>(run: &mut Run<'_>, node: &Node, failed: &CanaryStatus) -> Flow<T> {
+    let current = format!("{}{}-", pod_prefix(run), failed.attempt);
+    for pod in pods(run).into_iter().filter(|pod| !pod.name.starts_with(&current)) {
+        run.delete_pod(PodRole::Preflight, pod);
+    }
+
+    let since = run.status.step_started_at.clone();
+    let evidence = Evidence::new(format!("Node {}", node.metadata.name), "canary", "failed", "passed");
+    let problem = Problem::block(Reason::CanaryFailed, &failed.message, evidence)
+        .since(since.as_ref().and_then(Time::instant))
+        .needs(format!("a working pod network, or `--override {GATE}=WHY` if the reboot is the repair"));
+    let outlook = problem.outlook.clone().with_resolution(SelfResolving::Perhaps, None);
+    let finding = run.with_gate_input(Moment::Cordoned, |input| {
+        let mut draft = Draft::new(GATE, input);
+        draft.push(problem.with_outlook(outlook));
+        draft.finish("")
+    });
+
+    run.status.findings.insert(0, FindingStatus::from(&finding));
+    run.status.set_wait(&failed.message);
+    run.blocker = Some((&finding).into());
+    run.requeue_in(FAST_POLL_SECONDS);
+
+    // Only the phase's deadline ends this wait, because a halt extends that.
+    let next = preconditions::wait_while_blocked(run, &failed.message);
+    run.status.blocked_since = since;
+    next
 }
