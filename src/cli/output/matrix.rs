@@ -247,7 +247,7 @@ fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagno
     let ready = reported.map(|node| (node.metadata.name.as_str(), node.is_ready())).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.paths.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&matrix.paths, &Context { ready, histories: courses, partial })
+    diagnose(&matrix.paths, &Context { ready, histories: courses, partial, is_in_run: false })
 }
 
 /// The observed value. If there is none, adds the cause to `problems`.

@@ -55,6 +55,8 @@ pub struct Context<'a> {
     pub histories: BTreeMap<(&'a str, &'a str), PathHistory>,
     /// Whether only part of the matrix was probed.
     pub partial: bool,
+    /// Whether a committed run waits for the paths. No other run can start meanwhile.
+    pub is_in_run: bool,
 }
 
 /// The path from one API server to one node.
@@ -140,6 +142,8 @@ struct Analyzer<'a> {
     // Precomputed, because a large matrix may have thousands of groups.
     columns: BTreeMap<&'a str, Vec<&'a PathResult>>,
     servers: BTreeSet<&'a str>,
+    /// The nodes to which a path is broken.
+    cut_off: BTreeSet<&'a str>,
     passed: usize,
     unknown: usize,
 }
@@ -153,7 +157,9 @@ impl<'a> Analyzer<'a> {
         let count = |verdict| paths.iter().filter(|path| path.verdict == verdict).count();
         let (passed, unknown) = (count(PathVerdict::Reachable), count(PathVerdict::Unknown));
         let servers = paths.iter().copied().map(|path| path.server.as_str()).collect();
-        Self { paths, context, columns, servers, passed, unknown }
+        let broken = paths.iter().copied().filter(|path| path.verdict == PathVerdict::Broken);
+        let cut_off = broken.map(|path| path.node.as_str()).collect();
+        Self { paths, context, columns, servers, cut_off, passed, unknown }
     }
 
     fn problem(
@@ -260,14 +266,16 @@ impl<'a> Analyzer<'a> {
     fn advice(&self, group: &Group<'_>) -> String {
         match (group.pattern, group.server, group.node) {
             (Pattern::Pair, Some(_), Some(node)) if group.diagonal_broken.is_some() => {
-                format!("both are on the same node, where k3s uses no tunnel, so try restarting the kubelet on {node}")
+                let command = self.restart_command(node);
+                format!(
+                    "both are on the same node, where k3s uses no tunnel, so try restarting the kubelet on {node} with {command}"
+                )
             }
-            (Pattern::Pair, Some(_), Some(node)) => {
-                format!("try {}", reconnect_advice(node))
-            }
+            (Pattern::Pair, Some(_), Some(node)) => self.try_restart(node),
             (Pattern::Column, _, Some(node)) if group.diagonal_broken == Some(false) => format!(
                 "the local API server needs no tunnel, so the likely cause is the tunnels of {node}, not its \
-                 kubelet; on k3s, try restarting k3s there"
+                 kubelet; {}",
+                self.try_restart(node)
             ),
             (Pattern::Column, _, Some(node)) => match self.context.ready.get(node) {
                 Some(false) => {
@@ -275,14 +283,15 @@ impl<'a> Analyzer<'a> {
                 }
                 Some(true) => format!(
                     "node {node} is Ready, so check its tunnels and port 10250, unless its kubelet has just \
-                     failed; try {}",
-                    reconnect_advice(node)
+                     failed; {}",
+                    self.try_restart(node)
                 ),
                 None => format!("the kubelet, agent or network of {node} is down; try restarting it"),
             },
             (Pattern::Row, Some(server), _) => format!(
                 "{server} probably started late and its peers never connected to it; try restarting k3s on \
-                 {server}, then k3s or k3s-agent on its peers, one at a time"
+                 {server} with {}, then k3s or k3s-agent on its peers, one at a time",
+                self.restart_command(server)
             ),
             _ => "no single node is at fault, so check the network, TLS and permissions between the API servers \
                  and the kubelets"
@@ -366,10 +375,6 @@ impl<'a> Analyzer<'a> {
         let paths: Vec<(&str, &str)> = unknown.iter().map(|path| path.path()).collect();
         Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, what, advice, &paths))
     }
-}
-
-fn reconnect_advice(node: &str) -> String {
-    format!("reconnecting {node}'s agent (on k3s, restart k3s-agent, or k3s on a server)")
 }
 
 #[cfg(test)]

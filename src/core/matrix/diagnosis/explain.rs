@@ -46,16 +46,32 @@ impl Analyzer<'_> {
         }
     }
 
-    /// The command that reconnects a node. Its containers keep running.
     fn restart(&self, node: &str) -> String {
+        format!("restart {} on {node} (without k3s, the kubelet) with {}", self.unit(node), self.restart_command(node))
+    }
+
+    pub(super) fn try_restart(&self, node: &str) -> String {
+        let (unit, command) = (self.unit(node), self.restart_command(node));
+        format!("try restarting {unit} on {node} (without k3s, the kubelet) with {command}")
+    }
+
+    fn unit(&self, node: &str) -> &'static str {
         let is_server = self.servers.contains(node)
             || self.columns.get(node).is_some_and(|column| column.iter().any(|path| path.diagonal));
-        let unit = if is_server { "k3s" } else { "k3s-agent" };
+        if is_server { "k3s" } else { "k3s-agent" }
+    }
+
+    /// The command that reconnects a node, in every output. Its containers keep running.
+    pub(super) fn restart_command(&self, node: &str) -> String {
         let word = quoted(node);
-        let restart = code!(
-            "maint run {word} --scope service-restart --override kubelet-reachability=repair -- \
-             ssh -t {word} sudo systemctl restart {unit}"
-        );
-        format!("restart {unit} on {node} (without k3s, the kubelet). {restart} does so behind the other gates")
+        let restart = format!("ssh -t {word} sudo systemctl restart {}", self.unit(node));
+        if self.context.is_in_run {
+            return code!("{restart}");
+        }
+
+        // A manual run starts despite the paths to its own node, but waits for those to any other.
+        let would_wait = self.cut_off.iter().any(|other| *other != node);
+        let option = if would_wait { " --override kubelet-reachability=repair" } else { "" };
+        code!("maint run {word} --scope service-restart{option} -- {restart}")
     }
 }

@@ -9,7 +9,7 @@ fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnos
     let last = sweeps.last().expect("a sweep");
     let histories = if sweeps.len() > 1 { path_histories(sweeps) } else { BTreeMap::new() };
     let partial = last.paths.len() < last.servers.len() * last.nodes.len();
-    diagnose(&last.paths, &Context { ready: ready.iter().copied().collect(), histories, partial })
+    diagnose(&last.paths, &Context { ready: ready.iter().copied().collect(), histories, partial, is_in_run: false })
 }
 
 #[test]
@@ -23,8 +23,8 @@ fn shapes_and_sentences() {
             &[&[".x.", "...", "..."]],
             &[],
             Shape::Pair,
-            "API server s1 has no session to s2's agent; all other paths work; try reconnecting s2's agent (on \
-             k3s, restart k3s-agent, or k3s on a server); maint does not fix this automatically",
+            "API server s1 has no session to s2's agent; all other paths work; try restarting k3s on s2 (without \
+             k3s, the kubelet) with `maint run s2 --scope service-restart -- ssh -t s2 sudo systemctl restart k3s`; maint does not fix this automatically",
         ),
         (
             "one path with an error that is not from a tunnel",
@@ -32,7 +32,7 @@ fn shapes_and_sentences() {
             &[],
             Shape::Pair,
             "API server s1 cannot open a connection to the kubelet on a4; all other paths work; try \
-             reconnecting a4's agent",
+             restarting k3s-agent on a4",
         ),
         (
             "a tunnel error, and no API server reaches the kubelet",
@@ -94,7 +94,8 @@ fn shapes_and_sentences() {
             &[],
             Shape::Row,
             "API server s1 cannot open a connection to any other node's kubelet; all other paths work; s1 \
-             probably started late and its peers never connected to it; try restarting k3s on s1, then k3s or \
+             probably started late and its peers never connected to it; try restarting k3s on s1 with `maint run s1 \
+             --scope service-restart --override kubelet-reachability=repair -- ssh -t s1 sudo systemctl restart k3s`, then k3s or \
              k3s-agent on its peers, one at a time; maint does not fix this automatically",
         ),
         (
@@ -110,7 +111,8 @@ fn shapes_and_sentences() {
             &[&[".x.", "..x", "..."]],
             &[],
             Shape::Several,
-            "API server s1 has no session to s2's agent; try reconnecting s2's agent",
+            "API server s1 has no session to s2's agent; try restarting k3s on s2 (without k3s, the kubelet) with \
+             `maint run s2 --scope service-restart --override kubelet-reachability=repair --",
         ),
         (
             "two dead agents",
@@ -206,7 +208,10 @@ fn shapes_and_sentences() {
         let sweeps: Vec<Matrix> = sweeps.iter().map(|rows| matrix(rows)).collect();
         let diagnosis = diagnose_sweeps(&sweeps, ready);
         assert_eq!(diagnosis.shape, shape, "{row}: {diagnosis:?}");
-        let first = diagnosis.problems.first().map_or_default(Problem::sentence);
+        let first = diagnosis
+            .problems
+            .first()
+            .map_or_default(|problem| crate::command::plain(&problem.sentence()).into_owned());
         assert!(first.starts_with(sentence), "{row}: {first}");
         assert_eq!(sentence.is_empty(), diagnosis.problems.is_empty(), "{row}: {diagnosis:?}");
     }
