@@ -69,7 +69,7 @@ pub(crate) use support::{accepted, clocks, nodes, other_pods, parallel, reading}
 pub(crate) use upgrades::{resembles_helm_job, resembles_upgrade_job};
 pub(crate) use window::MAX_RUNS_PER_NODE;
 pub use workloads::daemon_sets_of;
-pub(crate) use workloads::{bystanders, earlier_runs, pulls, recovery};
+pub(crate) use workloads::{bystanders, earlier_runs, pod_services, pulls, recovery};
 
 /// The definition of a gate.
 pub struct GateSpec {
@@ -171,6 +171,10 @@ pub struct RunContext {
     pub term: i64,
     /// The action that takes the node down. `None` if the Maintenance has an invalid action.
     pub action: Option<Action>,
+    /// The number of nodes in its rolling reboot, if it is part of one.
+    pub roll_size: Option<i64>,
+    /// The gates that its user has overridden.
+    pub overrides: Vec<GateId>,
     /// When the run was requested.
     pub requested_at: Option<Timestamp>,
     /// When the run started.

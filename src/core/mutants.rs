@@ -127,6 +127,10 @@ mutants! {
     ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";
     TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
     InterruptsJobs, "interrupts-jobs", "a drain begins while a young Job is running on the node";
+    WaitsForAllDaemons, "waits-for-all-daemons", "an application that only its node admits waits for any DaemonSet";
+    EndsAtUncordon, "ends-at-uncordon", "a run ends without watching what its uncordon sets off";
+    ExcusesUnrepairedPaths, "excuses-unrepaired-paths", "a path that a manual run was to repair need not work afterward";
+    TrustsStaleReady, "trusts-stale-ready", "a pod on a node that is down counts as up while it appears Ready";
     KeepsPinnedPodsWaiting, "keeps-pinned-pods-waiting", "an application that only its node admits waits for the matrix";
     ReleasesAnyApplication, "releases-any-application", "after a day, reboots continue although one may have broken an application";
     AcceptsAnyObject, "accepts-any-object", "an acceptance also covers objects that it does not name";

@@ -8,7 +8,8 @@
 //! - At `verify`, its other end has failed: a node that is not Ready, an unhealthy kubelet, or an API server that is
 //!   down or not ready. That blocks later runs but does not keep the target cordoned, as long as one API server reaches
 //!   the target.
-//! - At `verify` and `settle`, it was already failing at the start.
+//! - At `start`, it is a broken path to the target of a manual run of one node, whose restart may repair it.
+//! - At `verify` and `settle`, it was already failing at the start, and is not one of those.
 //! - It leads to a worker, and fewer than `max_unavailable` workers are affected. This never applies to the target, to
 //!   control-plane nodes or to an API server that does not respond. At `verify` and `settle`, it applies to a path from
 //!   the target's own API server only if the worker itself has failed.
@@ -23,7 +24,7 @@ use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::stored_text::path_field;
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{Facts, Node, Observation};
 use crate::matrix::classify::DialFailure;
 use crate::matrix::diagnosis::{Context, Shape, diagnose};
@@ -48,6 +49,9 @@ pub(super) const GATE: GateSpec = GateSpec {
 
 /// The maximum number of paths in a message. The evidence lists the rest.
 const MAX_PATHS_SHOWN: usize = 5;
+
+/// Why a broken path to the target only warns at the start.
+const MAY_BE_REPAIRED: &str = "a restart of the node may repair that, and it must work afterward";
 
 /// One expected path and its probe result.
 struct ExpectedPath<'a> {
@@ -111,6 +115,12 @@ fn started_healthy(input: &GateInput<'_>) -> bool {
     input.moment != Moment::Start && input.run.is_some_and(|run| run.baseline.iter().all(|old| old.gate != GATE.id))
 }
 
+/// Whether the run may start with broken paths to its node, and must then repair them. An override asks for no repair.
+fn is_repair(input: &GateInput<'_>) -> bool {
+    input.trigger == Trigger::Manual
+        && input.run.is_none_or(|run| run.roll_size.is_none_or(|size| size == 1) && !run.overrides.contains(&GATE.id))
+}
+
 fn check_paths(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::KubeletReachability, input);
     if matches!(input.facts.matrix, Observation::NotQueried) && may_be_a_dump(input) {
@@ -150,7 +160,8 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
         return BTreeSet::new();
     };
     let paths = expected_paths(input, matrix, servers, &facts.nodes.valid().collect::<Vec<_>>());
-    let limit = if input.settings.pools.is_empty() { input.settings.limits.max_unavailable } else { u32::MAX };
+    let is_limited = input.settings.pools.is_empty() && !is_repair(input);
+    let limit = if is_limited { input.settings.limits.max_unavailable } else { u32::MAX };
     let may_fail = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut failed: BTreeMap<(&str, PathVerdict), Vec<&str>> = BTreeMap::new();
     for path in
@@ -276,10 +287,15 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
             || unreachable.contains(path.node.metadata.name.as_str());
         back && path.touches(input.target) && !has_failed
     };
+    let is_to_repair = |path: &ExpectedPath<'_>| {
+        mutant!(ExcusesUnrepairedPaths if back => return false);
+        is_repair(input) && is_to_target(path) && path.verdict() == PathVerdict::Broken
+    };
     for path in paths.iter_mut().filter(|path| path.verdict() != PathVerdict::Reachable) {
         let applies = input.moment == Moment::Verify && (is_reached || !is_to_target(path));
         path.exemption = match applies.then(|| failed_end(path, input.target, &away, &servers)).flatten() {
             Some(what) => Some(format!("{what}, which blocks other runs but does not keep {} cordoned", input.target)),
+            _ if is_to_repair(path) => (input.moment == Moment::Start).then(|| MAY_BE_REPAIRED.to_owned()),
             _ if tolerated && worker(path) && !is_lost_by_target(path) => {
                 Some(format!("tolerated while fewer than {limit} workers fail (max_unavailable)"))
             }
@@ -307,7 +323,8 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
     let seen: Vec<Cow<'_, PathResult>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
-    let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
+    let is_in_run = input.run.is_some_and(|run| run.committed_at.is_some());
+    let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), is_in_run, ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
         paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();
     for problem in
@@ -322,8 +339,10 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
             (Shape::ServerDown, Some(path)) => format!("{}, ", path.server.address),
             _ => String::new(),
         };
-        // The raw error is long, so the remedy comes before it.
-        let message = format!("{}{}; {}{new} ({at}{detail})", problem.what, misrouted(&members), problem.advice);
+        // The raw error is long, so the remedy comes before it. A run that is the remedy needs none.
+        let is_remedy = members.iter().all(|path| path.exemption.as_deref() == Some(MAY_BE_REPAIRED));
+        let advice = if is_remedy && input.run.is_some() { String::new() } else { format!("; {}", problem.advice) };
+        let message = format!("{}{}{advice}{new} ({at}{detail})", problem.what, misrouted(&members));
         let mut found = problem_of(Status::Block, problem.reason, &message, &members);
         if let Some(mut explanation) = problem.explanation.clone() {
             explanation.cause.push_str(misrouted(&members));

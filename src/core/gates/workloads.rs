@@ -55,6 +55,7 @@ mod last_daemon_pod;
 mod left_running;
 mod members;
 mod obstacles;
+pub(crate) mod pod_services;
 pub(crate) mod pulls;
 pub(crate) mod recovery;
 #[cfg(test)]

@@ -98,8 +98,7 @@ fn at_start() -> Table {
         ),
         when("names the likely cause").input(|c| sweep(c, &["..x", "...", "..."])).blocks(
             KubeletUnreachable,
-            "; all other paths work; try reconnecting worker3's agent (on k3s, restart k3s-agent, or k3s \
-                 on a server); maint does not fix this automatically",
+            "; all other paths work; try restarting k3s on worker3 (without k3s, the kubelet) with",
         ),
         when("long details are truncated for display only")
             .input(|c| {
@@ -282,7 +281,7 @@ fn at_verify() -> Table {
         when("the target started late").input(|c| sweep(c, &["...", "x.x", "..."])).blocks(
             KubeletUnreachable,
             "all other paths work; worker2 probably started late and its peers never connected to it; \
-                 try restarting k3s on worker2, then k3s or k3s-agent on its peers, one at a time",
+                 try restarting k3s on worker2 with",
         ),
         when("the target's tunnels")
             .input(|c| sweep(c, &[".x.", "...", "..."]))
@@ -355,6 +354,34 @@ fn at_settle() -> Table {
         when("the run does not end").input(|c| sweep(c, &["ddd", "...", "..."])).blocks(APIServerUnreachable, ""),
     ];
     table(&[Settle], rows)
+}
+
+#[test]
+fn a_manual_run_of_one_node_may_repair_the_paths_to_it() {
+    use crate::api::{Status, Trigger};
+
+    let run = RunContext { baseline: vec![overridden("worker1", "worker2")], ..RunContext::default() };
+    let in_roll = RunContext { roll_size: Some(3), ..run.clone() };
+    let with_override = RunContext { overrides: vec![GATE.id], ..run.clone() };
+    let own: &[&str] = &[".x.", "...", "..."];
+    let rows: [(&str, Moment, &[&str], Trigger, &RunContext, Status); 11] = [
+        ("its own tunnel", Start, own, Trigger::Manual, &run, Status::Warn),
+        ("all paths to it", Start, &[".x.", ".x.", ".x."], Trigger::Manual, &run, Status::Warn),
+        ("another node's too", Start, &[".x.", "...", "x.."], Trigger::Manual, &run, Status::Block),
+        ("its own API server's", Start, &["...", "x..", "..."], Trigger::Manual, &run, Status::Block),
+        ("an unhealthy kubelet", Start, &[".u.", "...", "..."], Trigger::Manual, &run, Status::Block),
+        ("an unknown path", Start, &[".?.", "...", "..."], Trigger::Manual, &run, Status::Unknown),
+        ("unattended", Start, own, Trigger::Unattended, &run, Status::Block),
+        ("in a rolling reboot", Start, own, Trigger::Manual, &in_roll, Status::Block),
+        ("not repaired", Verify, own, Trigger::Manual, &run, Status::Block),
+        ("broken again", Settle, own, Trigger::Manual, &run, Status::Block),
+        ("overridden", Verify, own, Trigger::Manual, &with_override, Status::Warn),
+    ];
+    for (row, moment, paths, trigger, run, expected) in rows {
+        let case = Case { trigger, run: Some(run.clone()), ..case(moment, paths) };
+        let finding = (GATE.check)(&case.input());
+        assert_eq!(finding.status, expected, "{row}: {}", finding.message);
+    }
 }
 
 #[test]

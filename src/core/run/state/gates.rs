@@ -55,6 +55,8 @@ impl Run<'_> {
             maintenance_uid: self.uid().to_owned(),
             term: self.input.term,
             action: self.action().ok(),
+            roll_size: self.roll().map(|roll| roll.size),
+            overrides: self.input.maintenance.spec.overrides.iter().filter_map(|one| one.gate.parse().ok()).collect(),
             requested_at: self.input.maintenance.created(),
             started_at: self.status.started_at(),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
