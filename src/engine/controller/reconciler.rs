@@ -550,6 +550,7 @@ impl Reconciler {
 
     fn step(&mut self, maintenance: &Maintenance, facts: &Facts) -> Step {
         let (term, now) = (self.guard.term().0, self.clock.now());
+        self.downtime.note_outage(self.guard.availability().outage);
         self.downtime.observe((maintenance, term), facts, &self.settings, &self.drain.evictions.responses(), now);
         let mut step = self.with_input(maintenance, facts, run::step);
         self.outbox.mark(&mut step.status.outbox);

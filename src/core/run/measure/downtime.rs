@@ -20,13 +20,17 @@
 //! down.
 //!
 //! The times come from the pods' Ready conditions and deletions, so they are accurate to about a second if the clocks
-//! agree. A pod keeps its Ready condition for a while after its node goes down. For one that stays on the node, the
-//! time from the commit until Kubernetes marks it is therefore unknown.
+//! agree. A pod that stays on the node keeps its Ready condition when that goes down. It counts as down from when the
+//! kubelet stopped renewing its Lease, or the API went down with the node, which is accurate to about five seconds. If
+//! maint saw neither, the time from the hand-over until Kubernetes marks the pod is unknown. A pod that becomes Ready
+//! while the API is down counts from the API's return.
 
+mod absence;
 mod account;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use absence::Absence;
 use account::{Account, DatabaseSighting, Listing, Reboot, Sighting};
 use jiff::Timestamp;
 
@@ -34,6 +38,7 @@ use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, Workl
 use crate::api::{Phase, SourceId, Time, after};
 use crate::config::Settings;
 use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_of};
+use crate::election::Outage;
 use crate::facts::cnpg::{Cluster, Database};
 use crate::facts::{Facts, Item, Listed, Pod, Source as _};
 use crate::gates::follow_up::selections;
@@ -72,9 +77,22 @@ pub struct DowntimeTracker {
     listed: Option<(Timestamp, bool)>,
     /// The workloads that were scaled to zero or deleted when their controllers were last read.
     unwanted: BTreeSet<Key>,
+    absence: Absence,
+    /// The latest outage that this replica has observed.
+    outage: Option<Outage>,
 }
 
 impl DowntimeTracker {
+    /// Passes on what the next step will store, because [`Self::observe`] comes before it.
+    pub const fn note_outage(&mut self, outage: Option<Outage>) {
+        self.outage = outage;
+    }
+
+    /// Whether a workload waits for a pod to become Ready.
+    pub(in crate::run) fn awaits_pod(&self) -> bool {
+        self.accounts.iter().flatten().any(|(_, account)| account.awaits_pod())
+    }
+
     /// The sources that the measurement needs in the next step of the run.
     pub fn sources(&self, maintenance: &Maintenance) -> BTreeSet<SourceId> {
         let (phase, mut sources) = (maintenance.phase(), BTreeSet::new());
@@ -94,6 +112,9 @@ impl DowntimeTracker {
             }
             if account.is_some_and(Account::is_database) {
                 continue;
+            }
+            if phase == Phase::Returning && status.reboots && account.is_none_or(Account::goes_down_with_node) {
+                sources.insert(SourceId::Leases);
             }
             let is_rechecked = is_list_due && account.is_some_and(|account| account.record().is_affected());
             if is_local(&workload.kind) {
@@ -124,6 +145,8 @@ impl DowntimeTracker {
         self.left_out = stored.workloads_left_out;
         let listed_at = facts.workload_pods.at().or(self.listed.map(|(at, _)| at)).unwrap_or(now);
         self.listed = Some((listed_at, now >= after(listed_at, RECHECK_SECONDS)));
+
+        self.absence.observe(status, facts, &maintenance.spec.node_name, self.outage);
 
         let accounts = self.accounts.get_or_insert_default();
         for one in &stored.workloads {
@@ -157,6 +180,7 @@ impl DowntimeTracker {
         let lists = lists.map(|list| (list.at(), by_workload(list, owners)));
         let selected = selections(SourceId::WorkloadPods, facts, settings);
         for (key, account) in accounts {
+            let reboot = account.begin_step(self.absence, reboot, now);
             let database = if key.1 == DATABASE_KIND { Database::named(facts, &key.0, &key.2) } else { Ok(None) };
             crate::mutant!(CountsStandbyAsUp => let database = Ok(None));
             if account.is_database() || !matches!(database, Ok(None)) {
@@ -257,6 +281,8 @@ fn reboot_of(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Reboot {
     let has_new_boot = facts.nodes.named(node).is_some_and(|node| !node.boot_id.is_empty() && node.boot_id != before);
     if has_new_boot || (status.reboots && status.phase.effective().is_committed()) {
         status.returned_at.as_ref().and_then(Time::instant).map_or(Reboot::Started, Reboot::ReturnedAt)
+    } else if status.reboots && status.phase == Phase::Acting && status.offered_at.is_some() {
+        Reboot::Offered
     } else {
         Reboot::NotStarted
     }

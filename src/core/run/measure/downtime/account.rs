@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::absence::Absence;
 use crate::api::v1alpha1::WorkloadDowntime;
 use crate::api::{Time, after};
 use crate::facts::Pod;
@@ -29,6 +30,8 @@ const MAX_PERIODS: usize = 1_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reboot {
     NotStarted,
+    /// The action may start at any time, and its node can take the API down before the commit is stored.
+    Offered,
     Started,
     ReturnedAt(Timestamp),
 }
@@ -102,6 +105,11 @@ pub(super) struct Account {
     is_database: bool,
     has_switchover: bool,
     primary: Option<Primary>,
+    absence: Absence,
+    /// The run's node, if one of the workload's pods was there during the reboot.
+    node_of_stay: Option<String>,
+    /// The last list in which such a pod still had the Ready condition of the counted time.
+    appeared_ready: Option<Timestamp>,
 }
 
 /// When the pod's Ready condition last changed. A time well before the pod's creation is from a clock that was wrong.
@@ -147,7 +155,31 @@ impl Account {
             is_database: stored.database,
             has_switchover: stored.switchover,
             primary: None,
+            absence: Absence::default(),
+            node_of_stay: None,
+            appeared_ready: None,
         }
+    }
+
+    /// Takes what is known of the node, and returns the state of its reboot. An offered one has not started as long as the
+    /// steps follow each other without a gap.
+    pub(super) fn begin_step(&mut self, absence: Absence, reboot: Reboot, now: Timestamp) -> Reboot {
+        self.absence = absence;
+        match reboot {
+            Reboot::Offered if now.duration_since(self.until) <= MAX_UNLISTED => Reboot::NotStarted,
+            Reboot::Offered => Reboot::Started,
+            other => other,
+        }
+    }
+
+    /// Whether the workload serves only from the node that reboots, and is not yet counted as down.
+    pub(super) fn goes_down_with_node(&self) -> bool {
+        self.node_of_stay.is_some() && !self.is_down && !self.has_ready_pod(false)
+    }
+
+    /// Whether the workload is down, or its pod on the node has yet to show how it is.
+    pub(super) fn awaits_pod(&self) -> bool {
+        self.is_down || (!self.is_current && self.goes_down_with_node())
     }
 
     /// Whether the counted time ends in the future. Nothing is counted until then.
@@ -188,14 +220,36 @@ impl Account {
         last_transition(pod).filter(|since| !is_in_future(*since, now) && !is_refuted(*since))
     }
 
+    /// From when the pod's Ready condition tells its state. `None` if its status may be from before the reboot.
+    fn trusted_from(&mut self, sighting: &Sighting<'_>) -> Option<Timestamp> {
+        let Sighting { pod, at, reboot, .. } = *sighting;
+        crate::mutant!(TrustsStaleReady => return Some(Timestamp::MIN));
+        if reboot == Reboot::NotStarted {
+            return Some(Timestamp::MIN);
+        }
+        let was_ready_at = |time: Timestamp| pod.is_ready() && last_transition(pod).is_none_or(|since| since <= time);
+        if !pod.is_terminating() {
+            self.node_of_stay.clone_from(&pod.node_name);
+        }
+        // A replica can notice an outage late, and a status from before it would then vouch for the time in between.
+        if was_ready_at(self.until) && self.absence.without_api().is_none() {
+            self.appeared_ready = self.appeared_ready.max(Some(at));
+        }
+
+        let Reboot::ReturnedAt(returned) = reboot else { return None };
+        match self.absence.stopped_at() {
+            // Only the next boot can have changed the condition since then, perhaps before maint saw that boot.
+            Some(stopped) if !was_ready_at(stopped) => Some(after(stopped, 1).min(returned)),
+            // The kubelet reports its boot before the statuses of its pods.
+            Some(_) if at.duration_since(returned) < MAX_UNOBSERVED => None,
+            _ => Some(returned),
+        }
+    }
+
     /// Records the state of one pod. Lists can arrive out of order, and more than once.
     pub(super) fn see(&mut self, sighting: &Sighting<'_>) {
-        let Sighting { pod, at, now, is_on_target, reboot, .. } = *sighting;
-        let returned = match reboot {
-            Reboot::NotStarted => Timestamp::MIN,
-            Reboot::Started => return,
-            Reboot::ReturnedAt(returned) => returned,
-        };
+        let Sighting { pod, at, now, is_on_target, .. } = *sighting;
+        let Some(returned) = self.trusted_from(sighting) else { return };
         let (uid, deleted) = (&pod.metadata.uid, deleted_at(sighting).map(|deleted| deleted.min(after(now, 1))));
         if !pod.has_ready_condition() || pod.is_finished() {
             let own = self.periods.range_mut((uid.clone(), returned)..=(uid.clone(), Timestamp::MAX));
@@ -211,6 +265,10 @@ impl Account {
         // Times are rounded down and come from two clocks. A pod is never Ready as soon as it is created.
         let earliest = pod.metadata.created.map_or(returned, |created| after(created, 1).max(returned));
         let since = self.ready_since(pod, now).unwrap_or(at).max(earliest);
+        let since = match self.absence.without_api() {
+            Some(outage) if !is_on_target && since > outage.from => since.max(outage.until),
+            _ => since,
+        };
         let from = since.min(now);
         let until = deleted.unwrap_or(at.max(from));
         if from > until || (self.periods.len() >= MAX_PERIODS && !self.periods.contains_key(&(uid.clone(), since))) {
@@ -270,11 +328,48 @@ impl Account {
         let earlier = || self.periods.values().filter(|period| period.from <= self.until);
         let has_known_start = self.is_down
             || (earlier().all(|period| period.has_ended) && earlier().any(|period| period.until == self.until));
+        let has_known_start = has_known_start || self.count_until_node_stopped(end);
         let gap = end.duration_since(self.until);
         let unknown = if has_known_start { self.may_have_served(end, pods).min(gap) } else { gap };
         self.down = self.down.saturating_add(gap.saturating_sub(unknown));
         self.unknown = self.unknown.saturating_add(unknown);
         self.until = end;
+    }
+
+    /// Counts the time until the node went down, if that is what has begun the gap before `end`. Returns whether it is.
+    fn count_until_node_stopped(&mut self, end: Timestamp) -> bool {
+        let Some(stopped) = self.absence.stopped_at().filter(|stopped| *stopped < end) else { return false };
+        let serves_elsewhere = |period: &Period| !period.is_on_target && !period.has_ended && period.from <= self.until;
+        if self.node_of_stay.is_none()
+            || self.until.duration_since(stopped) > MAX_UNLISTED
+            || self.periods.values().any(serves_elsewhere)
+        {
+            return false;
+        }
+
+        let seen = self.appeared_ready.map_or(self.until, |seen| seen.max(self.until));
+        if stopped.duration_since(seen) > MAX_UNOBSERVED {
+            self.unknown = self.unknown.saturating_add(stopped.duration_since(seen));
+        }
+        self.until = self.until.max(stopped);
+        true
+    }
+
+    /// The earliest time after the counted one at which a pod can have become Ready. `None` if it has not started.
+    fn first_chance(&self, pod: &Pod) -> Option<Timestamp> {
+        let mut started = pod.started.filter(|_| !pod.is_terminating())?;
+        let is_on_target = self.node_of_stay.is_some() && pod.node_name == self.node_of_stay;
+        if let Some(stopped) = self.absence.stopped_at().filter(|stopped| is_on_target && *stopped <= self.until) {
+            // After a crash in the new boot, the status shows only the latest start.
+            let exit = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref());
+            if started <= stopped && exit.is_none_or(|exit| exit.started <= Some(stopped)) {
+                started = pod.running_since.filter(|since| *since > stopped)?;
+            }
+        }
+
+        let since = started.max(self.until);
+        let outage = self.absence.without_api().filter(|outage| outage.from.duration_since(since) <= MAX_UNLISTED);
+        Some(outage.map_or(since, |outage| since.max(outage.until)))
     }
 
     /// How long a pod may have been Ready before `end` without being observed.
@@ -292,7 +387,7 @@ impl Account {
             if pod.is_ready() && readiness_changed(pod).is_some() && self.ready_since(pod, end).is_none() {
                 return Some(time_until(end));
             }
-            let since = pod.started.filter(|_| !pod.is_terminating())?.max(self.until);
+            let since = self.first_chance(pod)?;
             let unobserved = Some(end.duration_since(since)).filter(|time| *time > MAX_UNOBSERVED);
             let before_change = last_transition(pod).map(|changed| changed.min(end).duration_since(since));
             unobserved.or(before_change.filter(|time| *time > MAX_BEFORE_CHANGE))

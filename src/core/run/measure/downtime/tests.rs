@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::after;
-use crate::api::v1alpha1::{MaintenanceSpec, NodeStatus, WorkloadStatus};
+use crate::api::v1alpha1::{IncidentKind, MaintenanceSpec, NodeStatus, WorkloadStatus};
 use crate::drain::{Eviction, EvictionQueue, EvictionResult};
 use crate::facts::{Observation, Source};
 
@@ -69,10 +69,15 @@ enum Event {
     Unreadable(i64),
     Evicted(i64, &'static str),
     NewLeader,
+    Offer(i64),
     Commit,
+    /// A step in which the node's Lease was last renewed at the second time.
+    Silent(i64, i64, Vec<Value>),
+    /// The API went down with the node, and is back.
+    ApiBack(i64, i64),
     Return(i64),
 }
-use Event::{Commit, Evicted, NewLeader, Read, Return, Unreadable};
+use Event::{ApiBack, Commit, Evicted, NewLeader, Offer, Read, Return, Silent, Unreadable};
 
 fn facts(second: i64, pods: &[Value]) -> Facts {
     let node = json!({"metadata": {"name": "n1"}, "spec": {}, "status": {"nodeInfo": {"bootID": "b"}}});
@@ -141,6 +146,21 @@ impl Measurement {
                 });
             }
             NewLeader => (self.tracker, self.evictions) = Default::default(),
+            Offer(second) => {
+                (self.status().phase, self.status().offered_at) = (Phase::Acting.into(), Some(at(second).into()));
+            }
+            Silent(second, renewed, pods) => {
+                let metadata = json!({"name": "n1", "namespace": "kube-node-lease"});
+                let leases = known(&[json!({"metadata": metadata, "spec": {"renewTime": at(renewed)}})], second);
+                self.step(second, &Facts { leases, ..facts(second, &pods) });
+            }
+            ApiBack(from, until) => {
+                self.tracker.note_outage(Some(Outage {
+                    kind: IncidentKind::ApiOutage,
+                    from: at(from),
+                    until: at(until),
+                }));
+            }
             Commit => self.status().phase = Phase::Returning.into(),
             Return(second) => self.status().returned_at = Some(at(second).into()),
         }
@@ -325,6 +345,67 @@ fn time_is_counted_as_ready_down_or_unknown() {
     for (row, events, expected) in rows {
         let mut measurement = Measurement::new(&["web"], &Facts::default());
         for event in events {
+            measurement.apply(event);
+        }
+        assert_eq!(measurement.summary(), expected, "{row}");
+    }
+}
+
+/// The pod on the target in the next boot. Its container has run since `running`.
+fn restarted(is_ready: bool, running: i64, since: i64) -> Value {
+    let mut pod = with_time(pod("a", is_ready, since), "status", "startTime", -1_000);
+    let exit = json!({"exitCode": 255, "reason": "Unknown", "startedAt": at(-1_000), "finishedAt": at(running)});
+    pod["status"]["containerStatuses"] = json!([{"restartCount": 1, "state": {"running": {"startedAt": at(running)}}, "lastState": {"terminated": exit}}]);
+    pod
+}
+
+#[test]
+fn a_pod_that_stays_is_down_from_when_its_node_is() {
+    let stale = |second| Read(second, vec![old("a")]);
+    let back = |second| Read(second, vec![restarted(true, 310, 314)]);
+    let replaced = || Read(4, vec![deleted(old("a"), 2), with_time(pod("b", false, 2), "status", "startTime", 2)]);
+    let rows: Vec<(&str, Vec<Event>, &str)> = vec![
+        (
+            "the API goes down before the commit is stored",
+            vec![Offer(2), NewLeader, ApiBack(5, 305), stale(306), Commit, Return(308), stale(309), back(315)],
+            "shop/web 5m9s",
+        ),
+        (
+            "maint is back long after the pod",
+            vec![Offer(2), NewLeader, ApiBack(5, 305), Commit, Return(350), back(351)],
+            "shop/web 5m9s",
+        ),
+        (
+            "no replica saw the outage",
+            vec![Offer(2), NewLeader, stale(306), Commit, Return(308), back(315)],
+            "shop/web unknown (at most 5m13s)",
+        ),
+        (
+            "the kubelet's Lease dates it",
+            vec![Offer(2), Commit, Silent(20, 3, vec![old("a")]), Return(308), back(315)],
+            "shop/web 5m6s",
+        ),
+        (
+            "a user reboots the node much later",
+            vec![Offer(2), Commit, stale(100), Silent(270, 255, vec![old("a")]), Return(308), back(315)],
+            "shop/web 54s",
+        ),
+        ("only the kubelet was away", vec![Offer(2), stale(10), Silent(20, 3, vec![old("a")]), stale(30)], NONE),
+        (
+            "an evicted pod's replacement is Ready while the API is down",
+            vec![
+                replaced(),
+                Offer(4),
+                NewLeader,
+                ApiBack(6, 305),
+                Read(306, vec![with_time(ready("b", 9), "status", "startTime", 2)]),
+            ],
+            "shop/web 5m3s",
+        ),
+    ];
+    for (row, events, expected) in rows {
+        let mut measurement = Measurement::new(&["web"], &Facts::default());
+        for event in std::iter::once(stale(1)).chain(events) {
             measurement.apply(event);
         }
         assert_eq!(measurement.summary(), expected, "{row}");

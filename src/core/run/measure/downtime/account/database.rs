@@ -51,7 +51,7 @@ impl Account {
         let serving = database.serving_primary();
         let returned = match reboot {
             _ if serving.is_none_or(|pod| pod.node_name.as_deref() != Some(target)) => None,
-            Reboot::NotStarted => None,
+            Reboot::NotStarted | Reboot::Offered => None,
             // It appears Ready, and nothing will show when it stopped.
             Reboot::Started => {
                 self.primary = None;
