@@ -123,6 +123,8 @@ pub struct Step {
     pub effects: Vec<Effect>,
     /// The latest time for the next step.
     pub wake_at: Timestamp,
+    /// The latest time for it even while [`is_still_blocked`], which otherwise delays the steps of Verifying.
+    pub required_at: Option<Timestamp>,
     /// What the drain waits for while the gates pass. For a short time, the next evictions may be chosen after a
     /// partial refresh of [`required_drain_facts`]. `None` requires a full refresh.
     pub awaits: Option<DrainTriggers>,
@@ -239,7 +241,8 @@ impl Run<'_> {
         Step {
             status: self.status,
             effects: self.effects,
-            wake_at: self.wake_at,
+            wake_at: self.required_at.map_or(self.wake_at, |required| required.min(self.wake_at)),
+            required_at: self.required_at,
             awaits: self.awaits,
             done: self.done,
             hand_over: self.hand_over,

@@ -277,7 +277,7 @@ pub struct MaintenanceStatus {
     /// What was unhealthy at the last check in Settling. A change counts as progress.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub progress_mark: String,
-    /// Since when all gates have passed in the current phase.
+    /// Since when all gates have passed. It continues from Verifying to Settling.
     #[serde(rename = "greenSince", skip_serializing_if = "Option::is_none")]
     pub healthy_since: Option<Time>,
     /// The number of consecutive sweeps that passed.

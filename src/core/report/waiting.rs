@@ -68,7 +68,7 @@ fn stability(phase: Phase, status: &MaintenanceStatus, settings: Option<&RunSett
         }
         Phase::Settling if status.healthy_since.is_some() => {
             let period = settings.map_or_else(|| "a while".to_owned(), |run| duration(run.settle_for_seconds));
-            format!("all gates pass and must keep passing for {period}")
+            format!("all gates pass and must keep passing for {period} in all")
         }
         _ => return None,
     };
@@ -190,7 +190,10 @@ mod tests {
             ["+30s Verifying: all gates passed in sweep 1 of 3", "+1m Verifying: all gates passed in sweep 2 of 3"];
         assert_eq!(lines(90, verifying), sweeps);
         let settling = maintenance("Settling", |status| status.healthy_since = Some("2026-11-30T01:00:00Z".into()));
-        assert_eq!(lines(60, |_| settling.clone()), ["+0s Settling: all gates pass and must keep passing for 1m"]);
+        assert_eq!(
+            lines(60, |_| settling.clone()),
+            ["+0s Settling: all gates pass and must keep passing for 1m in all"]
+        );
         let without_settings = Follow::from_start(at("01:00:00")).live(&settling, at("01:00:05"));
         assert_eq!(without_settings, "+5s Settling: all gates pass and must keep passing for a while");
     }

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 
 use super::state::Run;
-use super::steps::{acceptance, host, other_workloads, regressions, workloads};
+use super::steps::{acceptance, host, other_workloads, regressions, soak, workloads};
 use super::transition::{Flow, Transition};
 use crate::api::v1alpha1::HeldFrom;
 use crate::api::{Lenient, Outcome, Phase, Time, after};
@@ -52,6 +52,9 @@ impl Run<'_> {
     fn enter(&mut self, phase: Phase, why: String) {
         let now = self.input.now;
         let keeps_host_result = host::is_examined_for_hand_over(self);
+        if !soak::continues(self.status.phase.effective(), phase) {
+            self.status.healthy_since = None;
+        }
         self.status.phase = phase.into();
         self.status.step_started_at = Some(Time::from(now));
         self.status.blocked_since = None;
@@ -74,7 +77,6 @@ impl Run<'_> {
             // The timeline still shows why the run was Held.
             self.status.outcome = Lenient::default();
         }
-        self.status.healthy_since = None;
         self.status.healthy_sweeps = 0;
         self.status.last_sweep = None;
         self.status.findings.clear();

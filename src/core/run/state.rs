@@ -35,6 +35,7 @@ pub struct Run<'a> {
     pub status: MaintenanceStatus,
     pub effects: Vec<Effect>,
     pub wake_at: Timestamp,
+    pub required_at: Option<Timestamp>,
     pub awaits: Option<DrainTriggers>,
     pub done: bool,
     pub hand_over: bool,
@@ -68,6 +69,7 @@ impl<'a> Run<'a> {
             status,
             effects: Vec::new(),
             wake_at: after(input.now, POLL_SECONDS),
+            required_at: None,
             awaits: None,
             done: false,
             hand_over: false,
@@ -211,6 +213,12 @@ impl<'a> Run<'a> {
 
     pub fn requeue_in(&mut self, seconds: i64) {
         self.wake_at = self.wake_at.min(after(self.input.now, seconds));
+    }
+
+    /// Asks for a full step within this time, even if a gate that blocks now still does.
+    pub fn require_step_in(&mut self, seconds: i64) {
+        let at = after(self.input.now, seconds);
+        self.required_at = Some(self.required_at.map_or(at, |known| known.min(at)));
     }
 
     /// Ends the step without a change of the phase. The next one follows within this time.

@@ -39,6 +39,7 @@ mod released;
 mod requests;
 mod roll;
 mod simulation;
+mod soak;
 mod stability;
 mod stops;
 mod storage;

@@ -81,19 +81,21 @@ impl Permit {
 impl Waiting {
     /// What a run waits for after a step, if checks can replace or precede its next steps.
     pub(super) fn after(maintenance: Maintenance, step: &Step, permit: Option<Permit>, clock: &Clock) -> Option<Self> {
-        let interval = Duration::try_from(step.wake_at.duration_since(clock.now())).unwrap_or_default();
+        let until = |at: jiff::Timestamp| Duration::try_from(at.duration_since(clock.now())).unwrap_or_default();
+        let interval = until(step.wake_at);
         if interval.is_zero() {
             return None;
         }
 
         // Only a full step sees the result of an effect, so checks may precede that step but must not delay it.
         let may_delay_step = step.effects.is_empty();
+        let delayed = step.required_at.map_or(GATE_POLL.1, |at| until(at).min(GATE_POLL.1));
         let cause = match maintenance.phase() {
             Phase::Pending if !may_delay_step => return None,
             Phase::Pending => Cause::Queue { wait: permit?.wait?, interval, outdated_since: None },
             phase => Cause::Gate {
                 sources: run::blocker_sources(&maintenance, clock.now())?,
-                interval: if phase == Phase::Verifying && may_delay_step { GATE_POLL.1 } else { interval },
+                interval: if phase == Phase::Verifying && may_delay_step { delayed } else { interval },
             },
         };
         Some(Self { maintenance, evaluated_at: clock.instant(), cause })

@@ -1,10 +1,10 @@
 //! The Settling phase. A run ends only after the cluster has recovered and stayed healthy.
 
-use crate::api::{Finding, GateId, Moment, Outcome, Reason, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Time, after};
 use crate::config::Severity;
 use crate::run::actions::kured::request;
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{hooks, success, verification};
+use crate::run::steps::{hooks, soak, success, verification};
 use crate::run::transition::{Next, hold, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -14,6 +14,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     verification::restart_if_rebooted(run, node)?;
     // The gates of this phase may wait for what only a post-hook undoes.
     if hooks::must_revert(run, Some(node)) {
+        soak::note_health(run, false);
         return if run.waits_for_unhalt("uncordoned") { stay() } else { hooks::revert(run, Some(node)) };
     }
     let findings = run.findings(Moment::Settle);
@@ -21,10 +22,8 @@ pub fn step(run: &mut Run<'_>) -> Next {
     run.store_findings(&findings);
     verification::note_matrix(run);
     let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
-    // kured's lock says nothing of health, so the soak overlaps the wait for it.
-    let unhealthy = blocking().find(|finding| finding.reason != Reason::KuredLockNotReleased);
-    let since = run.status.healthy_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
-    run.status.healthy_since = unhealthy.is_none().then(|| Time::from(since));
+    let unhealthy = findings.iter().find(|finding| soak::is_unhealthy(finding));
+    soak::note_health(run, unhealthy.is_none());
     if let Some(worst) = unhealthy.or_else(|| blocking().next()) {
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
@@ -37,7 +36,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
         return run.wait(POLL_SECONDS);
     }
-    if run.input.now < after(since, run.settings().settle_for_seconds) {
+    if soak::due(&run.status, run.settings()).is_none_or(|due| run.input.now < due) {
         run.requeue_in_soak();
         return stay();
     }

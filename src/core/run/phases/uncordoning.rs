@@ -2,7 +2,7 @@
 
 use crate::api::{Moment, Phase, Time};
 use crate::run::state::{POLL_SECONDS, Run};
-use crate::run::steps::{cordon, success, verification};
+use crate::run::steps::{cordon, soak, success, verification};
 use crate::run::transition::{Next, enter, stay};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -26,11 +26,17 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     cordon::hold_if_node_on_hold(run, node, "verified")?;
     if run.waits_for_unhalt("verified") {
+        // No gate is evaluated meanwhile.
+        soak::note_health(run, false);
         return run.wait(POLL_SECONDS);
     }
     // The verification may be stale after a leader change or an API outage.
     if run.status.accepted_by.is_empty() && !verification::all_pass(&run.findings(Moment::Verify)) {
         return enter(Phase::Verifying, "the gates no longer pass: verifying again");
+    }
+    if run.owns_cordon(node) {
+        // An early uncordon may have failed.
+        run.status.cordon_off_at = None;
     }
     cordon::release_node(run, node, false)?;
     stay()

@@ -5,16 +5,20 @@ use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Time, after};
 use crate::code;
 use crate::config::Severity;
 use crate::facts::Node;
-use crate::matrix::Probe;
 use crate::matrix::WORKING_PATHS;
 use crate::mutant;
+use crate::run::DowntimeTracker;
 use crate::run::record::incidents;
 use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
-use crate::run::steps::{acceptance, canary, cordon, early_uncordon, host, success, verification};
+use crate::run::steps::{acceptance, canary, cordon, early_uncordon, host, soak, success, verification};
 use crate::run::transition::{Next, enter, hold, stay};
 
 /// How long a container that has started without its disk may take to restart by itself.
 const RESTART_SECONDS: i64 = 60;
+/// For how long after the node's return its pods are watched closely.
+const WATCH_SECONDS: i64 = 60;
+/// The seconds between the steps meanwhile.
+const WATCH_POLL_SECONDS: i64 = 4;
 
 pub fn step(run: &mut Run<'_>) -> Next {
     let node = run.require_node()?;
@@ -30,6 +34,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     verification::note_matrix(run);
     cordon::note_loss(run, node);
+    let passes = verification::all_pass(&findings);
+    mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
+    soak::count_sweep(run, &findings, passes);
+    soak::look_ahead(run, &findings);
     if let Some(command) = run.new_resume() {
         run.acknowledge_resume();
         canary::resume(run);
@@ -43,11 +51,8 @@ pub fn step(run: &mut Run<'_>) -> Next {
         }
     }
     early_uncordon::hurry(run, node, &findings);
-    let passes = verification::all_pass(&findings);
-    mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
+    watch_returning_pods(run);
     if !passes {
-        run.status.healthy_sweeps = 0;
-        run.status.last_sweep = None;
         if verification::is_hold_due(run, &findings) || only_the_user_can_help(run, node, &findings) {
             return hold_for_failed_gate(run, &findings);
         }
@@ -58,7 +63,16 @@ pub fn step(run: &mut Run<'_>) -> Next {
         early_uncordon::for_waiting_workloads(run, node, &findings)?;
         return stay();
     }
-    count_passed_sweep(run, node, &findings)
+    finish(run, node, &findings)
+}
+
+/// Asks for frequent steps while pods return with the node. Downtime between two rare ones would count as unknown.
+fn watch_returning_pods(run: &mut Run<'_>) {
+    let returned = run.status.returned_at.as_ref().and_then(Time::instant);
+    let is_early = returned.is_some_and(|returned| run.input.now < after(returned, WATCH_SECONDS));
+    if is_early && run.input.downtime.is_some_and(DowntimeTracker::awaits_pod) {
+        run.require_step_in(WATCH_POLL_SECONDS);
+    }
 }
 
 /// Whether nothing blocks but pods without their data, and the uncordon that other applications wait for has happened.
@@ -83,29 +97,9 @@ fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {
     }
 }
 
-/// Counts a passed sweep. Continues after enough consecutive ones that are far enough apart.
-fn count_passed_sweep(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
-    let needed = run.settings().sweeps;
-    if run.status.healthy_sweeps < needed {
-        let matrix = run.input.facts.matrix.known();
-        let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
-        let last = run.status.last_sweep.as_ref().and_then(Time::instant);
-        // A sweep from before the node returned does not count.
-        let since = run.status.returned_at.as_ref().and_then(Time::instant).is_none_or(|returned| swept >= returned);
-        let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
-        if since && counts {
-            run.status.healthy_sweeps += 1;
-            // Probe `pod-log` repeats results at a different interval for each path, so no result known now may count
-            // again. Round up, because status times are truncated to seconds.
-            let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
-            run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
-        }
-        if run.status.healthy_sweeps == needed {
-            // A canary that has failed before the sweeps may have been too early for the node's network.
-            canary::resume(run);
-        }
-    }
-    if run.status.healthy_sweeps < needed {
+/// All gates pass. Continues after the last sweep and the canary.
+fn finish(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Next {
+    if run.status.healthy_sweeps < run.settings().sweeps {
         early_uncordon::for_waiting_workloads(run, node, findings)?;
         run.requeue_in_soak();
         return stay();

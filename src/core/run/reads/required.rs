@@ -10,7 +10,7 @@ use crate::run::actions::kured::request;
 use crate::run::actions::retry;
 use crate::run::state::placement;
 use crate::run::steps::drain::{pinned, storage};
-use crate::run::steps::{early_uncordon, hooks, host, host_data};
+use crate::run::steps::{early_uncordon, hooks, host, host_data, soak};
 use crate::{gates, mutant};
 
 /// The sources that show whether the replacement of a released pod serves.
@@ -193,10 +193,11 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.insert(SourceId::TargetPods);
     }
     let unsettled = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NotSettled);
-    if phase == Phase::Held && unsettled {
+    let looks_ahead = maintenance.status.as_ref().is_some_and(soak::looks_ahead);
+    if looks_ahead || (phase == Phase::Held && unsettled) {
         sources.extend(gates::sources_of(Moment::Settle, settings));
     }
-    if matches!(phase, Phase::Settling | Phase::Held)
+    if (looks_ahead || matches!(phase, Phase::Settling | Phase::Held))
         && maintenance.status.as_ref().and_then(MaintenanceStatus::kubelet_change).is_none()
     {
         // The list can be long, and only a new k3s upgrades its charts.
@@ -210,6 +211,7 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
             || (phase.is_terminal() && status.watched().any(|workload| !workload.images.is_empty()))
             || (phase.is_in_flight() && (!status.outages.is_empty() || host_data::is_at_risk(status)))
             || unsettled
+            || looks_ahead
             || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Uncordoning | Phase::Held));
         is_due && (status.watched().next().is_some() || status.other_workloads.is_some())
     });

@@ -53,7 +53,9 @@ impl Run<'_> {
         }
 
         let is_future = |time: &Time| time.instant().is_some_and(|time| is_in_future(time, now));
-        for time in [&mut status.returned_at, &mut status.last_sweep, &mut status.healthy_since].into_iter().flatten() {
+        let times =
+            [&mut status.returned_at, &mut status.last_sweep, &mut status.healthy_since, &mut status.cordon_off_at];
+        for time in times.into_iter().flatten() {
             if is_future(time) {
                 *time = Time::from(now);
             }

@@ -1,16 +1,15 @@
 //! Uncordons a node ahead of its verification, for the applications that can run nowhere else.
 //!
-//! The run stays in Verifying. The post-hooks, the mark of the boot and the next node still wait for all sweeps.
-//!
 //! After a drain, maint uncordons the node before the sweeps have passed if a workload that worked is down, and its pod
 //! can be scheduled only there. A database counts as down without its primary. All other gates, the host and the canary
-//! must pass first, and a halt or a hold keeps the cordon.
+//! must pass first, and a halt or a hold keeps the cordon. Of the node's DaemonSets, only those of the network, DNS,
+//! storage and devices must be Ready.
 //!
 //! The canary then starts as soon as the node and its network agent are Ready, beside the examination of the host. If
 //! it fails, it is repeated once those checks have passed, and again after the sweeps.
 //!
-//! The run stays in Verifying. Post-hooks and the next node still wait for all sweeps, and a broken path still holds
-//! the run.
+//! The run stays in Verifying. The post-hooks, the mark of the boot and the next node still wait for all sweeps and
+//! DaemonSets, and a fault of either still holds the run.
 
 use std::ops::ControlFlow::Continue;
 
@@ -19,7 +18,7 @@ use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
 use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Strategy, Time, after};
 use crate::drain::is_only_node;
 use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
-use crate::gates::{recovery, spec_of};
+use crate::gates::{pod_services, recovery, spec_of};
 use crate::mutant;
 use crate::run::state::Run;
 use crate::run::transition::Flow;
@@ -55,15 +54,15 @@ pub fn hurry(run: &mut Run<'_>, node: &Node, findings: &[Finding]) {
         canary::start_ahead(run, node);
     }
 
-    // No watch reports that a gate has begun to pass.
+    // No watch reports that a gate has begun to pass, or that the canary has ended.
     let returned = run.status.returned_at.as_ref().and_then(Time::instant);
-    if is_blocked(findings) && returned.is_some_and(|returned| run.input.now < after(returned, HURRY_SECONDS)) {
-        run.requeue_in(1);
+    let is_near = is_blocked(run, findings) || canary::is_in_progress(&run.status);
+    if is_near && returned.is_some_and(|returned| run.input.now < after(returned, HURRY_SECONDS)) {
+        run.require_step_in(1);
     }
 }
 
-/// Uncordons the node for the workloads that wait for it, once only the paths to the kubelets are left to verify. Pods need
-/// none of those paths to start and to serve.
+/// Uncordons the node for the workloads that wait for it, once all that pods need to start and to serve is verified.
 pub fn for_waiting_workloads(run: &mut Run<'_>, node: &Node, findings: &[Finding]) -> Flow {
     let waiting = workloads_to_release(run, node, findings);
     if waiting.is_empty() || run.is_past_deadline() || !host::allows_pods(run) || !canary::passes_early(run, node) {
@@ -71,7 +70,11 @@ pub fn for_waiting_workloads(run: &mut Run<'_>, node: &Node, findings: &[Finding
     }
 
     let names = list(waiting, MAX_NAMED);
-    uncordon(run, node, &format!("uncordoning before all paths are verified, because only this node admits {names}"))
+    uncordon(
+        run,
+        node,
+        &format!("uncordoning before the node is fully verified, because only this node admits {names}"),
+    )
 }
 
 /// Whether a workload is down until the run removes its cordon.
@@ -114,16 +117,22 @@ fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
     run.strategy() == Strategy::Drain && run.may_uncordon(node) && run.halt().is_free() && run.hold_on(node).is_free()
 }
 
-/// Whether any gate but that of the paths keeps the cordon.
-fn is_blocked(findings: &[Finding]) -> bool {
-    // One pod without its data is no reason to keep the other applications down.
-    let is_harmless =
-        |finding: &Finding| finding.gate == GateId::KubeletReachability || finding.reason == Reason::PodAwayFromData;
-    findings.iter().any(|finding| finding.blocks() && !is_harmless(finding))
+/// Whether a gate keeps the cordon.
+fn is_blocked(run: &Run<'_>, findings: &[Finding]) -> bool {
+    let keeps_cordon = |finding: &Finding| match finding.gate {
+        GateId::KubeletReachability => false,
+        GateId::Workloads => {
+            mutant!(WaitsForAllDaemons => return true);
+            run.with_gate_input(Moment::Verify, pod_services::keeps_pods_waiting)
+        }
+        // One pod without its data is no reason to keep the other applications down.
+        _ => finding.reason != Reason::PodAwayFromData,
+    };
+    findings.iter().any(|finding| finding.blocks() && keeps_cordon(finding))
 }
 
 fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
-    if is_blocked(findings) { Vec::new() } else { waiting_workloads(run, node) }
+    if is_blocked(run, findings) { Vec::new() } else { waiting_workloads(run, node) }
 }
 
 /// The names of the waiting workloads. There are none while a stop keeps the cordon.
@@ -155,8 +164,9 @@ fn waits_for_node(run: &Run<'_>, workload: &WorkloadStatus, node: &Node) -> bool
 
 fn uncordon(run: &mut Run<'_>, node: &Node, why: &str) -> Flow {
     if run.status.cordon_off_at.is_none() {
-        run.status.cordon_off_at = Some(Time::from(run.input.now));
         run.note(why);
     }
+    // The time is that of the last attempt.
+    run.status.cordon_off_at = Some(Time::from(run.input.now));
     cordon::release_node(run, node, false)
 }

@@ -31,6 +31,19 @@ fn returning(replace: fn(&[Value]) -> Vec<Value>) -> (Simulation, Vec<Value>) {
     (sim, pods)
 }
 
+/// Where a CSI plugin registers.
+const PLUGINS: &str = "/var/lib/kubelet/plugins_registry";
+
+/// Adds the DaemonSet of the node's daemon pod, with this host path.
+fn add_daemon_set(sim: &mut Simulation, path: &str) {
+    let set = sim.status().node.expect("a node").daemon_sets.remove(0);
+    let (namespace, name) = set.split_once('/').expect("a full name");
+    let spec = json!({"containers": [{"volumeMounts": [{"name": "host", "mountPath": "/host"}]}],
+        "volumes": [{"name": "host", "hostPath": {"path": path}}]});
+    sim.scene.world.of(SourceId::DaemonSets).push(json!({"metadata": {"name": name, "namespace": namespace},
+        "spec": {"template": {"spec": spec}}, "status": {"desiredNumberScheduled": 3, "numberReady": 3}}));
+}
+
 fn all_wait(pods: &[Value]) -> Vec<Value> {
     vec![unschedulable(&pods[0]), unschedulable(&pods[1])]
 }
@@ -96,12 +109,8 @@ fn a_stop_or_another_gate_keeps_the_cordon() {
     let rows: [(&str, fn(&mut Simulation)); 4] = [
         ("a halt", halt),
         ("a hold", hold),
-        ("a DaemonSet has no pod", |sim| {
-            sim.scene
-                .world
-                .of(SourceId::DaemonSets)
-                .push(json!({"metadata": {"name": "web", "namespace": "kube-system"},
-                "spec": {"template": {"spec": {}}}, "status": {"desiredNumberScheduled": 3, "numberReady": 3}}));
+        ("a storage plugin has no pod", |sim| {
+            add_daemon_set(sim, PLUGINS);
             sim.scene.world.of(SourceId::TargetPods).clear();
         }),
         ("the pods cannot be read", |sim| sim.scene.cluster.unreadable.extend([SourceId::WorkloadPods])),
@@ -152,11 +161,7 @@ fn daemon_status(sim: &mut Simulation) -> &mut Value {
 fn a_canary_that_was_ahead_of_the_gates_is_repeated_as_soon_as_they_pass() {
     let (mut sim, _) = returning(all_wait);
     super::canary::enable_canary(&mut sim.scene, super::canary::CanaryBehavior::Counts("Failed", 0));
-    let set = sim.status().node.expect("a node").daemon_sets.remove(0);
-    let (namespace, name) = set.split_once('/').expect("a full name");
-    let set = json!({"metadata": {"name": name, "namespace": namespace}, "spec": {"template": {"spec": {}}},
-        "status": {"desiredNumberScheduled": 3, "numberReady": 3}});
-    sim.scene.world.of(SourceId::DaemonSets).push(set);
+    add_daemon_set(&mut sim, PLUGINS);
     let ready = std::mem::replace(daemon_status(&mut sim), json!({"phase": "Pending"}));
 
     sim.run_until(Verifying, 10);
@@ -192,4 +197,15 @@ fn a_refused_canary_keeps_no_workload_down() {
     sim.run_until(Verifying, 7);
     assert_eq!(sim.scene.node_line(), "schedulable", "{}", sim.describe());
     assert_eq!(sim.status().skipped_checks[0].check, "canary");
+}
+
+#[test]
+fn a_daemon_set_that_pods_do_not_need_holds_the_run_but_keeps_no_cordon() {
+    let (mut sim, _) = returning(all_wait);
+    repair_path(&mut sim);
+    add_daemon_set(&mut sim, "/var/log");
+    *daemon_status(&mut sim) = json!({"phase": "Pending"});
+    sim.run_until(Held, 1);
+    assert_eq!(sim.status().outcome.as_str(), "DaemonSetPodNotReady", "{}", sim.describe());
+    assert_eq!(sim.scene.node_line(), "schedulable", "{}", sim.describe());
 }

@@ -476,6 +476,7 @@ fn the_soak_overlaps_the_wait_for_the_lock() {
         sim.scene.kured_goes_down();
         sim.scene.settings.gates.remove(&crate::api::GateId::Kured);
         let uncordoned = sim.scene.now;
+        let healthy = sim.status().healthy_since.and_then(|since| since.instant()).expect("a soak");
         while sim.scene.now < later(uncordoned, held) {
             names_target(&mut sim);
             sim.advance();
@@ -483,7 +484,7 @@ fn the_soak_overlaps_the_wait_for_the_lock() {
         }
         sim.scene.set_lock(None);
         sim.run_until(crate::api::Phase::Succeeded, 0);
-        let took = sim.scene.now.duration_since(uncordoned).as_secs();
-        assert!((60..75).contains(&took), "{took}s: {}", sim.describe());
+        let late = sim.scene.now.duration_since(later(healthy, soak).max(later(uncordoned, held))).as_secs();
+        assert!((0..15).contains(&late), "{late}s: {}", sim.describe());
     }
 }

@@ -21,7 +21,7 @@ fn decisive_steps_have_new_reads() {
         match maintenance.phase() {
             Phase::Acting => assert!(is_new),
             Phase::Returning => assert!(!sources.contains(&SourceId::LonghornVolumes)),
-            Phase::Settling if before.healthy_since.is_none() => since = now,
+            Phase::Uncordoning => since = now,
             Phase::Settling => soak.push((now.duration_since(since).as_secs(), is_new, may_reuse)),
             _ => {}
         }
@@ -34,5 +34,5 @@ fn decisive_steps_have_new_reads() {
         assert!(!swept || before.healthy_sweeps == 0 || (is_new && !may_reuse), "{}", sim.describe());
     }
     assert_eq!(sim.phase(), Phase::Succeeded, "{}", sim.describe());
-    assert_eq!(soak[..4], [(15, false, true), (30, false, true), (45, false, true), (60, true, false)]);
+    assert_eq!(soak[..2], [(1, true, true), (16, true, false)]);
 }
