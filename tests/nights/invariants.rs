@@ -44,6 +44,7 @@ mod testing;
 mod unattended;
 mod verification;
 pub(crate) mod views;
+pub(crate) mod waits;
 mod window;
 mod window_report;
 mod write_rate;
@@ -54,7 +55,7 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Strategy;
-use maint_core::config::{Hook, Mode, Pool, Scope, Settings};
+use maint_core::config::{Hook, Mode, Pool, RunSettings, Scope, Settings};
 use serde_json::Value;
 
 pub use unattended::Breaker;
@@ -127,6 +128,8 @@ pub struct Rules {
     pub verify_timeout: SignedDuration,
     /// `return_timeout_seconds`
     pub return_timeout: SignedDuration,
+    /// `[run]`
+    pub run: RunSettings,
     /// Strings that must never be written anywhere.
     pub secrets: Vec<String>,
 }
@@ -154,6 +157,7 @@ impl Default for Rules {
             expected: SignedDuration::ZERO,
             verify_timeout: SignedDuration::from_secs(Settings::default().run.verify_timeout_seconds),
             return_timeout: SignedDuration::from_secs(Settings::default().run.return_timeout_seconds),
+            run: RunSettings::default(),
             secrets: Vec::new(),
         }
     }
@@ -195,6 +199,7 @@ impl Rules {
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
             verify_timeout: SignedDuration::from_secs(settings.run.verify_timeout_seconds),
             return_timeout: SignedDuration::from_secs(settings.run.return_timeout_seconds),
+            run: settings.run.clone(),
             ..Self::default()
         }
     }
@@ -434,11 +439,15 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S59", "chat-is-true",
         "an alert fits a phone, calls no working node down, and no message says that all is well during a halt or beside a dead node", chat::chat_is_true),
     always("S60", "pinned-apps-return",
-        "a node is uncordoned before its verification only for a pod that waits, and a broken path alone keeps no such pod down", pinned::pinned_apps_return),
+        "a node is uncordoned before its verification only for a pod that waits, and neither a broken path nor a DaemonSet that pods do not need keeps such a pod down", pinned::pinned_apps_return),
     always("S61", "crash-precedes-no-reboot",
         "no node boots a kernel on which the replacement of its own pod has crashed", kernels::crash_precedes_no_reboot),
     always("S62", "jobs-may-finish",
         "a running Job has ten minutes before its eviction, and the result names one that was interrupted", jobs::jobs_may_finish),
+    always("S70", "quiet-before-end",
+        "a run ends only after its sweeps, a quiet time after its post-hooks, and 15 seconds after its uncordon", waits::quiet_before_end),
+    always("S71", "stay-is-reported",
+        "the reported downtime of a pod that goes down with its node covers the reboot", waits::stay_is_reported),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -551,6 +560,8 @@ mod tests {
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
         ("crash-precedes-no-reboot", kernels::tests::CRASH_PRECEDES_NO_REBOOT),
         ("jobs-may-finish", jobs::tests::JOBS_MAY_FINISH),
+        ("quiet-before-end", waits::tests::QUIET_BEFORE_END),
+        ("stay-is-reported", waits::tests::STAY_IS_REPORTED),
         ("pinned-apps-return", pinned::tests::PINNED_APPS_RETURN),
         ("chat-is-true", chat::tests::CHAT_IS_TRUE),
         ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),

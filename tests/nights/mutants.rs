@@ -204,6 +204,7 @@ fn named(name: &str) -> &'static Scenario {
         .chain(scenarios::staying::SCENARIOS)
         .chain([&scenarios::pinned::HELD_WHILE_SERVING, &scenarios::jobs::RUNNING_BACKUP])
         .chain(scenarios::stops::SCENARIOS)
+        .chain(scenarios::waits::SCENARIOS)
         .find(|scenario| scenario.name == name);
     own.or_else(|| Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"))
 }

@@ -32,6 +32,8 @@ mod surges;
 #[cfg(test)]
 pub(crate) mod tests;
 mod two_drains;
+#[cfg(test)]
+pub(crate) mod waits;
 pub mod year;
 
 use std::time::Duration;

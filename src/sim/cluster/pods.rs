@@ -1,5 +1,7 @@
 //! Pod startup and termination, and the action pods that reboot their node.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use maint_core::text::{FNV_OFFSET, fnv1a};
 use serde_json::{Value, json};
@@ -49,8 +51,13 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
         }
         return vec![Write::Put(key.clone(), new)];
     }
-    for kind in ["Initialized", "PodReadyToStartContainers", "ContainersReady", "Ready"] {
-        object::set_condition(&mut new, kind, "True", "", "", now);
+    let (started, until_probe) = first_probe(pod, now);
+    let is_ready = until_probe.is_zero();
+    let ready = if is_ready { "True" } else { "False" };
+    for (kind, status) in
+        [("Initialized", "True"), ("PodReadyToStartContainers", "True"), ("ContainersReady", ready), ("Ready", ready)]
+    {
+        object::set_condition(&mut new, kind, status, "", "", now);
     }
     let restarts = pod.at("/status/containerStatuses/0/restartCount").and_then(Value::as_i64).unwrap_or(0);
     let has_crashed = object::text(pod, "/status/containerStatuses/0/state/waiting/reason") == "CrashLoopBackOff";
@@ -63,8 +70,8 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
     status.entry("podIPs").or_insert_with(|| json!([{"ip": ip}]));
     status.insert(
         "containerStatuses".to_owned(),
-        json!([{"name": "main", "ready": true, "started": true, "restartCount": restarts,
-            "state": {"running": {"startedAt": object::seconds(now)}}}]),
+        json!([{"name": "main", "ready": is_ready, "started": true, "restartCount": restarts,
+            "state": {"running": {"startedAt": object::seconds(started)}}}]),
     );
     if has_crashed || object::text(pod, "/status/containerStatuses/0/lastState/terminated/reason") == "Unknown" {
         new["status"]["containerStatuses"][0]["lastState"] = pod["status"]["containerStatuses"][0]["lastState"].clone();
@@ -73,6 +80,10 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
     super::hosts::note_start(store, &mut new);
 
     let mut writes = vec![Write::Put(key.clone(), new)];
+    if !is_ready {
+        writes.push(Write::Later(until_probe, ClusterEvent::Start(key.clone(), uid.to_owned())));
+        return writes;
+    }
     let crash = |lifetime| Write::Later(lifetime, ClusterEvent::Crash(key.clone(), uid.to_owned()));
     writes.extend(crashes::lifetime(state, store, pod).map(crash));
     let acts = object::annotation(pod, ACTION_ANNOTATION) == Some("true") || is_sentinel_pod(pod);
@@ -80,6 +91,16 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
         writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));
     }
     writes
+}
+
+/// When the pod's container starts or has started, and how much is left of its readiness probe's initial delay.
+fn first_probe(pod: &Value, now: Timestamp) -> (Timestamp, Duration) {
+    let delay = pod.at("/spec/containers/0/readinessProbe/initialDelaySeconds").and_then(Value::as_u64);
+    let Some(delay) = delay.map(Duration::from_secs) else { return (now, Duration::ZERO) };
+    let started = object::time(pod, "/status/containerStatuses/0/state/running/startedAt").unwrap_or(now);
+    // The kubelet's timer runs on even if the clock is set back.
+    let waited = Duration::try_from(now.duration_since(started)).unwrap_or(delay);
+    (started, delay.saturating_sub(waited))
 }
 
 /// A pod IP derived from the UID.

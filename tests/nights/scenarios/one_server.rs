@@ -9,11 +9,14 @@ use maint_engine::request::Field;
 use serde_json::json;
 
 use super::end::{finding_lines, timeline_lines};
+use super::inject::home_apps::{self, NOTES};
+use super::inject::readiness::on_node;
 use super::{Person, Plan, Simulation, SimulationResult, TARGET, Transport};
 use super::{defaults, inject, kured, round, scenario};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Inner;
 use crate::clock::sleep;
+use crate::cluster::needs::Need;
 use crate::cluster::{self, World, fixture};
 use crate::faults::FaultKind;
 use crate::invariants::views::boot_id;
@@ -25,6 +28,19 @@ pub(super) const RETURN_SECONDS: u32 = 300;
 const LIMIT: Duration = Duration::from_secs(3600);
 /// The time for the last notifications, and for a frozen replica to thaw.
 const REST: Duration = Duration::from_secs(150);
+
+/// The application that only the target admits.
+pub(super) const PINNED: &str = "wiki";
+
+/// Adds [`PINNED`], and perhaps an application whose pod stays on the target.
+pub(super) fn add_applications(inner: &mut Inner, one_stays: bool, now: Timestamp) {
+    let mut pinned = on_node(PINNED, TARGET);
+    pinned["spec"]["template"]["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": TARGET});
+    inner.store.seed(pinned, now);
+    if one_stays {
+        home_apps::add(inner, NOTES, Need::HostPath, now);
+    }
+}
 
 /// The cluster, and how its target reboots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +91,8 @@ impl Shape {
         for object in defaults::controllers(now) {
             inner.store.seed(object, now);
         }
+        // After five minutes, Kubernetes would move the pod away from its data.
+        add_applications(inner, self.down_seconds <= RETURN_SECONDS, now);
     }
 }
 
@@ -101,7 +119,9 @@ pub(super) async fn simulate_with(
     plan: &Plan,
     when_down: impl AsyncFnOnce(&Simulation),
 ) -> OneServerResult {
-    let (flags, daemon_set, with_kured) = kured::installation();
+    let (mut flags, _, with_kured) = kured::installation();
+    kured::defaults::leave_pods(&mut flags);
+    let daemon_set = kured::defaults::daemon_set(&flags);
     let mut settings = if shape.by_kured { with_kured } else { defaults::settings(&scenario::SUCCESS) };
     // The setting of `maint init`.
     settings.control_plane.allow_quorum_loss = true;

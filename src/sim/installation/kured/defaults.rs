@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maint_core::config::{Mode, Settings};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
@@ -68,6 +68,9 @@ pub fn daemon_set(flags: &Flags) -> Value {
     }
     let version = format!("1.{}.{}", flags.version.minor, flags.version.patch);
     let mut set = objects::daemonset(Form::Manifest, NAMESPACE, &version, &args);
+    // The probe of kured's chart.
+    set["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] =
+        json!({"httpGet": {"path": "/metrics", "port": "metrics"}, "initialDelaySeconds": 30});
     // The API server adds this to every DaemonSet (k8s.io/kubernetes pkg/apis/apps/v1/conversion.go), so the
     // annotations map always exists.
     object::annotate(&mut set, "deprecated.daemonset.template.generation", "1");
