@@ -33,6 +33,8 @@ pub enum HostFault {
     PackageLock,
     /// A disk is mounted that no pod uses, and that the user may remove.
     SpareDisk,
+    /// A firewall drops the traffic between its pods and those of the other nodes.
+    CutOff,
 }
 
 impl HostFault {

@@ -40,7 +40,7 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
 
     let (mut new, now) = (pod.clone(), state.clock_of(node, now));
     if key.namespace == maint_core::api::names::CANARY {
-        new["status"] = images::failed_to_start(pod).unwrap_or_else(|| super::canary::finished(store));
+        new["status"] = images::failed_to_start(pod).unwrap_or_else(|| super::canary::finished(store, node));
         return vec![Write::Put(key.clone(), new)];
     }
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {

@@ -225,6 +225,8 @@ catalog! {
     LongAbsence, "long-absence", Condition, [Rounds], "the target stays down until Kubernetes has replaced such pods on other nodes";
     BadKernel, "bad-kernel", Condition, [Rounds], "an application crashes on the kernel that all nodes boot next";
     CrashingDaemons, "crashing-daemons", Condition, [Rounds], "a DaemonSet crashes after each boot, a user accepts that, and then another one crashes";
+    // The pod network.
+    CutOffNode, "cut-off-node", Condition, [Plain, Drains, Rounds], "for minutes, a firewall drops the pod traffic between one node and the others";
 }
 
 impl FaultKind {

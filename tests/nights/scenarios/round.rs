@@ -9,6 +9,8 @@ pub mod cycle;
 mod duty;
 mod end;
 #[cfg(test)]
+mod node_faults;
+#[cfg(test)]
 mod power;
 mod shape;
 #[cfg(test)]

@@ -50,7 +50,7 @@ pub(super) fn adjust(plan: &Plan, setup: &mut Setup<'_>) {
     if settings.image.is_none() && settings.action.pod.enabled {
         settings.gates.insert(maint_core::api::GateId::Host, maint_core::api::Policy::Off);
     }
-    if plan.conditions.contains(&super::inject::endpoints::KIND) {
+    if [super::inject::endpoints::KIND, canary::KIND].iter().any(|kind| plan.conditions.contains(kind)) {
         settings.canary.enabled = true;
         "sim.invalid/maint:1".clone_into(&mut settings.canary.image);
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{applications, daemons, endpoints, home_apps, hosts, kernels, readiness, seconds, tenant};
+use super::{applications, canary, daemons, endpoints, home_apps, hosts, kernels, readiness, seconds, tenant};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
@@ -38,6 +38,7 @@ pub async fn run(sim: &Simulation) {
         readiness::run(sim),
         hosts::run(sim),
         endpoints::run(sim),
+        canary::run(sim),
         applications::run(sim),
         home_apps::run(sim),
     );
@@ -49,7 +50,7 @@ pub fn in_sequence(plan: &Plan) -> impl Iterator<Item = &FaultKind> {
         .iter()
         .filter(|kind| !readiness::KINDS.contains(kind) && !hosts::KINDS.contains(kind) && **kind != endpoints::KIND)
         .filter(|kind| !applications::KINDS.contains(kind) && !home_apps::KINDS.contains(kind))
-        .filter(|kind| ![kernels::KIND, daemons::KIND].contains(kind))
+        .filter(|kind| ![canary::KIND, kernels::KIND, daemons::KIND].contains(kind))
         .take(MAX_CONDITIONS)
 }
 

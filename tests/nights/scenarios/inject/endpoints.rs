@@ -1,7 +1,7 @@
 //! Injects a DNS endpoint that keeps an outdated address while the target is verified, as after an outage of the API.
 //!
 //! It follows the target's first run, beside the other conditions and with its own random sequence. maint runs the
-//! canary only in these simulations.
+//! canary only in these simulations, and in those with a node that is cut off.
 
 use std::time::Duration;
 

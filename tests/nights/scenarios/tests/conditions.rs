@@ -60,6 +60,31 @@ fn checks_that_can_never_pass_stop_no_run() {
     }
 }
 
+/// Adds the fault to `MAINT_SIM_SEEDS` seeds, starting at `MAINT_SIM_FIRST`.
+#[test]
+#[ignore = "long"]
+fn seeds_pass_with_a_node_that_is_cut_off() {
+    let seeds = usize::try_from(env_number("MAINT_SIM_SEEDS", sample::pick(2, 10, 300))).expect("few");
+    let cases = (env_number("MAINT_SIM_FIRST", 1)..u64::MAX).map(crate::batch::SimulationCase::of);
+
+    let mut failed = Vec::new();
+    for mut case in cases.filter(|case| FaultKind::CutOffNode.is_condition_of(case.family)).take(seeds) {
+        case.kinds.insert(FaultKind::CutOffNode);
+        let outcome = crate::batch::simulate(Transport::Typed, &case, false).expect("a runtime");
+        println!("seed {}, {}: {:?} {:?}", case.seed, case.scenario, outcome.ends, outcome.failures);
+        failed.extend(outcome.failures.into_iter().map(|failure| (case.seed, failure.rule)));
+    }
+    assert!(failed.is_empty(), "{failed:?}");
+}
+
+#[test]
+fn no_drain_begins_while_a_node_is_cut_off() {
+    let result = drain(&Plan { seed: 3, conditions: vec![FaultKind::CutOffNode], ..Plan::default() });
+    let states = result.history.steps.iter().flat_map(|step| &step.changes).filter_map(|change| change.after.as_ref());
+    let mut waits = states.filter(|run| object::text(run, "/status/phase") == "Cordoning");
+    assert!(waits.any(|run| object::text(run, "/status/message").contains("loses traffic")), "{}", details(&result));
+}
+
 /// In this seed, a read of DNS fails just when the gates pass.
 #[test]
 fn canary_waits_while_the_endpoints_are_unknown() {
