@@ -4,7 +4,7 @@ prepare_home_night home-night
 
 log "plain reboots"
 plain_start=$EPOCHSECONDS
-reboot_plainly
+reboot_plainly "${NODES[@]}"
 
 log "the night"
 # In an open window, maint looks for the file only once an hour, so the file comes first.

@@ -13,7 +13,10 @@ for node in "${NODES[@]}"; do
 done
 
 # Elsewhere, a kubeconfig fails before its client connects. The namespace is empty, so a broken guard sends nothing either.
-for file in "$STATE/admin.conf" "$STATE"/worker?/etc/kubernetes/{admin,super-admin,kubelet,proxy}.conf; do
+# Those that k3s writes have only loopback addresses.
+kubeconfigs=("$STATE/admin.conf")
+is_k3s || kubeconfigs+=("$STATE"/worker?/etc/kubernetes/{admin,super-admin,kubelet,proxy}.conf)
+for file in "${kubeconfigs[@]}"; do
   expect 1 "unable to read certificate-authority .*$MARKER" unshare --net "$STATE/bin/kubectl" --kubeconfig "$file" get nodes
 done
 expect 1 "$MARKER.*ca.crt" unshare --net "$STATE/bin/maint" --kubeconfig "$STATE/admin.conf" check worker2

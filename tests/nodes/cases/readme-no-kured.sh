@@ -19,7 +19,7 @@ documented ../runbooks/guide/first-night.md configToml: | sed '/notify.slack/,$d
   sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
   python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
 sed -i 's/mode = "observe"/mode = "auto"/; s/^  max_nodes_per_window = .*/  max_nodes_per_window = 3/' "$CHECKOUT/values.yaml"
-as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
+apply_values
 
 wait_until 300 has_rebooted worker2 "$before"
 wait_until 60 on worker2 touch -d 2020-01-01 /var/run/reboot-required

@@ -29,10 +29,7 @@ wait_until 120 nothing_is_left
 assert_equal "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spec.replicas}')" 2
 
 log "the first night: a window and Slack"
-block configToml: |
-  sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
-  python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
-block slack-url: | sed "s|https://hooks.*|https://$HUB_ADDRESS:8443/slack|" >>"$CHECKOUT/values.yaml"
+add_window_and_slack
 shorten_waits
 as_user "$(block "helm upgrade")"
 follow "maint notify test" delivered
@@ -61,7 +58,7 @@ wait_until 120 run_has worker3 '.phase == "Pending"'
 expect 0 "CLEAR worker1, worker2, worker3" as_user "maint check --manual"
 assert_equal "$(boot_id worker3)" "$before"
 
-sed -i 's/mode = "observe"/mode = "auto"/' "$CHECKOUT/values.yaml"
+choose_mode_auto
 follow "helm upgrade" "in mode auto"
 wait_until 120 has_setting '^mode = "auto"'
 wait_for_phase worker3 Succeeded

@@ -6,6 +6,6 @@ inode=$(stat -c %i "$cgroup")
 kill -KILL "$(hub_pid)"
 wait_until 60 no_process_is_left
 
-cluster_up
+cluster_up 3 3 kubeadm
 [[ $(stat -c %i "$cgroup") != "$inode" ]] || fail "the old cgroup was kept"
 install_all

@@ -29,6 +29,11 @@ run_has() {
 }
 wait_for_phase() { wait_until 420 run_has "$1" ".phase == \"$2\""; }
 
+# run_interval NODE: when its latest run left Pending, and when it ended.
+run_interval() {
+  latest_run "$1" | jq -r '.status.timeline | map(select(.phase != "Pending").at | fromdate) | "\(first) \(last)"'
+}
+
 # The latest run of each node: when it first entered each phase, and when kured took its lock, in seconds.
 night_runs() {
   local node

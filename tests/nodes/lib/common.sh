@@ -35,6 +35,8 @@ wait_until() {
   done
 }
 
+is_k3s() { grep -qsx k3s "$STATE/distribution"; }
+
 address_of() { echo "$NETWORK.${1#worker}"; }
 pod_network_of() { echo "10.244.${1#worker}.0/24"; }
 

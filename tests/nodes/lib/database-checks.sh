@@ -82,7 +82,7 @@ longest_outage() {
 reported_error() {
   local node name from until reported
   for node; do
-    read -r from until < <(latest_run "$node" | jq -r '.status.timeline | map(select(.phase != "Pending").at | fromdate) | "\(first) \(last)"')
+    read -r from until < <(run_interval "$node")
     for name in "${DATABASES[@]}"; do
       reported=$(reported_downtime "$node" "$name" | jq '.seconds // 0')
       longest_outage "$name" "$from" "$until" | jq ". - $reported | fabs * 10 | round / 10"

@@ -11,7 +11,6 @@ EARLIER_FAULTS=()
 
 # The CPU requests keep running pods from starving while the nodes, which share their cores, start and stop other pods.
 create_night_apps() {
-  local name
   local app='container.resources.requests.cpu = "100m"'
   local stateful="$app"' | .kind = "StatefulSet" | del(.spec.strategy)'
   local stateless="$app"' | del(pod.volumes, container.volumeMounts) | container.command[2] |= sub("/data"; "/etc")'
@@ -32,18 +31,26 @@ create_night_apps() {
   wait_for_night_pods
 
   APP_ADDRESSES[gateway]=$(address_of worker3)
-  for name in "${APPS_WITH_DATA[@]}" imported surged; do
-    kubectl -n home expose "$(pod_of "$name")" --name "$name" --selector "home-app=$name" --port 80 --target-port 8080
-    APP_ADDRESSES[$name]=$(service_address home "$name")
-  done
-
-  # The probes request this file, so an application without its data counts as down.
-  TOKEN=$(</proc/sys/kernel/random/uuid)
-  for name in "${APPS_WITH_DATA[@]}"; do
-    kubectl -n home exec "$(pod_of "$name")" -- sh -c "echo $TOKEN >/data/hostname"
-  done
+  expose_apps "${APPS_WITH_DATA[@]}" imported surged
+  give_token "${APPS_WITH_DATA[@]}"
   wait_until 60 have_no_faults "${!APP_ADDRESSES[@]}"
 } >/dev/null
+
+# expose_apps APP...
+expose_apps() {
+  local name
+  for name; do
+    kubectl -n home expose "$(pod_of "$name" | head -n 1)" --name "$name" --selector "home-app=$name" --port 80 --target-port 8080
+    APP_ADDRESSES[$name]=$(service_address home "$name")
+  done
+}
+
+# give_token APP...: the probes request this file, so an application without its data counts as down.
+give_token() {
+  local name
+  TOKEN=$(</proc/sys/kernel/random/uuid)
+  for name; do kubectl -n home exec "$(pod_of "$name")" -- sh -c "echo $TOKEN >/data/hostname"; done
+}
 
 # place_app NODE NAME JQ_FILTER
 place_app() {
@@ -90,10 +97,10 @@ prepare_home_night() {
   for node in "${NODES[@]}"; do wait_until 30 grep -qs " surged 1 " "$RECORDING/$node.probes"; done
 }
 
-# Reboots one node after another without a drain. No application may lose anything by that.
+# reboot_plainly NODE...: reboots one after another without a drain. No application may lose anything by that.
 reboot_plainly() {
   local node before
-  for node in "${NODES[@]}"; do
+  for node; do
     before=$(boot_id "$node")
     on "$node" systemctl reboot
     wait_until 120 has_rebooted "$node" "$before"
@@ -109,8 +116,8 @@ staying_seconds() {
   for name in "${STAYING_APPS[@]}"; do down_seconds "$name" "$1" "$2"; done | jq -s 'add / length'
 }
 
-# Installs the values of `maint init` with a user's choices: mode auto, an open window for all nodes, and the surge. The sweeps
-# keep their defaults.
+# Installs the values of `maint init` with a user's choices: mode auto, and an open window for all nodes. The sweeps keep their
+# defaults.
 install_for_night() {
   make_nodes_old
   as_user "maint init --values --image registry.example/maint:home > values.yaml" | tee "$CHECKOUT/screen"
@@ -121,10 +128,9 @@ install_for_night() {
   end = "$(date -u -d '+3 hours' +%H:%M)"
   zone = "UTC"
 END
-  sed -i '/^surge:/{n; s/false/true/}' "$CHECKOUT/values.yaml"
   shorten_waits
   sed -i '/^  sweeps = /d; s/^  sweep_interval_seconds = .*/  verify_timeout_seconds = 120/' "$CHECKOUT/values.yaml"
-  as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"
+  apply_values
 }
 
 # Starts a Job without retries, which needs 20 more seconds when its node is cordoned.

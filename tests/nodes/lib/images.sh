@@ -32,9 +32,11 @@ load_image() {
   rm -r "$work"
 }
 
+load_busybox_image() { load_image nodes.test/busybox:1 '{"Cmd": ["sleep", "2147483647"]}' bin/busybox=/usr/bin/busybox; }
+
 load_system_images() {
   local program digest node
-  load_image nodes.test/busybox:1 '{"Cmd": ["sleep", "2147483647"]}' bin/busybox=/usr/bin/busybox
+  load_busybox_image
   load_image nodes.test/coredns:test '{"Entrypoint": ["/coredns"]}' "coredns=$STATE/bin/coredns"
   load_image "nodes.test/etcd:$(etcd_version)" '{}' "usr/bin/etcd=$STATE/bin/etcd"
   for program in kube-apiserver kube-controller-manager kube-scheduler; do

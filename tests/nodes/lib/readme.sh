@@ -16,7 +16,8 @@ install_stock_kured() {
   load_kured_image
   kubectl apply -f "$HERE/manifests/kured-rbac.yaml"
   sed 's|image: kured:test|image: nodes.test/kured:1.23.0|' "$ROOT/tests/fixtures/kured-raw/kured.yaml" | kubectl apply -f -
-  kubectl -n kube-system rollout status daemonset/kured --timeout=120s
+  ! is_k3s || kubectl -n kube-system patch daemonset kured --patch-file "$HERE/manifests/kured-readiness.yaml"
+  kubectl -n kube-system rollout status daemonset/kured --timeout=240s
 }
 
 # maint waits for a post-check if a node has only just become Ready, which a user's nodes have not. The kubelet keeps this
@@ -35,8 +36,8 @@ create_checkout() {
   : >"$STATE/user/overlay/maint.toml"
 }
 
-# One CoreDNS replica as on k3s, and workloads to drain.
-prepare_for_readme() {
+# What a new user has: a checkout, its build, and SSH to the nodes.
+prepare_laptop() {
   make_nodes_old
   create_checkout
   # The added bytes make a new image. `maint init` prints no command to load one that an earlier case left on the nodes.
@@ -49,8 +50,15 @@ END
   install -D /dev/stdin "$CHECKOUT/bin/ssh" <<END
 #!/bin/bash
 source $STATE/lib/common.sh
-on "\$2" sh -c "cd $CHECKOUT/home && \${*:4}"
+[[ \$1 != -t ]] || shift
+command=\${*:2}
+on "\$1" sh -c "cd $CHECKOUT/home && \${command#sudo }"
 END
+}
+
+# One CoreDNS replica as on k3s, and workloads to drain.
+prepare_for_readme() {
+  prepare_laptop
   kubectl -n kube-system scale deployment coredns --replicas=1
   kubectl apply -f "$HERE/manifests/shop.yaml"
   kubectl -n kube-system rollout status deployment/coredns --timeout=120s
@@ -100,6 +108,18 @@ install_and_reboot() {
   lacks "BLOCKED|Pending: .*PostCheckRunning|is overridden by" <"$CHECKOUT/reboot-screen"
 }
 
+# The edits of the guide to the first night, with a window that is open now.
+add_window_and_slack() {
+  documented ../runbooks/guide/first-night.md configToml: |
+    sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
+    python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
+  documented ../runbooks/guide/first-night.md slack-url: |
+    sed "s|https://hooks.*|https://$HUB_ADDRESS:8443/slack|" >>"$CHECKOUT/values.yaml"
+}
+
+apply_values() { as_user "$(documented ../README.md "helm upgrade --install" | grep ^helm)"; }
+choose_mode_auto() { sed -i 's/mode = "observe"/mode = "auto"/' "$CHECKOUT/values.yaml"; }
+
 # Adds the waits of the other cases to the values, and lets the monitor repeat its checks within seconds.
 shorten_waits() {
   sed -i '/^  always_pull = /r /dev/stdin' "$CHECKOUT/values.yaml" <<END
@@ -122,8 +142,9 @@ has_setting() { as_user "maint config show" | grep -E "$1"; }
 
 # was_verified NODE BOOT_ID_BEFORE ACTION
 was_verified() {
+  local -i paths=$((${#SERVERS[@]} * ${#NODES[@]}))
   has_rebooted "$1" "$2"
-  run_has "$1" '.phase == "Succeeded" and .outcome == "Proven" and .matrix.after == "9/9"'
+  run_has "$1" ".phase == \"Succeeded\" and .outcome == \"Proven\" and .matrix.after == \"$paths/$paths\""
   assert_equal "$(latest_run "$1" | jq -r .spec.action)" "$3"
   assert_equal "$(cordoned_nodes)" ""
 }

@@ -3,6 +3,7 @@
   write                 an API write through the load balancer, five times a second
   NAME=get:ADDRESS      a request to a Service, twice a second
   NAME=load:ADDRESS     the same, so often that three nodes send 20 requests a second
+  NAME=ingress:ADDRESS  a request for host NAME to an ingress controller, twice a second
   NAME=put:ADDRESS      a write of a new block to a volume's application, twice a second
 
 A probe fails after one second. The first line is `TIME started`.
@@ -19,7 +20,7 @@ import time
 from cluster import connect
 
 Address = tuple[str, int, ssl.SSLContext | None]
-INTERVALS = {"write": 0.2, "get": 0.5, "load": 0.15, "put": 0.5}
+INTERVALS = {"write": 0.2, "get": 0.5, "ingress": 0.5, "load": 0.15, "put": 0.5}
 
 
 def source_port(started: float) -> int:
@@ -32,7 +33,7 @@ def source_port(started: float) -> int:
     return 61000 + int(started * 10) % 4500
 
 
-async def request(address: Address, port: int, method: str, path: str, body: str = "") -> bool:
+async def request(address: Address, port: int, method: str, path: str, body: str = "", virtual_host: str = "") -> bool:
     host, target_port, tls = address
     connection = socket.socket()
     try:
@@ -48,6 +49,8 @@ async def request(address: Address, port: int, method: str, path: str, body: str
     reader, writer = await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=host if tls else None)
     try:
         headers = f"Content-Type: application/merge-patch+json\r\nContent-Length: {len(body)}"
+        if virtual_host:
+            headers += f"\r\nHost: {virtual_host}"
         writer.write(f"{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}".encode())
         return (await reader.read())[9:12] == b"200"
     finally:
@@ -62,6 +65,9 @@ async def probe(name: str, kind: str, address: Address, started: float) -> None:
         # No two nodes write the same block, and a node repeats one only after two hours.
         block = str(int(started * 2) % 16384 * 4 + int(socket.gethostname()[-1]))
         sent = request(address, port, "PUT", f"/{block}")
+    elif kind == "ingress":
+        # All applications have this address, so each probe needs a port of its own.
+        sent = request(address, 0, "GET", "/hostname", virtual_host=name)
     else:
         sent = request(address, port, "GET", "/hostname")
     try:

@@ -1,0 +1,21 @@
+# worker2 has no tunnel to worker1's API server until its k3s restarts. `maint matrix` and `maint post-check` print the same
+# command, which needs no override, and repairs that without downtime.
+rule="OUTPUT -p tcp -d $(address_of worker1) --dport 6443 -j REJECT --reject-with tcp-reset"
+# printed_restart COMMAND: the restart that this command of maint advises.
+printed_restart() { (as_user "$1" || true) | tee -a "$RECORDING/screens" | grep -m1 -oE 'maint run worker2 .* systemctl restart k3s'; }
+
+begin_k3s_case k3s-tunnel
+start=$EPOCHSECONDS
+on worker2 sh -c "iptables -I $rule && echo 'iptables -D $rule' >/run/node/before-restart"
+wait_until 120 expect 1 "502" as_user "maint matrix"
+
+restart=$(printed_restart "maint matrix")
+lacks --override <<<"$restart"
+assert_equal "$(printed_restart "maint post-check --timeout 20s")" "$restart"
+
+before=$(boot_id worker2)
+as_user "$restart" --answer "to confirm:" worker2
+assert_equal "$(boot_id worker2)" "$before"
+run_has worker2 '.phase == "Succeeded" and .matrix.before == "8/9" and .matrix.after == "9/9"'
+as_user "maint matrix"
+for name in "${K3S_APPS[@]}"; do assert_equal "$name $(down_seconds "$name" "$start" $((EPOCHSECONDS - 2)))" "$name 0"; done
