@@ -10,3 +10,4 @@ pub mod requests;
 pub mod roll;
 pub mod start;
 pub mod steering;
+pub mod upgrades;

@@ -43,6 +43,7 @@ pub use hosts::{
 pub use images::LARGE_IMAGE;
 pub use images::{has_large_image, lacks_image};
 pub(crate) use nodes::next_version;
+pub use nodes::{K3S_LABEL, installed_k3s};
 pub use scheduler::{has_room, satisfies_anti_affinity};
 pub use settings::{Outage, Settings};
 

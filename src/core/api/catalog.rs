@@ -449,6 +449,8 @@ macro_rules! reason_table {
         UpgradeNotGated: Cluster, No, Exemptible, [OutlastsRun], "a Plan that only installs the program";
         /// The finished Job of an upgrade plan still exists, so its controller can remove the target's cordon.
         UpgradeJobRemains: Target, Yes, Protected, [], "the Job to expire, by default after 15 minutes, or to be deleted";
+        /// An agent would start a newer k3s than a server runs.
+        ServerNotUpgraded: Target, Yes, Protected, [], "the servers to run that release";
         /// A helm-controller Job is installing, upgrading or deleting a chart.
         HelmJobRunning: Cluster, Perhaps, Exemptible, [], "the Job to finish";
 

@@ -7,6 +7,7 @@
 //! A Plan with `cordon` or `drain` warns even when it is complete, because its next version can start during a run. Its
 //! completed Job blocks that Job's node until it is gone. The Job of an application's chart only warns once it is stuck,
 //! see [`charts`]. At settle, only the Jobs of the cluster's own charts count, and only after a new k3s, which upgrades those.
+//! An agent waits while its request label names a newer k3s than a server runs.
 //!
 //! Why: system-upgrade-controller cordons, drains and restarts nodes in its own order. It then removes the cordon, even
 //! one that maint set (rancher#26076, terraform-hcloud-kube-hetzner#741). It does so again whenever it handles the completed
@@ -19,9 +20,10 @@
 //!
 //! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
 //!
-//! Runbooks: `runbooks/reasons/Upgrade*.md`, `runbooks/reasons/HelmJobRunning.md`
+//! Runbooks: `runbooks/reasons/Upgrade*.md`, `runbooks/reasons/HelmJobRunning.md`, `runbooks/reasons/ServerNotUpgraded.md`
 
 mod charts;
+mod servers;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -34,6 +36,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, St
 use crate::command::Command;
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
+use crate::scheduling::upgrades::waiting_agents;
 
 pub(crate) use charts::resembles_helm_job;
 
@@ -55,16 +58,19 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::UpgradeNotGated,
         Reason::UpgradeJobRemains,
         Reason::HelmJobRunning,
+        Reason::ServerNotUpgraded,
     ],
     default_policy: Policy::Require,
-    doc: "no system-upgrade-controller plan is upgrading a node and no chart is being installed",
+    doc: "no system-upgrade-controller plan is upgrading a node, no chart is being installed, and no agent gets a new k3s before a server",
     check,
     options: Options { batch: Batch::UniformExcept(outliers), unused_at: charts::unused_at, ..Options::DEFAULT },
 };
 
-/// The nodes that have a Job of their own.
+/// The nodes that have a Job of their own, or wait for a server.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    input.facts.jobs.valid().filter_map(|job| job.metadata.labels.get(LABEL_NODE)).map(String::as_str).collect()
+    let mut nodes = waiting_agents(input.facts.nodes.valid(), input.settings);
+    nodes.extend(input.facts.jobs.valid().filter_map(|job| job.metadata.labels.get(LABEL_NODE)).map(String::as_str));
+    nodes
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -72,6 +78,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.moment == Moment::Settle {
         return charts::check_system(draft, input);
     }
+
+    draft.extend(servers::problem(input));
 
     let mut installed = false;
     let mut plans = match draft.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {

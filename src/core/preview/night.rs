@@ -34,6 +34,8 @@ pub(super) struct Entry {
     pub(super) earliest: Option<Timestamp>,
     /// The node whose run must end first.
     pub(super) follows: Option<String>,
+    /// The servers that must run its new k3s first.
+    pub(super) servers: Vec<String>,
     /// Set for a pending manual request.
     pub(super) timeout: Option<StartTimeout>,
     /// Describes the blocker that ends last, of those that only delay the node.

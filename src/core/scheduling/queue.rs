@@ -7,7 +7,8 @@
 //! nodes.
 //!
 //! A kernel that does not boot would take the API and maint with a server. The servers therefore let one worker go first, if
-//! its request can start. They do so once: until the requests that it has passed are served, no other worker does.
+//! its request can start. They do so once: until the requests that it has passed are served, no other worker does. An agent
+//! that would start a [newer k3s](super::upgrades) than a server runs is last instead.
 //!
 //! A blocked request is skipped until it is unblocked, so that one unhealthy node does not delay all others. A request
 //! that a run blocked keeps its position until it has been evaluated after that run. The gates enforce the limits; the
@@ -23,7 +24,7 @@ mod permission;
 mod tests;
 mod turns;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -32,6 +33,7 @@ use crate::config::Settings;
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
 use crate::scheduling::repeats::{Rank, Repeats};
+use crate::scheduling::upgrades::waiting_agents;
 use crate::windows::WindowState;
 
 pub use permission::Permission;
@@ -135,6 +137,8 @@ pub struct Queue<'a> {
     ends: Option<Vec<Timestamp>>,
     /// Whether a worker has had a run since a waiting server asked for its own.
     has_worker_gone_first: bool,
+    /// The agents that wait for the servers' new k3s.
+    after_servers: BTreeSet<&'a str>,
     now: Timestamp,
 }
 
@@ -150,7 +154,20 @@ impl<'a> Queue<'a> {
         });
         let (repeats, turns) = (Repeats::of(facts, now), Turns::of(facts));
         let has_worker_gone_first = has_worker_gone_first(&fleet, facts, settings);
-        Self { fleet, concurrency, facts, settings, leader, repeats, turns, ends, has_worker_gone_first, now }
+        let after_servers = waiting_agents(facts.nodes.valid(), settings);
+        Self {
+            fleet,
+            concurrency,
+            facts,
+            settings,
+            leader,
+            repeats,
+            turns,
+            ends,
+            has_worker_gone_first,
+            after_servers,
+            now,
+        }
     }
 
     /// Puts requests in the order in which they start. Manual ones are first.
@@ -163,7 +180,7 @@ impl<'a> Queue<'a> {
         let mut requests: Vec<_> = requests.into_iter().collect();
         requests.sort_by_cached_key(|(request, _)| {
             (
-                (!request.is_manual).then(|| stages.stage(request.node)),
+                (!request.is_manual).then(|| (self.after_servers.contains(request.node), stages.stage(request.node))),
                 rolls.get(request.name).copied(),
                 self.key(*request),
             )
@@ -180,9 +197,11 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// Whether the node is a worker whose runs are not known to be in vain.
+    /// Whether the node is a worker that waits for no server, and whose runs are not known to be in vain.
     fn may_go_first(&self, node: &str) -> bool {
-        !self.fleet.topology(node).is_server && self.repeats.rank(node) == Rank::default()
+        !self.fleet.topology(node).is_server
+            && !self.after_servers.contains(node)
+            && self.repeats.rank(node) == Rank::default()
     }
 
     /// Whether the node is a server that lets a worker go first.
@@ -267,8 +286,8 @@ impl<'a> Queue<'a> {
 
     /// Whether a request is ahead of another of the same stage.
     fn is_ahead(&self, request: &MaintenanceSummary, other: &MaintenanceSummary) -> bool {
-        let place = |one: &MaintenanceSummary| (self.repeats.rank(&one.node_name), self.yields(&one.node_name));
-        (place(request), self.key(request.into())) < (place(other), self.key(other.into()))
+        let place = |node: &str| (self.after_servers.contains(node), self.repeats.rank(node), self.yields(node));
+        (place(&request.node_name), self.key(request.into())) < (place(&other.node_name), self.key(other.into()))
     }
 
     /// How many requests like that of this node can start.

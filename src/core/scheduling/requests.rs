@@ -40,6 +40,7 @@ use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node, Observation};
 use crate::kured::request;
+use crate::scheduling::upgrades::waiting_agents;
 
 pub use action::{ActionChoice, Reboot, Requested, Route, Routes, trigger_action};
 pub(crate) use action::{NextRun, choose_action, talos_reboot};
@@ -47,8 +48,8 @@ pub(crate) use after_end::is_requested_by_kured;
 pub use after_end::{AfterEnd, describe_next_attempt, returning_request};
 pub(crate) use held_back::kured_silence;
 pub use held_back::{HeldBack, held_back};
-pub(crate) use triggers::uptime_limit_at;
 pub use triggers::{NodeTrigger, TriggerMarks, marks_to_write, spent_triggers, triggers_of};
+pub(crate) use triggers::{requesting_labels, uptime_limit_at};
 
 /// The sources that [`due`] and [`marks_to_write`] read.
 pub const SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances, SourceId::ConfigMaps];
@@ -163,10 +164,12 @@ pub(crate) fn withdrawn(
     (!stands).then(|| format!("its trigger no longer applies ({})", spec.requested_by))
 }
 
-/// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader.
+/// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader. Agents that wait for the
+/// servers' new k3s follow in the same order.
 pub fn sort_for_roll(nodes: &mut [&Node], settings: &Settings, leader: Option<&str>) {
+    let waiting = waiting_agents(nodes.iter().copied(), settings);
     nodes.sort_by_cached_key(|node| {
         let name = &node.metadata.name;
-        (leader == Some(name.as_str()), node.is_server(settings), name.clone())
+        (waiting.contains(name.as_str()), leader == Some(name.as_str()), node.is_server(settings), name.clone())
     });
 }

@@ -13,6 +13,8 @@ const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 const ETCD_LABEL: &str = "node-role.kubernetes.io/etcd";
 const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
+/// The label with which the shipped Plan names the k3s that it has installed.
+pub const K3S_LABEL: &str = "example.com/k3s";
 /// Tick of the etcd leader (k3s).
 const ETCD_TICK: Duration = Duration::from_secs(15);
 
@@ -138,6 +140,11 @@ pub fn next_version(running: &str) -> Option<String> {
     Some(format!("{series}.{}", patch.parse::<u32>().ok()?.checked_add(4)?))
 }
 
+/// The version of k3s that the node starts at its next boot, if a Plan has installed one.
+pub fn installed_k3s(node: &Value) -> Option<String> {
+    Some(node.at("/metadata/labels")?.get(K3S_LABEL)?.as_str()?.replace("-k3s", "+k3s"))
+}
+
 /// Boots a node. One status update sets the new boot ID, the new kernel and Ready.
 /// The statuses of its pods follow after `status_lag`.
 pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
@@ -167,6 +174,9 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
                 if let Some(version) = info.get(field).and_then(Value::as_str).and_then(next_version) {
                     info.insert(field.to_owned(), json!(version));
                 }
+            }
+            if let Some(version) = installed_k3s(found) {
+                info.insert("kubeletVersion".to_owned(), json!(version));
             }
             if let Some(patch) = state.settings.installed_kernel {
                 info.insert("kernelVersion".to_owned(), json!(format!("6.12.{patch}")));

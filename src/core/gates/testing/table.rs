@@ -152,7 +152,7 @@ const WITHOUT_ROW: &[Reason] = {
         BreakerOpen, EtcdMembersUnknown, IdentityProviderOnlyOnTarget, JobRunningOnTarget, KuredAlertActive,
         KuredVersionUnknown, NoRoomElsewhere, NodeAddressChanged, OwnPodCannotRestart, ParallelRunConflict,
         PoolCanaryPending, PoolSoaking, WebhookOnlyOnTarget, WorkloadNotRecovered, PodAwayFromData,
-        DeviceMissing, KuredBlockingPod, HostDeviceLeftBehind, ImagePullFailed,
+        DeviceMissing, KuredBlockingPod, HostDeviceLeftBehind, ImagePullFailed, ServerNotUpgraded,
     ]
 };
 

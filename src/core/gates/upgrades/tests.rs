@@ -482,3 +482,43 @@ fn a_helm_job_names_the_servers_versions_only_while_they_differ() {
         }
     }
 }
+
+#[test]
+fn an_agent_waits_for_the_servers_and_needs_a_user_if_one_gets_no_upgrade() {
+    use crate::api::SelfResolving::{self, No, Yes};
+    use crate::scheduling::upgrades::tests::{NEW, OLD, run_k3s};
+    // What server worker1 runs, its label, whether a Plan is applying, and how the wait of agent worker2 ends.
+    let rows: [(&str, Option<&str>, bool, Option<(SelfResolving, &str)>); 5] = [
+        (OLD, Some(NEW), false, Some((Yes, "maint reboot worker1"))),
+        (OLD, None, true, Some((Yes, "the servers to reboot"))),
+        (OLD, None, false, Some((No, "on worker1, where no label k3s requests it"))),
+        (OLD, Some("v1.33.2-k3s1"), false, Some((No, "v1.33.13-k3s2 to be installed"))),
+        ("v1.33.13+k3s2", Some(NEW), false, None),
+    ];
+    for (running, installed, is_applying, expected) in rows {
+        for moment in [Start, Handover] {
+            let mut world = idle();
+            run_k3s(world.named(Nodes, "worker1"), running, installed);
+            run_k3s(world.named(Nodes, "worker3"), "v1.33.13+k3s2", Some(NEW));
+            make_worker(world.named(Nodes, "worker2"));
+            run_k3s(world.named(Nodes, "worker2"), OLD, Some(NEW));
+            if is_applying {
+                applying(&mut world, &["worker1"]);
+            }
+            let mut case = Case { moment, ..world.case() };
+            case.settings.requests.labels = vec!["k3s".to_owned()];
+
+            let finding = case.evaluate(&GATE);
+            let Some((heals, needs)) = expected else {
+                assert_eq!(finding.status, Pass, "{finding:?}");
+                continue;
+            };
+            let message =
+                "worker2 would start v1.33.13-k3s2, which the servers must run first: worker1 runs v1.33.1+k3s1";
+            assert!(finding.status == Block && finding.message.starts_with(message), "{finding:?}");
+            let outlook = finding.outlook.expect("an outlook");
+            assert_eq!(outlook.heals, heals, "{running} {installed:?}: {outlook:?}");
+            assert!(crate::command::plain(&outlook.needs).contains(needs), "{outlook:?}");
+        }
+    }
+}

@@ -18,6 +18,7 @@ use crate::preview::night::{Entry, NightWindow, Obstacle};
 use crate::preview::{Drain, Input, Need, Preview, Problem, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
 use crate::scheduling::fleet::is_active;
 use crate::scheduling::requests::trigger_action;
+use crate::scheduling::upgrades::Upgrade;
 use crate::windows::local;
 
 /// A node's earliest start and its blockers.
@@ -63,6 +64,7 @@ impl Evaluator {
             opens: begins.opens,
             earliest: begins.at.map(|at| need.and_then(|need| need.applies_at).map_or(at, |applies| applies.max(at))),
             follows: need.and_then(|need| need.follows.clone()),
+            servers: awaited_servers(input, preview),
             timeout: need.and_then(|need| need.timeout),
             delay: None,
             block: None,
@@ -249,6 +251,15 @@ impl Outlook {
         let delay = delaying.min_by_key(|blocker| Reverse(wait_ends(&blocker.finding))).map(Blocker::describe);
         Entry { delay, block, ..self.entry.clone() }
     }
+}
+
+/// The servers for whose new k3s gate `upgrades` makes the node wait.
+fn awaited_servers(input: &Input<'_>, preview: &Preview) -> Vec<String> {
+    let Input { facts, settings, .. } = *input;
+    let is_blocked = preview.findings.iter().any(|finding| finding.gate == GateId::Upgrades && finding.blocks());
+    let node = facts.nodes.named(&preview.node).filter(|_| is_blocked);
+    let Some(upgrade) = node.and_then(|node| Upgrade::of_agent(node, settings)) else { return Vec::new() };
+    upgrade.older_servers(facts.nodes.valid(), settings).iter().map(|server| server.metadata.name.clone()).collect()
 }
 
 /// Whether a run that started at `started` may be the cause of a block. While a node is down, many gates block for that

@@ -109,6 +109,29 @@ fn steering_begins_with_the_node_that_has_the_fewest_outages() {
 }
 
 #[test]
+fn an_agent_with_a_new_k3s_starts_after_its_server_or_not_at_all() {
+    use crate::scheduling::upgrades::tests::{LABELS, NEW, OLD, run_k3s};
+    let pool = "pools = [{ name = 'all', selector = 'kubernetes.io/hostname=worker3' }]";
+    let rows: [(&str, fn(&mut World), &str); 5] = [
+        (AUTO, |_| {}, "worker2 22:00, worker3 22:10"),
+        (&format!("{AUTO}\n{pool}"), |_| {}, "worker2 22:00, worker3 22:10"),
+        (AUTO, |world| hold(world, Some("2026-11-30T22:30:00Z")), "worker2 22:30, worker3 22:40"),
+        (AUTO, |world| hold(world, None), "worker2 NodeOnHold!, worker3 ServerNotUpgraded"),
+        ("mode = 'auto'", |_| {}, "worker2 22:00, worker3 ServerNotUpgraded"),
+    ];
+    for (config, change, expected) in rows {
+        let found = forecast_of(&format!("{config}\n{LABELS}"), |world| {
+            crate::testing::make_worker(world.named(Nodes, "worker3"));
+            run_k3s(world.named(Nodes, "worker1"), "v1.33.13+k3s2", None);
+            run_k3s(world.named(Nodes, "worker2"), OLD, Some(NEW));
+            run_k3s(world.named(Nodes, "worker3"), OLD, Some(NEW));
+            change(world);
+        });
+        assert_eq!(summary(&found), expected, "{config}: {:#?}", found.nodes);
+    }
+}
+
+#[test]
 fn without_a_matrix_the_leaders_last_probe_counts() {
     let mut world = world();
     let finding =

@@ -213,7 +213,16 @@ impl<'a> Timeline<'a> {
 
     /// The node before this one in a rolling reboot, until its run has ended.
     fn awaited<'e>(&self, entry: &'e Entry) -> Option<&'e str> {
-        entry.follows.as_deref().filter(|node| self.ends.get(*node).is_none_or(|ends| self.now < *ends))
+        entry.follows.as_deref().filter(|node| !self.has_ended(node))
+    }
+
+    /// A server that does not run the node's new k3s yet.
+    fn awaited_server<'e>(&self, entry: &'e Entry) -> Option<&'e str> {
+        entry.servers.iter().map(String::as_str).find(|server| !self.has_ended(server))
+    }
+
+    fn has_ended(&self, node: &str) -> bool {
+        self.ends.get(node).is_some_and(|ends| *ends <= self.now)
     }
 
     /// When a manual request times out, if it is known when its turn comes.
@@ -244,6 +253,12 @@ impl<'a> Timeline<'a> {
     fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
         if let Some(node) = self.awaited(entry) {
             return (Obstacle::Blocked, format!("it follows {node} in a rolling reboot"));
+        }
+        if let Some(server) = entry.servers.iter().find(|server| !self.ends.contains_key(server.as_str())) {
+            return (
+                Obstacle::Blocked,
+                format!("server {server} must run the new k3s first, and does not reboot before it"),
+            );
         }
         let topology = self.queue.fleet.topology(&entry.node);
         let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
@@ -295,11 +310,15 @@ impl<'a> Timeline<'a> {
         while !waiting.is_empty() {
             let now = self.now;
             self.slots.retain(|slot| now < slot.frees);
-            // The queue passes over a request that is on hold or in a backoff, so it keeps no later stage waiting.
+            // The queue passes over a request that is on hold, in a backoff or behind a server, so it keeps no later
+            // stage waiting.
             for (_, _, left) in &mut lanes {
                 *left = 0;
             }
-            for request in waiting.iter().filter(|request| request.entry.earliest <= Some(now)) {
+            for request in waiting
+                .iter()
+                .filter(|request| request.entry.earliest <= Some(now) && self.awaited_server(request.entry).is_none())
+            {
                 if let Some((_, _, left)) = lanes.get_mut(request.lane) {
                     *left += 1;
                 }
@@ -307,7 +326,9 @@ impl<'a> Timeline<'a> {
             let mut is_closed = vec![false; lanes.len()];
             waiting.retain_mut(|request| {
                 let Some(is_closed) = is_closed.get_mut(request.lane).filter(|closed| !**closed) else { return true };
-                if now < request.not_before || self.awaited(request.entry).is_some() {
+                if now < request.not_before
+                    || self.awaited(request.entry).or_else(|| self.awaited_server(request.entry)).is_some()
+                {
                     return true;
                 }
                 *is_closed = !self.is_turn_of(request, &lanes);

@@ -23,6 +23,8 @@
 //! start goes before those nodes, and tries the new software. That happens once: no further worker passes the requests
 //! that were waiting then. A worker that keeps needing a reboot stays last.
 //!
+//! An agent whose request label names a newer k3s than a server runs waits for that server, also in a pool.
+//!
 //! With pools, the nodes go in these groups, and the order above applies within a zone or a group:
 //!
 //! 1. Workers in pools. A pool finishes the zone of its latest run, then takes the next zone by name.

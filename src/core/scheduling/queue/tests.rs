@@ -247,3 +247,28 @@ fn the_servers_let_one_worker_go_first() {
         assert_eq!(starting.map(|request| request.node_name.as_str()).collect::<String>(), expected[..1], "{row}");
     }
 }
+
+#[test]
+fn agents_with_a_new_k3s_follow_the_servers() {
+    use crate::scheduling::upgrades::tests::{LABELS, NEW, OLD, run_k3s};
+    let rows = [
+        ("all have it installed", OLD, [Some(NEW), Some(NEW)], "abcd"),
+        ("a worker without it tries the kernel", OLD, [Some(NEW), None], "dabc"),
+        ("the servers run it", "v1.33.13+k3s2", [Some(NEW), Some(NEW)], "cabd"),
+    ];
+    for (row, of_servers, installed, expected) in rows {
+        let mut nodes = ["a", "b", "c", "d"].map(crate::testing::node);
+        nodes[..2].iter_mut().for_each(|server| run_k3s(server, of_servers, Some(NEW)));
+        for (agent, installed) in nodes[2..].iter_mut().zip(installed) {
+            crate::testing::make_worker(agent);
+            run_k3s(agent, OLD, installed);
+        }
+        let (facts, settings) = (Facts { nodes: known(&nodes), ..mixed_cluster(|_| {}) }, settings(LABELS));
+        let queue = Queue::new(&facts, &settings, None, now());
+        let queued = queue.queued();
+        assert_eq!(queued.iter().map(|request| request.node_name.as_str()).collect::<String>(), expected, "{row}");
+
+        let starting = queued.iter().filter(|request| queue.wait(request, None).is_none());
+        assert_eq!(starting.map(|request| request.node_name.as_str()).collect::<String>(), expected[..1], "{row}");
+    }
+}

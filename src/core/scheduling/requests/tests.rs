@@ -332,6 +332,22 @@ fn a_roll_takes_workers_first_and_the_leaders_node_last() {
 }
 
 #[test]
+fn a_roll_takes_agents_with_a_new_k3s_after_the_servers() {
+    use crate::scheduling::upgrades::tests::{LABELS, NEW, OLD, run_k3s};
+    let mut documents = ["a", "b", "c", "d", "e"].map(crate::testing::node);
+    documents[..3].iter_mut().for_each(crate::testing::make_worker);
+    for (document, installed) in documents.iter_mut().zip([Some(NEW), Some(NEW), None, Some(NEW), Some(NEW)]) {
+        run_k3s(document, OLD, installed);
+    }
+    let listed = valid::<Node>(&documents);
+    for (leader, expected) in [(None, "cdeab"), (Some("d"), "cedab"), (Some("a"), "cdeba")] {
+        let mut nodes: Vec<&Node> = listed.valid().collect();
+        sort_for_roll(&mut nodes, &crate::testing::settings(LABELS), leader);
+        assert_eq!(nodes.iter().map(|node| node.metadata.name.as_str()).collect::<String>(), expected);
+    }
+}
+
+#[test]
 fn invalid_triggers_are_reported_with_their_line() {
     let rows = [
         ("max_uptime = '30m'", "expected at least 1d"),

@@ -146,16 +146,29 @@ fn signals(node: &Node, settings: &Settings) -> Vec<NodeTrigger> {
         let reason = shorten(text.lines().next().unwrap_or_default(), MAX_MESSAGE_CHARS);
         NodeTrigger { cause: RequestCause::Condition, name: condition_name(&condition.kind), reason }
     });
-    let labels = settings.requests.labels.iter().filter_map(|label| {
-        let (key, expected) = label.split_once('=').map_or((label.as_str(), None), |(key, value)| (key, Some(value)));
-        let value = node.metadata.labels.get(key)?;
-        expected.map_or(!value.eq_ignore_ascii_case("false"), |expected| expected == value).then(|| NodeTrigger {
-            cause: RequestCause::Label,
-            name: label_name(key, value),
-            reason: String::new(),
-        })
+    let labels = set_labels(node, settings).map(|(key, value)| NodeTrigger {
+        cause: RequestCause::Label,
+        name: label_name(key, value),
+        reason: String::new(),
     });
     conditions.chain(labels).collect()
+}
+
+/// The key and the value of each configured label that is set.
+fn set_labels<'a>(node: &'a Node, settings: &'a Settings) -> impl Iterator<Item = (&'a str, &'a str)> {
+    settings.requests.labels.iter().filter_map(|label| {
+        let (key, expected) = label.split_once('=').map_or((label.as_str(), None), |(key, value)| (key, Some(value)));
+        let value = node.metadata.labels.get(key)?.as_str();
+        expected.map_or(!value.eq_ignore_ascii_case("false"), |expected| expected == value).then_some((key, value))
+    })
+}
+
+/// The key and the value of each label that requests a reboot of the node's current boot.
+pub(crate) fn requesting_labels<'a>(
+    node: &'a Node,
+    settings: &'a Settings,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    set_labels(node, settings).filter(|(key, value)| first_boot(node, &label_name(key, value)) == node.boot_id)
 }
 
 /// When the node reaches `max_uptime`.

@@ -14,7 +14,7 @@ use maint_engine::ports::Wanted;
 use serde_json::json;
 
 use super::*;
-use crate::cluster::fixture;
+use crate::cluster::{K3S_LABEL, fixture};
 use crate::scenarios::defaults::add_workers;
 use crate::scenarios::kured::scenario::seed;
 use crate::scenarios::kured::{KuredSimulation, NODES};
@@ -79,6 +79,8 @@ struct Site {
     replica_nodes: Option<[&'static str; 2]>,
     /// The number of Deployments with one replica. With any, steering orders the nodes by them.
     single_replicas: usize,
+    /// A Plan has installed a new k3s on all nodes but `a2`.
+    has_new_k3s: bool,
 }
 
 impl Site {
@@ -112,7 +114,10 @@ impl Site {
             has_backoff |= matches!(delay, Delay::Backoff(BEFORE | LATE));
             (*name, request, delay)
         });
-        let nodes = nodes.collect();
+        let nodes: Vec<_> = nodes.collect();
+        // The agents would follow a late server at the very end of the window.
+        let is_server_late =
+            nodes[..NODES.len()].iter().any(|node| matches!(node.2, Delay::Hold(Some(LATE)) | Delay::Backoff(LATE)));
         let concurrency = random.one_of([1, 1, 2]);
         let pool = format!(
             "max_unavailable = {concurrency}\nsoak_seconds = {}\ncanary = {}\nmax_nodes_per_window = {}",
@@ -127,6 +132,7 @@ impl Site {
             concurrency,
             replica_nodes: random.one_of([None, Some(["n1", "n2"]), Some(["n3", "n1"])]),
             single_replicas: random.one_of([0, 0, 1, 2]),
+            has_new_k3s: !workers.is_empty() && !is_server_late && random.chance(400),
         }
     }
 
@@ -139,6 +145,7 @@ impl Site {
         (settings.expected_duration_seconds, settings.max_nodes_per_window) = (120, self.nodes_per_window);
         settings.action.pod = defaults::settings(&scenario::SUCCESS).action.pod;
         settings.drain.steer = self.single_replicas > 0;
+        settings.requests.labels = vec![K3S_LABEL.to_owned()];
         if let Some(keys) = &self.pool {
             let text = format!("[[pools]]\nname = 'workers'\nselector = 'topology.kubernetes.io/zone'\n{keys}");
             settings.pools = Settings::parse(&text, "scenario").expect("valid").pools;
@@ -152,6 +159,9 @@ impl Site {
             seed(inner, vec![deployment], now);
         }
         for (name, request, delay) in &self.nodes {
+            if self.has_new_k3s {
+                inner.store.edit(&ObjectKey::node(name), install_k3s);
+            }
             let mut annotate = |key: &str, value: &str| {
                 inner.store.edit(&ObjectKey::node(name), |node| object::annotate(node, key, value));
             };
@@ -208,6 +218,13 @@ impl Site {
     }
 }
 
+fn install_k3s(node: &mut Value) {
+    node["status"]["nodeInfo"]["kubeletVersion"] = json!("v1.34.4+k3s1");
+    if object::name(node) != "a2" {
+        node["metadata"]["labels"][K3S_LABEL] = json!("v1.34.5-k3s1");
+    }
+}
+
 fn boot_id(inner: &Inner, node: &str) -> String {
     object::text(inner.store.object(&ObjectKey::node(node)).expect("a node"), "/status/nodeInfo/bootID").to_owned()
 }
@@ -241,7 +258,12 @@ async fn forecast(sim: &Simulation) -> Forecast {
 
 /// How the night differs from the forecast, if it does. Runs that are expected at the same time may start in any order.
 fn difference(seed: u64) -> Option<String> {
-    let (site, evening) = (Site::random(&mut Random::new(seed)), OnceCell::new());
+    follow_forecast(&Site::random(&mut Random::new(seed)), seed).err()
+}
+
+/// The nodes in the order of their runs, or how the night differs from the forecast.
+fn follow_forecast(site: &Site, seed: u64) -> Result<Vec<String>, String> {
+    let evening = OnceCell::new();
     let result = site.run(
         seed,
         |_| {},
@@ -268,9 +290,23 @@ fn difference(seed: u64) -> Option<String> {
         && NODES.iter().all(|node| boots(node) == usize::from(expected.contains(node)));
     println!("seed {seed}: {order:?}; {}", forecast.headline);
     let nodes: Vec<String> = forecast.nodes.iter().map(|node| format!("{}: {}", node.node, node.message)).collect();
-    (!is_same || !result.finished || !result.violations.is_empty()).then(|| {
-        format!("seed {seed}: {site:?}\n{nodes:#?}\nstarted {order:?}\n{:#?}\n{}", result.violations, result.details())
-    })
+    if is_same && result.finished && result.violations.is_empty() {
+        return Ok(order.into_iter().map(str::to_owned).collect());
+    }
+    Err(format!("seed {seed}: {site:?}\n{nodes:#?}\nstarted {order:?}\n{:#?}\n{}", result.violations, result.details()))
+}
+
+#[test]
+#[ignore = "long"]
+fn an_agent_gets_a_new_k3s_after_the_servers_in_the_same_night() {
+    for pool in [None, Some("max_unavailable = 1\nsoak_seconds = 0".to_owned())] {
+        let requests = [("n1", Request::None), ("n2", Request::None), ("n3", Request::Kured), ("a1", Request::Kured)];
+        let nodes = requests.into_iter().chain([("a2", Request::Kured)]).map(|(name, by)| (name, by, Delay::None));
+        let base = last_replica_on_n2(Request::None);
+        let site = Site { nodes: nodes.collect(), pool, nodes_per_window: 9, has_new_k3s: true, ..base };
+        let order = follow_forecast(&site, 1).unwrap_or_else(|difference| panic!("{difference}"));
+        assert!(order.len() == 5 && order[0] == "a2" && order[4] == "a1", "{order:?}");
+    }
 }
 
 #[test]
@@ -285,7 +321,15 @@ fn the_night_follows_the_forecast() {
 fn last_replica_on_n2(others: Request) -> Site {
     let nodes =
         vec![("n1", others, Delay::None), ("n2", Request::Kured, Delay::LastReplica), ("n3", others, Delay::None)];
-    Site { nodes, pool: None, nodes_per_window: 3, concurrency: 1, replica_nodes: None, single_replicas: 0 }
+    Site {
+        nodes,
+        pool: None,
+        nodes_per_window: 3,
+        concurrency: 1,
+        replica_nodes: None,
+        single_replicas: 0,
+        has_new_k3s: false,
+    }
 }
 
 /// The texts of the notifications of one kind, by their ID.

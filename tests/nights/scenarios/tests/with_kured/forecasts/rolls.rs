@@ -27,7 +27,15 @@ fn compare(seed: u64) -> usize {
 
     let nodes = NODES.iter().map(|node| (*node, Request::None, Delay::None)).collect();
     let replica_nodes = Some(["n3", "n2"]);
-    let site = Site { nodes, pool: None, nodes_per_window: 3, concurrency: 1, replica_nodes, single_replicas: 0 };
+    let site = Site {
+        nodes,
+        pool: None,
+        nodes_per_window: 3,
+        concurrency: 1,
+        replica_nodes,
+        single_replicas: 0,
+        has_new_k3s: false,
+    };
     let expected = OnceCell::new();
 
     let script = async |sim: &Simulation| {
