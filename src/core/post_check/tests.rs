@@ -503,3 +503,17 @@ fn a_load_balancer_without_an_address_warns() {
         assert_eq!(found.possible_losses().any(|line| line.message.contains("web/door")), expected == Status::Warn);
     }
 }
+
+/// The tunnels of k3s connect by themselves within a minute of the boot.
+#[test]
+fn the_summary_of_a_wait_has_no_remedy() {
+    let mut case = world().case();
+    let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("known") };
+    for path in value.paths.iter_mut().filter(|path| path.server == "worker1" && path.node != "worker1") {
+        (path.verdict, path.detail) = (PathVerdict::Broken, "no tunnel (code 502: 502 Bad Gateway)".to_owned());
+    }
+    let found = check(&case, &[], false);
+    let summary = found.summary().expect("a summary");
+    assert!(summary.contains("KubeletUnreachable") && !summary.contains("restart"), "{summary}");
+    assert!(line(&found, "kubelet-reachability").message.contains("restart"), "{found:?}");
+}
