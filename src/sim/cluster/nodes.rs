@@ -264,8 +264,10 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
 /// become unready.
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
     let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
-    // When all nodes are off, so is this controller, and they stay Ready.
-    if store.all("", "nodes").all(|node| state.down.contains(object::name(node))) {
+    // When all servers are off, so is this controller, and they and their pods stay Ready.
+    let has_servers = store.all("", "nodes").any(|node| is_server(node));
+    let mut hosts = store.all("", "nodes").filter(|node| !has_servers || is_server(node));
+    if hosts.all(|node| state.down.contains(object::name(node))) {
         return writes;
     }
 

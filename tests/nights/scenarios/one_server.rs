@@ -91,8 +91,8 @@ impl Shape {
         for object in defaults::controllers(now) {
             inner.store.seed(object, now);
         }
-        // After five minutes, Kubernetes would move the pod away from its data.
-        add_applications(inner, self.down_seconds <= RETURN_SECONDS, now);
+        // After five minutes, a server on another node would move the pod away from its data.
+        add_applications(inner, self.server == TARGET || self.down_seconds <= RETURN_SECONDS, now);
     }
 }
 

@@ -212,7 +212,7 @@ fn the_reported_downtime_is_true_also_if_the_api_goes_down_with_the_node() {
     let result = checked(&STAYS_FOR_LONG);
     assert_true_downtime(&result.history, &result.details());
 
-    for (down_seconds, by_kured) in [(30, false), (290, false), (290, true)] {
+    for (down_seconds, by_kured) in [(30, false), (290, false), (400, true)] {
         let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured, down_seconds };
         let result = block_on(one_server::simulate(Transport::Typed, shape, &Plan { seed: 1, ..Plan::default() }));
         assert_eq!(result.violations, [], "{}", result.details());
