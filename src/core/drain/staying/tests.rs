@@ -222,18 +222,19 @@ fn a_manual_run_takes_the_pod_only_if_kured_would_evict_what_stays() {
 #[test]
 fn the_hand_over_checks_the_running_kured_again() {
     let stays = Some(view(&cluster(&[empty_dir, sparing_kured]).case()).stay_decisions());
-    let rows: [(Change, bool, bool); 3] = [
-        (sparing_kured, true, false),
-        (sparing_kured, false, true),
-        (|w| kured_with(w, DRAIN_SELECTOR, ""), true, true),
+    let rows: [(Change, bool, Option<crate::api::Reason>); 3] = [
+        (sparing_kured, true, None),
+        (sparing_kured, false, Some(crate::api::Reason::ObservationFailed)),
+        (|w| kured_with(w, DRAIN_SELECTOR, ""), true, Some(PodSkippedWithKured)),
     ];
-    for (change, is_readable, blocks) in rows {
+    for (change, is_readable, expected) in rows {
         let mut case = Case { moment: Handover, ..cluster(&[empty_dir, change]).case() };
         case.run = Some(RunContext { action: Some(Action::Kured), stays: stays.clone(), ..RunContext::default() });
         if !is_readable {
             case.facts.kured_pods = failed(FailureKind::Timeout);
         }
-        assert_eq!(finding(&case, GateId::Workloads).reason == PodSkippedWithKured, blocks, "{is_readable}");
+        let found = finding(&case, GateId::Workloads);
+        assert_eq!(found.blocks().then_some(found.reason), expected, "{is_readable}");
     }
 }
 

@@ -1,9 +1,10 @@
 //! Classifies the target's pods as a drain would. Shared by the gates that check those pods.
 
 use super::listing::{read_built_in, report_missing_field};
+use super::reading::may_be_a_dump;
 use crate::api::{Action, Evidence, Moment, Reason, SourceId};
 use crate::drain::{DrainInput, DrainView, StayInput, cordon_cutoff};
-use crate::facts::PodPhase;
+use crate::facts::{FailureKind, Listed, Observation, PodPhase};
 use crate::gates::{Draft, GateInput};
 use crate::kured::kured_container;
 use crate::scheduling::requests::{NextRun, choose_action};
@@ -18,7 +19,13 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
             report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }
-    match DrainView::of(input.facts, &drain_input(input)) {
+    // A kured whose flags are unknown counts as evicting every pod, and the gates would blame it for that.
+    let drain = drain_input(input);
+    if drain.action == Some(Action::Kured) && has_failed(input, &input.facts.kured_pods) {
+        draft.read(SourceId::KuredPods, &input.facts.kured_pods);
+        return None;
+    }
+    match DrainView::of(input.facts, &drain) {
         Ok(view) => Some(view),
         Err(why) => {
             if !draft.is_blocking() {
@@ -28,6 +35,11 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
             None
         }
     }
+}
+
+/// A dump can have a part of a list without any failure.
+fn has_failed<T>(input: &GateInput<'_>, listed: &Listed<T>) -> bool {
+    matches!(listed, Observation::Failed { kind, .. } if *kind != FailureKind::Partial || !may_be_a_dump(input))
 }
 
 /// The drain that the gates judge.

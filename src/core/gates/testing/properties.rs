@@ -169,6 +169,35 @@ fn unreadable_source_never_passes() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
+/// A gate that does not require a source can still use it, and must not take its failure for a fault of the cluster.
+#[test]
+fn a_broken_connection_is_never_a_block() {
+    let mut failures = BTreeSet::new();
+    for (gate, tables) in of_all_gates() {
+        let rows = tables.iter().flat_map(Table::examples).map(|example| (example.row.0.to_owned(), example.case));
+        for (row, mut case) in size::thin(healthy_cases(gate).into_iter().chain(rows), 7, 0) {
+            if case.evaluate(gate).blocks() {
+                continue;
+            }
+
+            // `unreadable_source_never_passes` covers the others, one at a time.
+            let (read, facts) = (read_by(gate, &mut case), case.facts.clone());
+            let used: Vec<SourceId> = gate.reads_at(case.moment).filter(|source| !read.contains(source)).collect();
+            for failing in used.chunks(1).chain([&used[..], SourceId::ALL]) {
+                for source in failing {
+                    apply(Change::Fail(FailureKind::Transport), *source, &mut case.facts);
+                }
+                let finding = case.evaluate(gate);
+                if finding.status == Status::Block || finding.standing().needs_fix() {
+                    failures.insert(format!("{}: {row}: {:?}: {}", gate.id, failing.first(), finding.message));
+                }
+                case.facts = facts.clone();
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
 #[test]
 fn moment_sources_include_declared_sources() {
     let settings = Settings::default();

@@ -2,6 +2,7 @@
 
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{Disposition, DrainPlan, DrainView, ReturnCause, StayReason, budget_conflict};
+use crate::facts::Observation;
 use crate::gates::support::drain::drain_input;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::reading::require_readable;
@@ -57,13 +58,20 @@ fn read_replica_sets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
     }
 }
 
-pub(super) fn check_handover(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+pub(super) fn check_handover<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
     let drain = drain_input(input);
     for entry in view.kept().filter(|entry| drain.is_evicted_by_kured(entry.pod, input.facts)) {
         let name = entry.pod.metadata.full_name();
         let evidence = Evidence::new(format!("Pod {name}"), "kured's --drain-pod-selector", "may match", "no match");
         let message = format!("pod {name} stays for the reboot, but kured on {} may evict it", input.target);
         draft.block(Reason::PodSkippedWithKured, message, evidence);
+    }
+
+    // Without the budgets, each pod would seem to be refused by its own.
+    let (budgets, has_pods) = (&input.facts.pod_disruption_budgets, view.kept().count() + view.returned().count() > 0);
+    if has_pods && matches!(budgets, Observation::Failed { .. }) {
+        read_built_in(draft, SourceId::PodDisruptionBudgets, budgets);
+        return;
     }
 
     for entry in view.kept() {

@@ -109,6 +109,22 @@ fn lost_pods() -> Table {
     Table::new(world, rows)
 }
 
+/// Without kured's pods, it is unknown what its own drain would evict.
+#[test]
+fn a_failed_read_of_kured_is_no_fault_of_kured() {
+    for moment in [Moment::Start, Handover] {
+        let mut world = World::healthy().with_kured();
+        world.set(TargetPods, &[crate::testing::pod("web-a")]);
+        skipped(&mut world);
+        let mut case = Case { moment, ..world.case() };
+        by_kured(&mut case);
+        case.facts.kured_pods = crate::testing::failed(crate::facts::FailureKind::Transport);
+
+        let finding = case.evaluate(&super::GATE);
+        assert!(finding.standing().is_failed_request(), "{moment}: {finding:?}");
+    }
+}
+
 fn remaining_pods() -> Table {
     let rows: &[Row] = &[
         ("one is left", same, handover, Block, PodsRemaining, "pod shop/web-a is still on worker2"),
