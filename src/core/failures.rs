@@ -4,14 +4,16 @@
 //! Stored records say which workloads are in question, and fresh facts say whether and how each still fails. `watch`
 //! finds those that begin to fail after their run has ended.
 //!
-//! Alerts, reminders, window reports, `maint status` and the status page show one list, with causes before their
-//! effects.
+//! Alerts, reminders, window reports, `maint status` and the status page show one list. They begin with the applications
+//! that are down, and then name causes before their other effects. An alert leaves out what you have accepted, and so does
+//! `maint status` while something else needs you.
 //!
 //! | Object | Listed | Until |
 //! |---|---|---|
 //! | a node | while it is not Ready, unless it is ignored or in the course of its reboot | it is Ready |
 //! | a Longhorn volume | while it is faulted | it is salvaged or deleted |
 //! | a workload | if a run, a post-check, the start after a shutdown or an acceptance has recorded it as failing | it has all its pods and each is stable, or it is deleted |
+//! | a workload of a run that is held, or whose node is down again | while it has no Ready pod | it has one, or the run continues |
 //! | a workload that has left its data or its address | from the move on; for an address, once its run is held or ends | it is back, pinned, accepted, or has a rule with `then = "evict"` |
 //!
 //! While an alert is open, an entry that no alert has named gets one of kind `incident`: a node after five minutes, and
@@ -121,7 +123,7 @@ pub(crate) struct Failure {
     pub accept: Option<Command>,
     /// Whether it is known to keep all nodes from rebooting.
     pub stops_reboots: bool,
-    /// Whether a workload's failing pod is on a node that is down.
+    /// Whether a workload's failing pod is on a node that is down, or waits for one.
     pub is_effect: bool,
     /// What has recorded a workload.
     pub record: Option<Record>,
@@ -152,6 +154,20 @@ impl Failure {
     /// Whether a run is held for it.
     pub(crate) const fn holds_run(&self) -> bool {
         matches!(self.record, Some(Record::Run { kind: HarmKind::Hold, .. }))
+    }
+
+    /// Whether it is a workload that serves nobody.
+    pub(crate) const fn is_down(&self) -> bool {
+        matches!(self.state, State::Down(_) | State::WithoutPrimary)
+    }
+
+    /// Whether it is down because its run is not getting on, so that the remedy is that of the run.
+    pub(crate) const fn waits_for_run(&self) -> bool {
+        matches!(self.record, Some(Record::Run { kind: HarmKind::Downtime, .. }))
+    }
+
+    pub(crate) fn is_accepted_by_user(&self) -> bool {
+        self.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user)
     }
 
     /// Identifies it across alerts. A workload that loses its last pod gets another key.
@@ -228,7 +244,7 @@ impl Failures {
     /// Whether a message may say that no action is needed: nothing is broken that no user has accepted, and unattended reboots go on.
     pub(crate) fn allow_no_action(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
         crate::mutant!(ReassuresAlways => return true);
-        self.iter().all(|failure| failure.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user))
+        self.iter().all(Failure::is_accepted_by_user)
             && settings.mode != Mode::Observe
             && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set())
             && Breaker::of(facts, settings, now).is_ok_and(|breaker| !breaker.is_open())

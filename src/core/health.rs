@@ -26,9 +26,10 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{Explanation, NextStep, Reason, SourceId, Status};
 use crate::command::Command;
 use crate::config::Settings;
-use crate::facts::{Facts, Item, Lease, Listed, Observation};
+use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
 
+use failures::FailureProblems;
 pub use lock::holder_level;
 
 /// The sources that [`assess`] reads from the facts.
@@ -77,7 +78,8 @@ impl Level {
 }
 
 crate::api::names! {
-    /// What is wrong. Problems of the same level are listed in this order, causes before their effects.
+    /// What is wrong. Problems of the same level are listed in this order, after the applications that are down and their
+    /// causes.
     ProblemKind, "problem", {
         /// Level: broken. Reported when maint is not installed, and has left a cordon, a run, a taint or the like;
         /// `maint explain removed-during-a-run` has more. It ends when you run the commands that it prints.
@@ -137,7 +139,7 @@ crate::api::names! {
         RebootOverdue = "reboot-overdue",
         /// Level: attention. Reported when a run has [left a workload down](../reasons/WorkloadNotRecovered.md), or
         /// away from its data or its address. It ends when the workload is back, scaled down or deleted, or you run
-        /// `maint resume NAME --accept`.
+        /// `maint resume NAME --accept`. It also names the workloads that are down while a run is held.
         ///
         /// Level: warning. Reported when a run ended with a
         /// new problem. It ends when the problem is fixed. If it
@@ -155,7 +157,7 @@ crate::api::names! {
         /// Level: broken. Reported when a node that needs a reboot is blocked until you fix something. It ends when the
         /// gate passes.
         ///
-        /// Level: warning. Reported when a run waits for `maint done`; a request waits for an approval or
+        /// Level: warning. Reported when a run waits for you to act; a request waits for an approval or
         /// `maint release`; or a [trigger](../guide/schedule.md#triggers-and-reboots-without-kured) has no action that can reboot the node, or is
         /// still set after a reboot. It ends when you act.
         WaitsForUser = "waits-for-user",
@@ -210,6 +212,11 @@ impl Problem {
             blocked: Vec::new(),
             is_cause: false,
         }
+    }
+
+    /// Whether it is only that requests to the API server have failed. Other unreadable data has details.
+    pub fn is_failed_request(&self) -> bool {
+        self.kind == ProblemKind::Unreadable && self.details.is_empty()
     }
 
     fn detail(mut self, detail: impl Into<String>) -> Self {
@@ -300,8 +307,9 @@ pub fn further_sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
 pub fn assess(input: &HealthInput<'_>) -> Health {
     let found = failures::find(input);
     let mut problems = runs::problems(input, &found);
+    let FailureProblems { down, others, accepted } = failures::problems(input, &found);
     let (failures, known): (Vec<_>, Vec<_>) =
-        failures::problems(input, &found).into_iter().partition(|problem| problem.level > Level::Warning);
+        down.iter().cloned().chain(others).partition(|problem| problem.level > Level::Warning);
     let names_broken = failures.iter().any(|problem| problem.kind == ProblemKind::CheckFailed);
     problems.extend(failures);
     problems.extend(service::problems(input, names_broken));
@@ -321,7 +329,11 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     problems.extend(requests::problems(input));
     problems.extend(unattended::warnings(input));
 
-    // A cause is as serious as its effects, and comes before them.
+    if problems.iter().all(|problem| problem.level <= Level::Warning) {
+        problems.extend(accepted);
+    }
+
+    // A cause is as serious as its effects, and only the applications that are down come before it.
     let may_be_effect = |problem: &&Problem| {
         matches!(problem.kind, ProblemKind::RunHeld | ProblemKind::RunLeftProblem | ProblemKind::CheckFailed)
     };
@@ -329,8 +341,10 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     for cause in problems.iter_mut().filter(|problem| problem.is_cause) {
         cause.level = cause.level.max(of_effects.unwrap_or(Level::Ok));
     }
-    let is_first = |problem: &Problem| problem.is_cause && of_effects.is_some();
-    problems.sort_by_key(|problem| (std::cmp::Reverse(problem.level), !is_first(problem), problem.kind));
+    problems.sort_by_cached_key(|problem| {
+        let is_down = down.iter().any(|one| one.summary == problem.summary);
+        (std::cmp::Reverse(problem.level), !is_down, !(problem.is_cause && of_effects.is_some()), problem.kind)
+    });
     Health::of(problems)
 }
 
@@ -346,9 +360,36 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
     }
     details.extend(list_errors("reports", &facts.maintenance_reports));
     details.extend(list_errors("replicas", &facts.own_pods));
+
+    // One broken connection fails all reads alike.
+    let failed = [
+        failed_request(&facts.config_maps),
+        failed_request(input.lease),
+        failed_request(&facts.maintenances),
+        failed_request(&facts.nodes),
+        failed_request(&facts.daemon_sets),
+        failed_request(&facts.maintenance_reports),
+        failed_request(&facts.own_pods),
+    ];
+    let failed: Vec<&str> = failed.into_iter().flatten().collect();
+    if let Some(first) = failed.first().filter(|_| details.len() <= failed.len()) {
+        let next = NextStep::required("Try again. If it lasts, see", Command::explain(Reason::ObservationFailed));
+        let summary = format!("UNKNOWN: the cluster cannot be read just now: {first}");
+        return Some(Problem::new(ProblemKind::Unreadable, Level::Unknown, summary, next));
+    }
+
     let next = NextStep::required("Check your access and the API server; see", Command::explain("ObservationFailed"));
     let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
     (!details.is_empty()).then_some(Problem { details, ..problem })
+}
+
+/// The error of a read that was neither refused nor incomplete.
+fn failed_request<T>(observation: &Observation<T>) -> Option<&str> {
+    use FailureKind::{Server, Timeout, Transport};
+    match observation {
+        Observation::Failed { kind: Server | Timeout | Transport, detail, .. } => Some(detail),
+        _ => None,
+    }
 }
 
 /// Describes why a source could not be read. Returns `None` if it was read or is absent.

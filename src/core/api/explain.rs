@@ -253,11 +253,9 @@ fn failure(outcome: Option<Outcome>, finding: Option<&Explanation>) -> &str {
 fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: &Circumstances) -> String {
     // A post-hook can hold a run after its rollback.
     let stored = (is_held && status.held_from.is_none()).then_some(status.cordon_off_at.is_none());
-    let is_drained = status.drain.as_ref().is_some_and(|drain| drain.evicted > 0);
     let state = match circumstances.is_cordoned.or(stored) {
         _ if is_held && status.cordon_off_at.is_some() => format!("{node} is not cordoned by maint"),
         Some(false) if is_held => format!("{node} is not cordoned by maint"),
-        Some(true) if is_drained => format!("{node} stays cordoned, and its evicted pods can run only on other nodes"),
         Some(true) => format!("{node} stays cordoned"),
         Some(false) => format!("{node} is schedulable"),
         None if is_held => format!("the run of {node} has not ended"),

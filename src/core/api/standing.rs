@@ -38,6 +38,11 @@ impl Standing {
         self.status >= Status::Unknown && self.is_lasting() && !self.is_chosen()
     }
 
+    /// Whether it is a request that has failed, and that may well succeed the next time.
+    pub fn is_failed_request(self) -> bool {
+        self.status == Status::Unknown && self.reason == Some(Reason::ObservationFailed) && !self.is_lasting()
+    }
+
     /// Whether it only says that it is not the node's turn in the windows.
     pub fn is_about_windows(self) -> bool {
         self.is_of_window_gate && self.status != Status::Unknown && self.reason != Some(Reason::ClockSkew)

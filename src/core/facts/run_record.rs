@@ -6,7 +6,7 @@ use super::Facts;
 use crate::api::v1alpha1::{
     FindingStatus, Maintenance, MaintenanceStatus, OpenCalls, OperatorCommand, Regression, Software, WorkloadStatus,
 };
-use crate::api::{GateId, Phase, Reason, Time, WorkloadName, after};
+use crate::api::{GateId, Outcome, Phase, Reason, Time, WorkloadName, after};
 
 /// The longest watch after a run.
 const MAX_WATCH_SECONDS: i64 = 7 * 86_400;
@@ -22,6 +22,8 @@ pub(crate) enum HarmKind {
     Hold,
     /// `outages`: its replacement has a lasting error.
     Outage,
+    /// `downtime`: it has no Ready pod, while the run is held or its node is down again.
+    Downtime,
     /// `regressions`: it lacked pods at the end of the run.
     Regression,
     /// `otherWorkloads`: the run has not moved it, and it began to fail meanwhile.
@@ -33,7 +35,7 @@ pub(crate) enum HarmKind {
 impl HarmKind {
     /// Whether the leader removes the record when the workload is back. The others stay as the run's end left them.
     pub(crate) const fn is_kept_current(self) -> bool {
-        matches!(self, Self::AwayFromData | Self::Unrecovered | Self::Hold | Self::Outage)
+        matches!(self, Self::AwayFromData | Self::Unrecovered | Self::Hold | Self::Outage | Self::Downtime)
     }
 }
 
@@ -101,7 +103,7 @@ impl RunRecord {
             has_drained: status.drain.is_some(),
             software_before: status.software_before(),
             workloads: status.watched().filter(is_kept).cloned().collect(),
-            harmed: harmed(status, resume),
+            harmed: harmed(status, node, resume),
             moved: moves.filter_map(|entry| WorkloadName::parse(&entry.object)).collect(),
             failing_before: failing_before(status),
             accepted_by: status.result_acceptor(resume),
@@ -142,7 +144,7 @@ fn failing_before(status: &MaintenanceStatus) -> Option<Vec<String>> {
     Some(names)
 }
 
-fn harmed(status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Vec<Harmed> {
+fn harmed(status: &MaintenanceStatus, node: &str, resume: Option<&OperatorCommand>) -> Vec<Harmed> {
     let phase = status.phase.effective();
     let mut all: Vec<(HarmKind, &str, Option<&Regression>)> = Vec::new();
 
@@ -157,6 +159,8 @@ fn harmed(status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Vec<H
     if phase.is_in_flight() {
         all.extend(status.outages.iter().map(|object| (HarmKind::Outage, object.as_str(), None)));
     }
+    let down = down_in_stalled_run(status, node);
+    all.extend(down.iter().map(|object| (HarmKind::Downtime, object.as_str(), None)));
     for entry in status.open_regressions(resume) {
         match entry.reason.parse() {
             Ok(Reason::WorkloadNotRecovered) => all.push((HarmKind::Regression, &entry.object, Some(entry))),
@@ -178,9 +182,26 @@ fn harmed(status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Vec<H
     all.into_iter().filter_map(parse).collect()
 }
 
+/// The workloads that worked at the cordon and have no Ready pod, once the run is no ordinary reboot any longer. A run that
+/// has not settled has findings for those that count.
+fn down_in_stalled_run(status: &MaintenanceStatus, node: &str) -> Vec<String> {
+    let phase = status.phase.effective();
+    let is_held = phase == Phase::Held && status.outcome != Outcome::NotSettled;
+    let is_down_again = status.incidents.iter().any(|incident| incident.node == node && incident.ended_at.is_none());
+    let Some(downtime) = status.downtime.as_ref().filter(|_| is_held || (is_down_again && phase.is_in_flight())) else {
+        return Vec::new();
+    };
+
+    let is_down = |workload: &&WorkloadStatus| {
+        let mut down = downtime.workloads.iter().filter(|one| one.still_down);
+        workload.ready > 0 && down.any(|one| (&*one.namespace, &*one.kind, &*one.name) == workload.key())
+    };
+    status.workloads.iter().filter(is_down).map(ToString::to_string).collect()
+}
+
 impl Maintenance {
     /// Whether the run has recorded a workload that a user can accept.
     pub fn has_harmed_workloads(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| !harmed(status, None).is_empty())
+        self.status.as_ref().is_some_and(|status| !harmed(status, &self.spec.node_name, None).is_empty())
     }
 }

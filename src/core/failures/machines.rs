@@ -35,8 +35,8 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
 
     let since = ready.last_transition.map_or_default(|at| format!(" since {}", input.settings.local_time(at)));
     let cause = match ready.status {
-        TriState::False => format!("Its kubelet has reported a problem{since}."),
-        _ => format!("It has been silent{since}. Check its power and network."),
+        TriState::False => format!("The kubelet of {name} has reported a problem{since}."),
+        _ => format!("{name} has been silent{since}. Check its power and network."),
     };
 
     Some(Failure {
@@ -53,7 +53,7 @@ pub(super) fn inspection(node: &Node) -> NextStep {
 
 fn of_volume(volume: &Volume) -> Failure {
     let name = volume.claim.clone().unwrap_or_else(|| volume.metadata.name.clone());
-    let cause = "Longhorn has no usable replica of it, so no pod can use its data.".to_owned();
+    let cause = format!("Longhorn has no usable replica of {name}, so no pod can use its data.");
     let next = NextStep::required("How to recover it", Command::explain(Reason::LonghornVolumeFaulted));
     machine(Object::Volume(name), State::Faulted, cause, next)
 }

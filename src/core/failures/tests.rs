@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes, ReplicaSets, WorkloadPods};
+use crate::api::SourceId::{ConfigMaps, Maintenances, Nodes, ReplicaSets, StatefulSets, WorkloadPods};
 use crate::api::v1alpha1::ShortForm;
 use crate::api::{MessageKind, names};
 use crate::config::Severity;
@@ -160,8 +160,8 @@ fn told(change: fn(&mut World), others: &[(&str, &str)]) -> Vec<String> {
         |(object, subject): &(&str, &str)| OtherProblem { object: (*object).into(), subject: (*subject).into() };
     alert.others.extend(others.iter().map(other));
 
-    let ShortForm { subject, clauses, lines, steps, .. } =
-        list(change).0.tell(alert, |failure| failure.is_of_run("run")).take_short();
+    let is_subject = |failure: &Failure| failure.is_of_run("run") || failure.state == State::NotReturned;
+    let ShortForm { subject, clauses, lines, steps, .. } = list(change).0.tell(alert, is_subject).take_short();
     let steps = steps.into_iter().map(|step| format!("{}: {}", step.advice, step.command));
     std::iter::once(subject + &clauses.concat()).chain(lines).chain(steps).collect()
 }
@@ -194,8 +194,92 @@ fn a_new_failure_leads_its_alert_and_hides_nothing() {
 }
 
 #[test]
-fn the_node_that_explains_a_failure_leads_its_alert() {
+fn the_node_that_explains_a_failure_follows_it_and_has_the_remedy() {
     let lines = told(|world| world.switch_off_worker("worker2"), &[]);
-    assert_eq!(lines[0], "worker2 is down, so reboots wait");
-    assert_eq!(lines[2], "Also: web has crashed.");
+    assert_eq!(lines[0], "web has crashed, and worker2 is down, so reboots wait");
+    assert_eq!(lines[2], "See more: kubectl describe node worker2");
+}
+
+/// worker2 has not returned, and each of these StatefulSets has a pod that no node takes.
+fn without_node(world: &mut World, names: &[&str]) {
+    world.switch_off_worker("worker2");
+    let pod = |name: &&str| {
+        let mut pod = crate::testing::pod(&format!("{name}-0"));
+        pod["metadata"]["ownerReferences"] = json!([{"kind": "StatefulSet", "name": name, "controller": true}]);
+        (pod["spec"]["nodeName"], pod["status"]) = (Value::Null, json!({"phase": "Pending"}));
+        pod
+    };
+    let set =
+        |name: &&str| json!({"metadata": {"name": name, "namespace": "shop"}, "spec": {"replicas": 1}, "status": {}});
+    world.set(WorkloadPods, &Vec::from_iter(names.iter().map(pod)));
+    world.set(StatefulSets, &Vec::from_iter(names.iter().map(set)));
+
+    let entry =
+        |name: &&str| json!({"kind": "StatefulSet", "namespace": "shop", "name": name, "ready": 1, "stillDown": true});
+    let entries: Vec<Value> = names.iter().map(entry).collect();
+    let away = json!({"outcome": "NodeNotBack", "returnedAt": null, "findings": [], "workloads": entries,
+        "downtime": {"workloads": entries}});
+    json_patch::merge(status(world), &away);
+}
+
+#[test]
+fn an_alert_begins_with_the_applications_that_wait_for_a_held_run() {
+    type Row = (fn(&mut World), &'static [&'static str]);
+    let rows: [Row; 5] = [
+        (|world| without_node(world, &["db"]), &["db is down, and worker2 has not returned"]),
+        (|world| without_node(world, &["db", "wiki"]), &["db, wiki are down, and worker2 has not returned"]),
+        (
+            |world| without_node(world, &["a", "b", "c", "d"]),
+            &["4 applications are down, and worker2 has not returned", "Down: shop/a, shop/b, shop/c, shop/d."],
+        ),
+        (
+            |world| without_node(world, &["kube-prometheus-stack-grafana"]),
+            &["kube-prometheus-stack-grafana is down", "worker2 has not returned from its maintenance"],
+        ),
+        // The node is back, and the run is held for something else.
+        (
+            |world| {
+                without_node(world, &["db"]);
+                world.set(Nodes, World::healthy().of(Nodes));
+            },
+            &["db is down, and worker2 is held"],
+        ),
+    ];
+    for (change, expected) in rows {
+        let lines = told(change, &[]);
+        assert!(lines.iter().zip(expected).all(|(line, start)| line.starts_with(start)), "{lines:#?}");
+        assert!(lines.iter().all(|line| !line.starts_with("Also")), "{lines:#?}");
+    }
+}
+
+#[test]
+fn only_an_application_that_the_run_has_stopped_and_that_is_still_down_is_listed() {
+    let rows: [(&str, fn(&mut World)); 4] = [
+        ("an ordinary reboot", |world| status(world)["phase"] = json!("Returning")),
+        ("it did not work before", |world| status(world)["workloads"][0]["ready"] = json!(0)),
+        ("it was scaled to zero", |world| world.named(StatefulSets, "db")["spec"]["replicas"] = json!(0)),
+        ("it is back", |world| world.named(WorkloadPods, "db-0")["status"] = crate::testing::pod("a")["status"].take()),
+    ];
+    for (row, change) in rows {
+        let mut world = held();
+        without_node(&mut world, &["db"]);
+        change(&mut world);
+
+        let (facts, settings) = (world.case().facts, Settings::default());
+        let input =
+            Input { facts: &facts, settings: &settings, runs: &RunRecord::all(&facts), reports: &[], now: now() };
+        assert!(Failures::of(&input).iter().all(Failure::is_machine), "{row}");
+    }
+}
+
+#[test]
+fn an_alert_leaves_out_what_a_user_has_accepted() {
+    let lines = told(
+        |world| {
+            accept(world);
+            world.switch_off_worker("worker3");
+        },
+        &[],
+    );
+    assert!(lines[0].starts_with("worker3 is down") && !lines.concat().contains("web"), "{lines:#?}");
 }

@@ -147,7 +147,9 @@ impl<'a> Cluster<'a> {
         };
 
         // A run or a post-check that waits for the workload has found it worse than any acceptance allows.
-        let is_awaited = kind.is_some_and(HarmKind::is_kept_current) || suspect.record == Record::PostCheck;
+        let is_measured = kind == Some(HarmKind::Downtime);
+        let is_awaited =
+            (kind.is_some_and(HarmKind::is_kept_current) && !is_measured) || suspect.record == Record::PostCheck;
         let by_user = suspect.run.and_then(|run| run.accepted_by.as_ref());
         let accepted = match (is_awaited, by_user) {
             (true, _) => None,
@@ -166,6 +168,7 @@ impl<'a> Cluster<'a> {
             _ => None,
         };
         let stops_reboots = match suspect.record {
+            Record::Run { kind: HarmKind::Downtime, .. } => false,
             Record::Run { kind, .. } => match suspect.entry.and_then(|entry| entry.software.as_ref()) {
                 Some(software) => watch::is_spreading(software, self.input),
                 None => is_held || matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered),
@@ -190,7 +193,8 @@ impl<'a> Cluster<'a> {
             record: Some(suspect.record.clone()),
         };
 
-        let node = pod.and_then(|pod| facts.nodes.named(pod.node_name.as_deref()?));
+        let awaited = suspect.run.filter(|_| is_measured).map(|run| run.node.as_str());
+        let node = pod.and_then(|pod| pod.node_name.as_deref()).or(awaited).and_then(|name| facts.nodes.named(name));
         let has_moved = matches!(state, State::AwayFromData | State::LostAddress);
         Some(match node.filter(|node| node.is_down() && !has_moved) {
             Some(node) => as_effect_of(node, failure),
@@ -204,6 +208,10 @@ impl<'a> Cluster<'a> {
         let is_current = kind.is_none_or(HarmKind::is_kept_current);
         if kind == Some(HarmKind::AwayFromData) {
             return Some(State::AwayFromData);
+        }
+
+        if kind == Some(HarmKind::Downtime) {
+            return self.state_in_stalled_run(&suspect.workload, pods);
         }
 
         let Some(pods) = pods else {
@@ -234,6 +242,23 @@ impl<'a> Cluster<'a> {
             0 => Some(State::Down(failing.and_then(|pod| Fault::of(pod, now)))),
             working => Some(State::Degraded { working, wanted }),
         }
+    }
+
+    /// A drain leaves most workloads short of a pod, so only one that serves nobody counts.
+    fn state_in_stalled_run(&self, workload: &WorkloadName, pods: Option<&Pods<'_>>) -> Option<State> {
+        let Input { facts, now, .. } = *self.input;
+        let Some(pods) = pods else {
+            // The step that holds a run has not read the controllers. A workload that was scaled to zero has no pod.
+            let listed = &facts.workload_pods;
+            let is_removed = listed.is_complete() && !listed.valid().any(|pod| pod.belongs_to(workload));
+            return (!is_removed).then_some(State::Down(None));
+        };
+
+        if pods.lacks_primary {
+            return Some(State::WithoutPrimary);
+        }
+        let fault = pods.failing(now).and_then(|pod| Fault::of(pod, now));
+        (pods.working == 0 && pods.wanted != Some(0)).then_some(State::Down(fault))
     }
 }
 

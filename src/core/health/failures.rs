@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{HealthInput, Level, Problem, ProblemKind};
+use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::OpenCalls;
-use crate::api::{NextStep, Phase, SourceId};
+use crate::api::{NextStep, Outcome, Phase, Reason, SourceId};
 use crate::facts::{HarmKind, RunRecord};
 use crate::failures::{self, Failure, Failures, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
+use crate::text::list;
 
 fn with_input<T>(input: &HealthInput<'_>, read: impl FnOnce(&failures::Input<'_>) -> T) -> T {
     let HealthInput { facts, settings, reports, now, .. } = *input;
@@ -40,13 +41,58 @@ pub(super) fn find(input: &HealthInput<'_>) -> Failures {
     with_input(input, Failures::of)
 }
 
-pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
+/// The problems of the list, by their place in the verdict.
+#[derive(Default)]
+pub(super) struct FailureProblems {
+    /// The applications that are down.
+    pub down: Vec<Problem>,
+    pub others: Vec<Problem>,
+    /// What a user has accepted.
+    pub accepted: Vec<Problem>,
+}
+
+pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> FailureProblems {
     // Outside a run, `nodes` tells a node that is down from one that kured reboots.
     let has_run =
         |name: &String| input.maintenances.iter().any(|run| run.spec.node_name == *name && run.phase().is_in_flight());
-    let shown = failures.iter().filter(|failure| !matches!(&failure.object, Object::Node(name) if !has_run(name)));
+    let is_shown = |failure: &&Failure| match &failure.object {
+        Object::Node(name) => has_run(name) && !is_held_for_absence(input, name),
+        Object::Volume(_) | Object::Workload(_) => true,
+    };
+    let (waiting, others): (Vec<&Failure>, Vec<&Failure>) =
+        failures.iter().filter(is_shown).partition(|failure| failure.waits_for_run() && failure.accepted.is_none());
+
     let called = called_by_runs(input);
-    shown.map(|failure| problem(failure, called.contains(&failure.object))).collect()
+    let mut all = FailureProblems { down: Vec::from_iter(waiting_for_runs(&waiting)), ..FailureProblems::default() };
+    for failure in others {
+        let group = if failure.is_accepted_by_user() {
+            &mut all.accepted
+        } else if failure.is_down() && failure.accepted.is_none() {
+            &mut all.down
+        } else {
+            &mut all.others
+        };
+        group.push(problem(failure, called.contains(&failure.object)));
+    }
+    all
+}
+
+/// Whether the problem of the node's run says that the node is down.
+fn is_held_for_absence(input: &HealthInput<'_>, node: &str) -> bool {
+    let runs = input.maintenances.iter().filter(|run| run.spec.node_name == node && run.phase() == Phase::Held);
+    runs.flat_map(|run| &run.status)
+        .any(|status| status.outcome == Outcome::NodeNotBack || status.outcome.reason() == Some(Reason::TargetNotReady))
+}
+
+/// One problem for all of them, because they have one cause, which follows.
+fn waiting_for_runs(down: &[&Failure]) -> Option<Problem> {
+    let first = down.first()?;
+    let summary = format!("DOWN: {}", list(down.iter().map(|failure| failure.full_name()), MAX_NAMES));
+    let next = NextStep { required: false, ..first.next.clone() };
+    Some(Problem {
+        details: down.iter().map(|failure| failure.cause.clone()).collect(),
+        ..Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next)
+    })
 }
 
 fn problem(failure: &Failure, is_called: bool) -> Problem {

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
-use crate::api::{NextStep, Phase, Time, Trigger, accept_command};
+use crate::api::{Explanation, NextStep, Outcome, Phase, Time, Trigger, accept_command};
 use crate::command::Command;
 use crate::config::{Mode, WhenHealed};
 use crate::failures::{Failure, Failures};
@@ -52,6 +52,10 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
         }
     }
     let next = steps.into_iter().next().unwrap_or_else(|| show(maintenance));
+    // The next step says to check the node's power.
+    let is_away = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeNotBack);
+    let shown =
+        explanation.clone().map(|all| Explanation { remedy: if is_away { String::new() } else { all.remedy }, ..all });
     let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
         let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
         match &explanation {
@@ -61,7 +65,8 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
             }
         }
     });
-    Problem::new(kind, level, summary, next).explained(explanation).detail(run).since(entered(maintenance))
+    let problem = Problem::new(kind, level, summary, next).explained(shown).detail(run).since(entered(maintenance));
+    Problem { explanation, ..problem }
 }
 
 /// `HELD n1: it did not come back`

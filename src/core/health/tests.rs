@@ -697,3 +697,20 @@ fn the_lock_of_a_finished_run_is_no_reboot_outside_maint() {
         assert!(summary.contains(expected), "{summary}");
     }
 }
+
+#[test]
+fn a_node_that_has_not_returned_is_told_once_and_after_its_applications() {
+    let entry = |name| json!({"kind": "Deployment", "namespace": "home", "name": name, "ready": 1, "stillDown": true});
+    let mut cluster = Cluster::healthy();
+    cluster.nodes[1]["status"]["conditions"] = json!([{"type": "Ready", "status": "Unknown"}]);
+    let status = cluster.run("Held", "NodeNotBack", 60);
+    status["committedAt"] = json!(ago(1_260));
+    status["workloads"] = json!([entry("db"), entry("wiki")]);
+    status["downtime"] = json!({"workloads": [entry("db"), entry("wiki")]});
+
+    let problems = cluster.assess().problems;
+    let summaries: Vec<&str> = problems.iter().map(|problem| problem.summary.as_str()).collect();
+    assert_eq!(summaries, ["DOWN: home/db, home/wiki", "HELD worker2: it did not come back"]);
+    let lines = problems.iter().flat_map(|problem| problem.details.iter().chain([&problem.next.advice]));
+    assert_eq!(lines.filter(|line| line.contains("power")).count(), 1, "{problems:#?}");
+}

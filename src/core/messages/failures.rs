@@ -8,11 +8,14 @@ use crate::api::v1alpha1::ShortForm;
 use crate::api::{Attention, MessageKind, NextStep, Reason};
 use crate::config::Severity;
 use crate::failures::{Failure, Failures, Object, State};
-use crate::text::list;
+use crate::text::{few, list};
 use crate::working::Fault;
 
 /// The most failures that a message names beside the first.
 const MAX_OTHERS: usize = 4;
+/// The most applications that a first line names, and that the line below it does.
+const MAX_IN_TITLE: usize = 3;
+const MAX_DOWN: usize = 8;
 /// The most failures whose cause one alert describes.
 const MAX_DESCRIBED: usize = 3;
 /// The most lines of the full text that precede the list.
@@ -97,8 +100,15 @@ impl Failure {
     }
 
     fn statement_in_list(&self) -> String {
-        let is_accepted = self.accepted.as_ref().is_some_and(|excuse| excuse.is_by_user);
-        self.subject() + if is_accepted { " (accepted)" } else { "" }
+        self.subject() + if self.is_accepted_by_user() { " (accepted)" } else { "" }
+    }
+
+    /// The name with its namespace, if it has one.
+    pub(crate) fn full_name(&self) -> String {
+        match &self.object {
+            Object::Node(name) | Object::Volume(name) => name.clone(),
+            Object::Workload(workload) => workload.full_name(),
+        }
     }
 
     const fn reason(&self) -> Reason {
@@ -113,6 +123,19 @@ impl Failure {
         let short = ShortForm { clauses: self.clauses(), ..ShortForm::new(self.subject()) };
         let steps = [Some(self.next.clone()), self.way_out()].into_iter().flatten();
         steps.fold(short.line(&self.cause), |short, step| short.step(&step.advice, &step.command))
+    }
+
+    /// The same with the command for a second failure, or else the last one of the short form that it replaces.
+    fn short_beside(&self, second: Option<&Self>, replaced: &ShortForm) -> ShortForm {
+        let mut short = self.short();
+        if let Some(second) = second {
+            short = short.step(&format!("{} ({})", second.next.advice, second.name()), &second.next.command);
+        }
+
+        let is_new = |command: &String| short.steps.iter().all(|step| step.command != *command);
+        let last = replaced.steps.last().filter(|step| short.steps.len() < 2 && is_new(&step.command)).cloned();
+        short.steps.extend(last);
+        short
     }
 }
 
@@ -145,41 +168,43 @@ impl Failures {
     }
 
     /// Adds the list to a notification. The first failure that `is_subject` replaces its short form, because the
-    /// notification is about it.
+    /// notification is about it. The applications that are down come before either.
     pub(crate) fn tell(&self, mut notification: Notification, is_subject: impl Fn(&Failure) -> bool) -> Notification {
         let own = notification.take_short();
-        let subject = self.open().find(|failure| is_subject(failure));
+        let subject = self.open().find(|failure| is_subject(failure) && !failure.waits_for_run());
         let (lead, second) = self.leading(subject);
+        let leads_with_application = lead.is_some_and(Failure::is_down);
+        let down: Vec<&Failure> = self.open().filter(|one| one.is_down() && !leads_with_application).collect();
+
         let both = lead.zip(second).map(|(lead, second)| format!("{}, and {}", lead.subject(), second.subject()));
-        let both = both.filter(|both| both.chars().count() <= SUBJECT_CHARACTERS);
-        let is_in_title = |failure: &Failure| Some(failure) == lead || (both.is_some() && Some(failure) == second);
+        let both = both.filter(|both| down.is_empty() && fits(both));
+        let is_told =
+            |one: &Failure| Some(one) == lead || (both.is_some() && Some(one) == second) || down.contains(&one);
+
+        // A report is complete, while an alert has only what needs the user.
+        let is_report = matches!(notification.kind, MessageKind::Report | MessageKind::Night);
+        let shown: Vec<&Failure> = self.iter().filter(|one| is_report || !one.is_accepted_by_user()).collect();
 
         // Many checks fail for a node that is down, and would leave no room for the applications.
         let is_listed = |other: &OtherProblem| self.iter().any(|failure| failure.has_object_of(&other.object));
         let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !is_listed(other));
-        let listed = self.iter().filter(|one| !is_in_title(one)).map(Failure::statement_in_list);
-        let mut others: Vec<String> = unlisted.map(|other| other.subject).chain(listed).collect();
+        let (also_down, listed): (Vec<&Failure>, Vec<&Failure>) =
+            shown.iter().copied().filter(|one| !is_told(one)).partition(|one| one.is_down() && one.accepted.is_none());
+        let mut others: Vec<String> = also_down.into_iter().map(Failure::subject).collect();
+        others.extend((lead.is_some() && subject.is_none()).then(|| own.subject.clone()));
+        others.extend(unlisted.map(|other| other.subject));
+        others.extend(listed.into_iter().map(Failure::statement_in_list));
 
         let mut short = match lead {
-            Some(lead) => {
-                others.splice(..0, subject.is_none().then(|| own.subject.clone()));
-                let mut short = lead.short();
-                if let Some(both) = &both {
-                    // The clauses would seem to be about the second.
-                    (short.subject, short.clauses) = (both.clone(), Vec::new());
-                }
-                if let Some(second) = second {
-                    short = short.step(&format!("{} ({})", second.next.advice, second.name()), &second.next.command);
-                }
-                let is_new = |command: &String| short.steps.iter().all(|step| step.command != *command);
-                let last = own.steps.last().filter(|step| short.steps.len() < 2 && is_new(&step.command)).cloned();
-                short.steps.extend(last);
-                short
-            }
+            Some(lead) => lead.short_beside(second, &own),
             None => own,
         };
+        if let Some(both) = &both {
+            // The clauses would seem to be about the second.
+            (short.subject, short.clauses) = (both.clone(), Vec::new());
+        }
 
-        let mut said: BTreeSet<String> = self.iter().filter(|one| is_in_title(one)).map(Failure::subject).collect();
+        let mut said: BTreeSet<String> = self.iter().filter(|one| is_told(one)).map(Failure::subject).collect();
         said.insert(short.subject.clone());
         others.retain(|other| said.insert(other.clone()));
 
@@ -188,6 +213,7 @@ impl Failures {
         let position = short.lines.len().min(1);
         short.lines.splice(position..position, also);
         short.failures = self.open().map(Failure::key).collect();
+        begin_with_applications(&mut short, &down);
 
         // A failed node or volume has one urgency, whichever notification carries it.
         if notification.content.needs_action && self.open().any(Failure::is_machine) {
@@ -196,8 +222,41 @@ impl Failures {
 
         // The last line can lead to the command, and a long notification loses those before it.
         let at = lines_before_advice(&notification.content).min(LINES_BEFORE);
-        let described = self.iter().take(1 + MAX_OTHERS).map(|failure| format!("now: {}", failure.statement()));
+        let described = shown.iter().take(1 + MAX_OTHERS).map(|failure| format!("now: {}", failure.statement()));
         notification.content.lines.splice(at..at, described);
         notification.short(short)
     }
+}
+
+fn fits(subject: &str) -> bool {
+    subject.chars().count() <= SUBJECT_CHARACTERS
+}
+
+/// Puts the applications that are down before the subject. What the first line has no room for comes right below it.
+fn begin_with_applications(short: &mut ShortForm, down: &[&Failure]) {
+    let names: Vec<String> = down.iter().map(|failure| failure.name()).collect();
+    let (named, counted) = match down {
+        [] => return,
+        [only] => (only.subject(), only.subject()),
+        _ => (format!("{} are down", list(&names, MAX_IN_TITLE)), format!("{} applications are down", down.len())),
+    };
+    let all_names = format!("Down: {}.", list(down.iter().map(|failure| failure.full_name()), MAX_DOWN));
+    let cause = std::mem::take(&mut short.subject);
+
+    let mut lines = Vec::new();
+    let [with_names, with_count] = [named, counted].map(|start| format!("{start}, and {cause}"));
+    if down.len() <= MAX_IN_TITLE && fits(&with_names) {
+        short.subject = with_names;
+    } else if fits(&with_count) {
+        short.subject = with_count;
+        lines.push(all_names);
+    } else if let [only] = down {
+        short.subject = only.subject();
+        lines.push(format!("{cause}{}.", std::mem::take(&mut short.clauses).concat()));
+    } else {
+        short.subject = format!("{} are down", few(&names));
+        lines.push(format!("{cause}{}.", std::mem::take(&mut short.clauses).concat()));
+        lines.push(all_names);
+    }
+    short.lines.splice(..0, lines);
 }

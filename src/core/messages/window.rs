@@ -59,8 +59,9 @@ fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a
 /// What the runs left worse than they found it, with the node of each run.
 fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &'a Regression)> {
     results.runs.iter().flat_map(|run| {
+        let (status, resume) = (&run.maintenance.status, run.maintenance.spec.resume.as_ref());
         let found =
-            run.maintenance.status.iter().flat_map(|status| status.unrecovered.iter().chain(&status.regressions));
+            status.iter().flat_map(move |status| status.unrecovered.iter().chain(status.open_regressions(resume)));
         found.map(|regression| (run.reported.node.as_str(), regression))
     })
 }

@@ -4,6 +4,9 @@ use std::error::Error as StdError;
 
 use maint_core::matrix::classify::one_line;
 
+/// How rustls describes a server that has stopped. HTTP/2 passes on only this text, which ends with a link to a manual.
+const CLOSED_WITHOUT_NOTICE: &str = "peer closed connection without sending TLS close_notify";
+
 /// Why a request has no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
@@ -58,6 +61,10 @@ pub fn classify(error: &kube::Error) -> Failure {
         }
         next = inner(cause);
     }
+
+    if texts.iter().any(|text| text.contains(CLOSED_WITHOUT_NOTICE)) {
+        return Failure { class, detail: "the server closed the connection".to_owned() };
+    }
     Failure { class, detail: one_line(&texts.join(": ")) }
 }
 
@@ -93,6 +100,14 @@ mod tests {
 
     fn service(error: impl Into<Box<dyn StdError + Send + Sync>>) -> kube::Error {
         kube::Error::Service(error.into())
+    }
+
+    #[test]
+    fn a_server_that_stops_is_described_without_the_library_that_noticed() {
+        let text = "peer closed connection without sending TLS close_notify: \
+            https://docs.rs/rustls/latest/rustls/manual/_03_howto/index.html#unexpected-eof";
+        let failure = classify(&service(std::io::Error::new(std::io::ErrorKind::UnexpectedEof, text)));
+        assert_eq!((failure.class, &*failure.detail), (FailureClass::Connection, "the server closed the connection"));
     }
 
     #[test]

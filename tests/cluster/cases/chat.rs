@@ -171,7 +171,7 @@ async fn failures_during_a_hold(cluster: Arc<Cluster>) -> Result<()> {
 
     cluster.set_volume("pvc-archive", Volume::Faulted).await?;
     let alert = message(&maint, "archive is faulted").await?;
-    ensure!(alert.contains("Also: jellyfin is down") && alert.contains("needs you now"), "{alert}");
+    ensure!(alert.contains("jellyfin is down, and volume") && alert.contains("needs you now"), "{alert}");
 
     // Only a node that has been down for five minutes is news.
     cluster.power_off(NODE).await?;
@@ -191,6 +191,6 @@ async fn failures_during_a_hold(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(alert.contains("power and network") && alert.contains("needs you now"), "{alert}");
     let status = maint.cli(1, &["status"], 5).await?;
     let position = |words: &str| status.find(words).with_context(|| format!("no {words} in {status}"));
-    ensure!(position("worker2 is down")? < position("jellyfin is down")?, "{status}");
+    ensure!(position("jellyfin is down")? < position("worker2 is down")?, "{status}");
     Ok(())
 }

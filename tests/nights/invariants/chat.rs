@@ -1,5 +1,7 @@
 //! The invariant that a chat's messages are true and fit a phone. It judges their text, and none of their fields.
 
+mod applications;
+
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
@@ -97,6 +99,7 @@ pub fn chat_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
             }
         }
     });
+    found.extend(applications::are_named(rules, history));
     found
 }
 

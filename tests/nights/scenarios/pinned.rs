@@ -65,6 +65,25 @@ fn a_pinned_application_serves_while_a_broken_path_holds_the_run() {
     assert!(serves, "{}", result.details());
 }
 
+#[test]
+fn the_alert_for_a_node_that_does_not_return_begins_with_its_pinned_application() {
+    async fn keep_off(sim: &Simulation) {
+        Person::new(sim, "person").request("reboot", "pod", false).await;
+        sim.until(|sim| sim.with(|world, _, _| world.is_down(TARGET))).await;
+        sim.with(|world, inner, now| world.power_off(inner, TARGET, now));
+        sim.until_phase(&["Held"]).await;
+        sleep(Duration::from_secs(15)).await;
+        sim.with(|world, _, now| world.power_on(TARGET, now));
+    }
+    let scenario = Scenario { script: |sim| Box::pin(keep_off(sim)), ..HELD_WHILE_SERVING };
+    let result = crate::sample::block_on(simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
+    assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"), "{}", result.details());
+
+    let outbox = &result.maintenance().and_then(|run| run.status.as_ref()).expect("a status").outbox;
+    let alert = outbox.iter().find(|entry| entry.kind == "held").and_then(|entry| entry.content.clone()?.short);
+    assert_eq!(alert.expect("an alert").subject, "notes is down, and n1 has not returned");
+}
+
 /// The replacement of a DNS pod is slow, the host is examined, and the standby is on the target.
 #[test]
 fn the_action_follows_the_eviction_of_a_pinned_application_within_seconds() {

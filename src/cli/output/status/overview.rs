@@ -205,6 +205,7 @@ fn note(node: &NodeForecast) -> Option<Note> {
     let backoff = node.need.as_ref().and_then(|need| need.backoff_ends);
     let (text, next) = match (leading(node), backoff) {
         (Some(blocker), _) if blocker.standing().is_chosen() => return None,
+        (Some(blocker), _) if blocker.finding.standing().is_failed_request() => (blocker.finding.explain().cause, None),
         (Some(blocker), _) => {
             let (explanation, hint) = (blocker.finding.explain(), blocker.finding.hint());
             let advice = if blocker.finding.status == Status::Unknown {

@@ -518,3 +518,41 @@ fn states_each_cause_once() {
         assert_eq!(shown.contains("a, b are blocked by"), first == "Pending", "{shown}");
     }
 }
+
+#[test]
+fn a_broken_connection_is_told_once() {
+    const ERROR: &str = "the server closed the connection";
+    fn broken<T>() -> Observation<T> {
+        Observation::Failed { kind: FailureKind::Transport, detail: ERROR.into(), at: at("01:30:00") }
+    }
+
+    let own = World {
+        nodes: broken(),
+        config_maps: broken(),
+        daemon_sets: broken(),
+        maintenances: broken(),
+        own_pods: broken(),
+        lease: broken(),
+        ..World::healthy()
+    };
+    let shown = status(&own.report(), Style::PLAIN);
+    assert!(shown.starts_with("? UNKNOWN: the cluster cannot be read just now"), "{shown}");
+    assert_eq!(shown.matches(ERROR).count(), 1, "{shown}");
+
+    let finding = |gate: &str, reason: &str| {
+        json!({"gate": gate, "status": "unknown", "reason": reason, "message": format!("cannot read for {gate}: {ERROR}"),
+            "outlook": {"needs": "a response", "heals": "perhaps"}})
+    };
+    let of_leader = maintenance("Acting", |status| {
+        status.message = format!("waiting for target: {ERROR}");
+        let findings = json!([
+            finding("target", "ObservationFailed"),
+            finding("workloads", "ObservationFailed"),
+            finding("kubelet-reachability", "KubeletPathUnknown"),
+        ]);
+        status.findings = serde_json::from_value(findings).expect("findings");
+    });
+    let shown = status(&World::with_runs(vec![of_leader]).report(), Style::PLAIN);
+    assert_eq!(shown.matches(ERROR).count(), 1, "{shown}");
+    assert!(!shown.contains("blocked by") && !shown.contains("by itself"), "{shown}");
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::{Finding, Phase, Reason, Status};
-use maint_core::health::{Level, ProblemKind};
+use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::preview::NodeForecast;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list, sanitize};
@@ -12,7 +12,7 @@ use super::overview::stopping;
 use super::{Leader, Note, Overview, Row, RunRow, StatusReport, context};
 use crate::cli::output::health::problems;
 use crate::cli::output::table::table;
-use crate::cli::output::text::{format_ago, push, push_finding, push_requests};
+use crate::cli::output::text::{format_age, format_ago, push, push_finding, push_requests};
 use crate::cli::terminal::{self, Style, local_time};
 
 /// The most node names in one line.
@@ -34,6 +34,10 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     let source = style.dim(&sanitize(&format!("{}, {}", report.source, local_time::full(now))));
     // Without maint there is no forecast, and no run makes progress.
     if health.find(ProblemKind::Removed).is_some() {
+        return format!("{problems}{source}\n");
+    }
+    // The rest would repeat the error, or describe a part of the cluster as if it were all.
+    if health.problems.iter().any(Problem::is_failed_request) && !terminal::is_verbose() {
         return format!("{problems}{source}\n");
     }
 
@@ -142,6 +146,7 @@ fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> String {
         // The problems and the blocking findings state each cause once.
         let message = match Finding::first_cause(&run.why_not) {
             _ if run.phase == Phase::Held => "see above".to_owned(),
+            _ if failed_request(run).is_some() => "waits until the cluster can be read".to_owned(),
             Some(finding) if run.phase == Phase::Pending => finding.reason.to_string(),
             _ => match run.deadline {
                 Some(deadline) => format!("{} (deadline {})", run.message, local_time::clock(deadline)),
@@ -152,6 +157,11 @@ fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> String {
         rows.push([&run.name, &run.node, &phase, &age, &message].map(|cell| sanitize(cell)).to_vec());
     }
     table(&rows)
+}
+
+/// The first of a run's findings that has no other cause than a request of the leader that has failed.
+fn failed_request(run: &RunRow) -> Option<&Finding> {
+    run.why_not.iter().find(|finding| finding.standing().is_failed_request() && !terminal::is_verbose())
 }
 
 /// Prints each blocking finding once, below the nodes that it blocks. While a run is in flight, the findings of
@@ -168,9 +178,20 @@ fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
         reason => !report.health.tells(reason),
     };
     let mut each: Vec<NodeFindings<'_>> = Vec::new();
+    let mut unread = None;
     for run in shown {
-        each.extend(run.why_not.iter().filter(is_new).map(|finding| (run.node.as_str(), vec![finding])));
+        // One broken connection leaves most gates without a result.
+        let failed = failed_request(run);
+        let own = run.why_not.iter().filter(|finding| failed.is_none() || finding.status == Status::Block);
+        each.extend(own.filter(is_new).map(|finding| (run.node.as_str(), vec![finding])));
+        unread = unread.or(failed);
     }
+    if let Some(finding) = unread {
+        let age = finding.since.map_or_default(|at| format!(" for {}", format_age(at, report.header.generated_at)));
+        let line = format!("the leader has been retrying{age}: {}", finding.cause());
+        push(text, &format!("\n{} {}", style.mark(Status::Unknown), sanitize(&line)));
+    }
+
     let mut sections: Vec<(Vec<&str>, Vec<&Finding>)> = Vec::new();
     for same in findings::group_nodes(&each) {
         let nodes: Vec<&str> = same.iter().map(|(node, _)| *node).collect();

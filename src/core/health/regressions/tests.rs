@@ -48,6 +48,11 @@ fn details(maintenances: &[Maintenance], is_incomplete: bool, is_readable: bool)
     found.into_iter().flat_map(|problem| problem.details).collect()
 }
 
+fn failure_problems(input: &HealthInput<'_>) -> Vec<Problem> {
+    let all = failures::problems(input, &failures::find(input));
+    [all.down, all.others, all.accepted].concat()
+}
+
 #[test]
 fn a_regression_counts_while_it_lasts() {
     const CURRENT: &str = "volume pvc-c (media/pvc-c) is detached with 2 of 3 replicas healthy: it cannot rebuild until \
@@ -92,7 +97,7 @@ fn a_workload_counts_until_it_has_its_pods_or_needs_none() {
         let input =
             HealthInput { facts, lease, maintenances: &maintenances, reports: &[], errors: &[], settings, now: now() };
         assert!(further_sources(&input).contains(&SourceId::WorkloadPods));
-        let found = failures::problems(&input, &failures::find(&input));
+        let found = failure_problems(&input);
         assert_eq!(found.len(), expected, "{replicas} {has_pod}");
         assert!(
             found.iter().all(|problem| problem.summary == "DOWN: web-1 is down since the run of worker2"),
@@ -128,7 +133,7 @@ fn another_workload_that_broke_in_a_run_counts_while_it_fails() {
         let (facts, settings, lease) = (&case.facts, &case.settings, &Observation::NotQueried);
         let input =
             HealthInput { facts, lease, maintenances: &maintenances, reports: &[], errors: &[], settings, now: now() };
-        let found = failures::problems(&input, &failures::find(&input));
+        let found = failure_problems(&input);
         assert_eq!(found.first().map(|problem| problem.level), expected, "row {index}");
     }
 }

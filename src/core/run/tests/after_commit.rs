@@ -51,8 +51,7 @@ fn ready(sim: &mut Simulation) {
 const RETURN: &[Row] = &[
     case("not back by its deadline").setup(stays_down).is_held("NodeNotBack").says(
         "worker2 did not come back\nAction needed\n- Cause: the node is not Ready 1m40s after the action \
-             started.\n- Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. \
-             No other node reboots",
+             started.\n- Effect: worker2 stays cordoned. No other node reboots",
     ),
     case("back while held")
         .setup(stays_down)

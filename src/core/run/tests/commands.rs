@@ -167,7 +167,7 @@ const HOLD: &[Row] = &[
         .messages("started:info held:warning")
         .says(
             "- Cause: verified, but anna put the node on hold until `maint release worker2`.\n- Effect: \
-             worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots \
+             worker2 stays cordoned. No other node reboots \
              until this is resolved.\n- Fix: when the node may be used again: `maint release worker2`.\n- \
              Details: `maint show worker2-1` (NodeOnHold)\nmaint release worker2",
         ),

@@ -83,13 +83,13 @@ impl Year {
             return Some("truncated".to_owned());
         }
 
-        // A node that is off precedes its applications.
+        // An application does not hide a node that is off.
         let off = truth.lasting(PATIENCE, now).into_iter().find(|failure| matches!(failure, Failure::Node(_)));
         let recent = truth.recent(now);
         let names_application =
             recent.iter().any(|one| matches!(one, Failure::Application(_)) && one.is_stated_in(first_line));
         if let Some(node) = off.filter(|node| names_application && !node.is_stated_in(first_line)) {
-            return Some(format!("{node:?} does not come first"));
+            return Some(format!("{node:?} is not in the first line"));
         }
 
         let mut objects: Vec<&str> = Vec::new();
