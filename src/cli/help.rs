@@ -41,7 +41,7 @@ const EXAMPLES: &[&str] = &[
     "maint run worker2 --scope service-restart -- ssh worker2 sudo systemctl restart k3s  restart k3s safely",
     "maint approve worker2  allow the reboot that a node has requested",
     "maint approve --all  allow all that wait",
-    "maint done worker2  report that you have rebooted the node yourself",
+    "maint done worker2  report the end of your work, if it needed no reboot",
     "maint resume worker2 --wait  verify a repaired node again",
     "maint cancel worker2  cancel a run, and roll it back if it is not committed",
     "maint cancel --all  cancel every request, also those of a rolling reboot",

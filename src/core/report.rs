@@ -16,7 +16,7 @@ mod testing;
 mod waiting;
 mod window;
 
-pub use follow::{Follow, FollowLine, waits_for_done};
+pub use follow::{Follow, FollowLine};
 pub use window::{
     WINDOW_READS, WindowInput, WindowVerdict, affects_report, further_window_reads, is_ready_to_report, night,
     report_so_far, schedule, shared_nodes, window_report, window_report_name,

@@ -45,7 +45,7 @@ pub struct Reboot {
     tonight: bool,
     #[command(flatten)]
     request: RequestArgs,
-    /// How to reboot the node: kured, pod, or external (reboot it yourself, then run `maint done`) [default: the
+    /// How to reboot the node: kured, pod, or external (reboot it yourself) [default: the
     /// first of kured and pod that can succeed, or pod if kured's drain would harm an application]
     #[arg(long, value_name = "NAME")]
     action: Option<Action>,

@@ -313,6 +313,17 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
     section(text, "operator commands", &rows);
 }
 
+/// Why no receiver was tried.
+fn without_attempt(entry: &OutboxEntry) -> &'static str {
+    if entry.is_routine() {
+        "routine; a chat gets one message for the night instead"
+    } else if entry.content.as_ref().is_some_and(|content| !content.omitted_for.is_empty()) {
+        "routine; it has no news for a chat"
+    } else {
+        "not delivered to any receiver"
+    }
+}
+
 pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
     let rows: Vec<_> = outbox
         .iter()
@@ -340,7 +351,7 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
             }
             parts.extend(waiting);
             if parts.is_empty() {
-                parts.push("not delivered to any receiver".to_owned());
+                parts.push(without_attempt(entry).to_owned());
             }
             if !entry.last_error.is_empty() {
                 parts.push(entry.last_error.clone());
@@ -410,10 +421,12 @@ mod tests {
         let commands = |run: &Maintenance| -> Vec<String> {
             next_steps(run).into_iter().map(|step| step.command.line().to_owned()).collect()
         };
-        let mut external = maintenance("Returning", |_| {});
+        let mut external = maintenance("Returning", |s| s.reboots = true);
         external.spec.action = "external".into();
         let mut done = external.clone();
         done.spec.action_done = Some(OperatorCommand::default());
+        let mut restart = external.clone();
+        restart.status.get_or_insert_default().reboots = false;
         let mut program = external.clone();
         program.spec.command_waits = true;
         let resume = [
@@ -450,8 +463,9 @@ mod tests {
             (
                 "external action pending",
                 external,
-                vec!["maint done worker2-x7k2m", "maint cancel worker2-x7k2m --accept"],
+                vec!["maint show worker2-x7k2m", "maint cancel worker2-x7k2m --accept"],
             ),
+            ("without a reboot", restart, vec!["maint done worker2-x7k2m", "maint cancel worker2-x7k2m --accept"]),
             ("external action done", done, vec!["maint cancel worker2-x7k2m --accept"]),
             ("a command performs the action", program, vec!["maint cancel worker2-x7k2m --accept"]),
             ("halted", maintenance("Draining", |s| s.halted_since = Some("t".into())), vec!["maint unhalt"]),
@@ -537,7 +551,7 @@ mod tests {
         let wanted = "\
 × worker2-x7k2m HELD (KubeletUnreachable) for 10m (01:20:00Z): worker2 rebooted, but an API server cannot reach a kubelet
   Cause: worker1 cannot reach the kubelet of worker2.
-  Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
+  Effect: worker2 stays cordoned. No other node reboots until this is resolved.
   Fix: this needs a new connection from that API server to that kubelet (`maint matrix`). If the run is still held after that, run `maint resume worker2-x7k2m`.
   Evidence: worker1 -> worker2: dial is 502, expected reachable
   node worker2, scope reboot, strategy drain, action pod, manual, requested by anna@desk (self-reported name): kernel update

@@ -235,13 +235,20 @@ impl Subject<'_> {
         let by_user = spec.action == Action::External && !spec.command_waits;
         match (&spec.action_done, &spec.cancel) {
             (None, None) if by_user => vec![
-                NextStep::required("Perform the action, then report it", done),
+                if status.reboots {
+                    let advice = "Perform the action. The run continues when the node has booted; to follow it";
+                    NextStep::required(advice, command!("maint show {name}"))
+                } else {
+                    NextStep::required("Perform the action, then report it", done)
+                },
                 NextStep::optional("To uncordon the node and end the run instead", abort),
             ],
-            (None, Some(_)) if by_user => vec![
-                NextStep::required("If nobody has acted, uncordon the node and end the run", abort),
-                NextStep::optional("If you have acted", done),
-            ],
+            (None, Some(_)) if by_user => {
+                let mut steps =
+                    vec![NextStep::required("If nobody has acted, uncordon the node and end the run", abort)];
+                steps.extend((!status.reboots).then(|| NextStep::optional("If you have acted", done)));
+                steps
+            }
             _ if by_user && status.outcome == Outcome::NodeDidNotReboot => {
                 vec![NextStep::required(
                     format!("{}, or else uncordon it and end the run", self.manual_action()),
@@ -360,9 +367,10 @@ impl Subject<'_> {
                 retry(concat!("Fix the cause (", const_code!("maint doctor"), " checks the setup)"))
             }
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
-                // Only a run examines the host and pulls images.
+                // Only a run examines the host, pulls images and starts a canary.
                 let is_of_run = |finding: &&FindingStatus| {
-                    finding.gate == GateId::Host.as_str() || finding.reason == Reason::ImagePullFailed
+                    finding.gate == GateId::Host.as_str()
+                        || matches!(finding.reason.known(), Some(Reason::ImagePullFailed | Reason::CanaryFailed))
                 };
                 let is_pulling = self.status.pre_pull.as_ref().is_some_and(|state| !state.unfinished().is_empty());
                 match self.status.findings.iter().filter(|finding| finding.blocks()).find(is_of_run) {

@@ -27,6 +27,13 @@ pub(crate) const MAX_NODES: usize = 5;
 /// The most pods whose move the start of a run describes.
 const MAX_MOVES: usize = 3;
 
+/// What goes down with the node of a run, so that maint may be unable to report its end.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum GoesDown {
+    Api,
+    OnlyReplica,
+}
+
 /// Words the notifications of one run.
 pub(crate) struct RunMessages<'a> {
     pub run: &'a Maintenance,
@@ -48,7 +55,7 @@ impl RunMessages<'_> {
     }
 
     /// `moves` are the gates' warnings of pods that leave their host paths. A run that is held has no result for hours.
-    pub(crate) fn started(&self, moves: &[&Problem]) -> Notification {
+    pub(crate) fn started(&self, moves: &[&Problem], goes_down: Option<GoesDown>) -> Notification {
         let (spec, node) = (&self.run.spec, self.node());
         let first = if self.drains() {
             "maint cordons and drains the node first"
@@ -56,8 +63,17 @@ impl RunMessages<'_> {
             "maint cordons the node and evicts no pods"
         };
 
+        let why = goes_down.map(|what| {
+            let what = match what {
+                GoesDown::Api => "the Kubernetes API",
+                GoesDown::OnlyReplica => "maint itself",
+            };
+            format!("{what} goes down with {node}; if no result follows, {node} has not returned")
+        });
+
         let headline = format!("{node} is being maintained ({})", spec.scope);
         let mut started = Notification::new(MessageKind::Started, Severity::Info, headline)
+            .lines(why)
             .line(spec.requested())
             .line(first)
             .lines(moves.iter().take(MAX_MOVES).map(|part| format!("warning: {}", part.message)));
@@ -90,11 +106,17 @@ impl RunMessages<'_> {
         let deadline = self.status.deadline.clone().unwrap_or_default();
         let until = deadline.instant().map(|at| self.settings.local_time(at));
 
+        let step = if self.status.reboots {
+            NextStep::required("The run continues when the node has booted. To follow it", self.show.clone())
+        } else {
+            NextStep::required("When you have finished", command!("maint done {}", self.run.name()))
+        };
+
         let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
             .line(format!("{node} is {state}, and all gates passed"))
             .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
             .lines(until.map(|until| format!("valid until {until}; the run is held if you have not finished by then")))
-            .next_step(NextStep::required("When you have finished", command!("maint done {}", self.run.name())));
+            .next_step(step);
         go.content.expires_at = deadline;
         go
     }

@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::Drain;
 use crate::api::{Action, Phase, Strategy};
-use crate::code;
 use crate::config::Settings;
 use crate::gates::GateInput;
 use crate::text::count;
@@ -137,7 +136,7 @@ fn describe_action(settings: &Settings, node: &str, action: Option<Action>) -> S
         Some(Action::Kured) => format!("allow kured to reboot {node} once, when it queries maint after the cordon"),
         Some(Action::Pod) => format!("run `{}` in a pod on {node}", settings.action.pod.command.join(" ")),
         Some(Action::External) => {
-            format!("start the `maint run` command, or wait for you to maintain {node} and run {}", code!("maint done"))
+            format!("start the `maint run` command, or wait for you to maintain {node}")
         }
         None => format!("fail, because no action is available to reboot {node}"),
     }

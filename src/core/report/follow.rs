@@ -102,13 +102,15 @@ impl Follow {
         }
         let waits = waiting::waits(maintenance, self.settings.as_ref());
         lines.extend(self.waits.due(phase, waits, now).into_iter().map(current));
-        if waits_for_done(maintenance) && !self.go_printed {
+        if waits_for_user(maintenance) && !self.go_printed {
             // Print the GO directly, so that it does not depend on notification delivery.
             let (node, name) = (&maintenance.spec.node_name, maintenance.metadata.name.as_deref().unwrap_or_default());
-            let text = sanitize(&format!(
-                "GO: perform the maintenance on {node} now, then run: {}",
-                command!("maint done {name}")
-            ));
+            let then = if needs_done(maintenance) {
+                format!(", then run: {}", command!("maint done {name}"))
+            } else {
+                "; the run continues when the node has booted".to_owned()
+            };
+            let text = sanitize(&format!("GO: perform the maintenance on {node} now{then}"));
             lines.push(FollowLine { at: None, phase: None, text });
             self.go_printed = true;
         }
@@ -136,9 +138,10 @@ impl Follow {
         } else if phase == Phase::Pending {
             line.push_str(": evaluating the gates");
         }
-        if waits_for_done(maintenance) {
-            let done = code!("maint done {}", maintenance.name());
-            line = format!("{line}, waiting for you to perform the maintenance and run {done}");
+        if waits_for_user(maintenance) {
+            let done = format!("run {}", code!("maint done {}", maintenance.name()));
+            let then = if needs_done(maintenance) { done.as_str() } else { "boot the node" };
+            line = format!("{line}, waiting for you to perform the maintenance and {then}");
         }
         if status.halted_since.is_some() {
             return format!("{line}, halted until {}", code!("maint unhalt"));
@@ -175,8 +178,13 @@ impl Follow {
     }
 }
 
-/// Whether the run waits for the user to confirm an external action with `maint done`.
-pub fn waits_for_done(maintenance: &Maintenance) -> bool {
+/// Only a user can tell that work without a reboot has ended. A reboot shows in the node's boot ID.
+fn needs_done(maintenance: &Maintenance) -> bool {
+    !maintenance.status.as_ref().is_some_and(|status| status.reboots)
+}
+
+/// Whether the run waits for the user to perform an external action.
+fn waits_for_user(maintenance: &Maintenance) -> bool {
     let spec = &maintenance.spec;
     maintenance.phase() == Phase::Returning
         && spec.action == Action::External
@@ -297,8 +305,11 @@ mod tests {
         run.status.as_mut().expect("a status").phase = "Returning".into();
         assert_eq!(
             follow.new_lines(&run, at("01:00:02")).iter().map(|line| plain(line)).collect::<Vec<_>>(),
-            ["GO: perform the maintenance on worker2 now, then run: maint done worker2-x7k2m"]
+            ["GO: perform the maintenance on worker2 now; the run continues when the node has booted"]
         );
+        run.status.as_mut().expect("a status").reboots = false;
+        let lines = Follow::from_start(at("01:00:00")).new_lines(&run, at("01:00:02"));
+        assert_eq!(plain(&lines[0]), "GO: perform the maintenance on worker2 now, then run: maint done worker2-x7k2m");
         assert!(follow.new_lines(&run, at("01:00:03")).is_empty(), "already printed");
         run.spec.command_waits = true;
         assert!(Follow::from_start(at("01:00:00")).new_lines(&run, at("01:00:04")).is_empty(), "a program acts");

@@ -14,7 +14,7 @@ use crate::config::{Mode, Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::failures::{Object, State};
-use crate::messages::run::{Ending, SLOW_CLOSING};
+use crate::messages::run::{Ending, GoesDown, SLOW_CLOSING};
 use crate::messages::{self, Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
 
@@ -27,18 +27,22 @@ impl Run<'_> {
         let parts = self.evaluated_at(Moment::Start).into_iter().flatten().flat_map(|finding| &finding.parts);
         let moves: Vec<_> = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind).collect();
         // While maint is down, it cannot report that the node has not returned.
-        let takes_maint_down = expects_outage(&self.status) || self.leader_position() != LeaderPosition::Elsewhere;
+        let goes_down = if expects_outage(&self.status) {
+            Some(GoesDown::Api)
+        } else {
+            (self.leader_position() != LeaderPosition::Elsewhere).then_some(GoesDown::OnlyReplica)
+        };
 
-        let mut started = self.messages().started(&moves);
-        started.content.quiet = self.is_routine() && moves.is_empty() && !takes_maint_down;
+        // The other warnings are predictions, or the result has them.
+        let mut started = self.messages().started(&moves, goes_down);
+        started.content.quiet = self.is_routine() && moves.is_empty() && goes_down.is_none();
         self.notify(started);
     }
 
-    /// Whether the run began by itself, and has had nothing to say but that.
+    /// Whether the run began by itself, and has sent nothing but that.
     fn is_routine(&self) -> bool {
         self.trigger() == Trigger::Unattended
             && self.input.settings.mode == Mode::Auto
-            && self.status.warnings.is_empty()
             && self.status.outbox.iter().all(|entry| entry.kind == MessageKind::Started.as_str())
     }
 
@@ -175,7 +179,8 @@ impl Run<'_> {
             ended = ended.attention(Attention::Now);
         } else if is_clean && failures.allow_no_action(input.facts, input.settings, input.now) {
             ended = ended.attention(Attention::Never);
-            ended.content.quiet = self.is_routine() && self.status.skipped_checks.is_empty();
+            ended.content.quiet =
+                self.is_routine() && self.status.warnings.is_empty() && self.status.skipped_checks.is_empty();
         }
 
         let ended =

@@ -7,7 +7,7 @@
 //!
 //! | Sent at once | When |
 //! |---|---|
-//! | `started` | the run has a warning, or takes the API or maint's only replica down |
+//! | `started` | the run takes the API or maint's only replica down, or can move a pod away from its host path |
 //! | `finished` | the run had a warning, a skipped check or any other notification, or something is wrong now |
 //!
 //! The other results go into one message of kind `night`, within two minutes after the last run. It waits while a

@@ -103,7 +103,7 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     assert_eq!(laid_out.title, "home: API server worker1 cannot reach worker2, so reboots wait");
     let expected = "\
 Cause: API server worker1 cannot open a connection to the kubelet on worker2. Every path worked when the run started.
-Effect: worker2 stays cordoned, and its evicted pods can run only on other nodes. No other node reboots until this is resolved.
+Effect: worker2 stays cordoned. No other node reboots until this is resolved.
 Fix: restart k3s on worker2 (without k3s, the kubelet). `maint run worker2 --scope service-restart \
 --override kubelet-reachability=repair -- ssh -t worker2 sudo systemctl restart k3s` does so behind the other gates. \
 maint then continues by itself.
@@ -124,7 +124,8 @@ fn a_go_names_the_action_and_expires_with_the_run() {
         sim.run_until(Returning, 1);
         let go = &contents(&sim)[1];
         assert_eq!(go.headline, format!("worker2 is ready: {action} now"));
-        assert_eq!((go.needs_action, go.command.as_str()), (true, "maint done worker2-1"));
+        let command = if scope == "service-restart" { "maint done worker2-1" } else { "maint show worker2-1" };
+        assert_eq!((go.needs_action, go.command.as_str()), (true, command));
         assert_eq!(Some(&go.expires_at), sim.status().deadline.as_ref());
         sim.run_until(Held, 0);
         assert_eq!(open_ids(&sim), ["2/held"]);
@@ -222,9 +223,17 @@ fn a_cause_from_before_a_change_of_the_settings_does_not_stay() {
 #[test]
 fn only_an_unattended_run_without_warnings_leaves_its_start_and_result_to_the_night() {
     type Change = fn(&mut Simulation);
-    let rows: [(&str, Change, [bool; 2]); 3] = [
+    let rows: [(&str, Change, [bool; 2]); 4] = [
         ("routine", |_| {}, [true, true]),
         ("manual", |sim| sim.edit_spec(|spec| spec.trigger = manual().trigger), [false, false]),
+        (
+            "a warning at the start, which only the result shows",
+            |sim| {
+                let run = sim.scene.maintenance.as_mut().expect("a run");
+                run.status.get_or_insert_default().warnings.push("something".to_owned());
+            },
+            [true, false],
+        ),
         (
             "a warning after the start",
             |sim| {
