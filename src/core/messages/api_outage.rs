@@ -33,12 +33,13 @@ impl ApiOutage<'_> {
             return late.next_step(check_control_plane());
         }
 
-        let step = NextStep::required(format!("Check the console and power of {node}"), command!("kubectl get nodes"));
+        // No command works without the API.
         let short = ShortForm::new(format!("{node} has probably not returned"))
             .line(format!("The Kubernetes API has been down with it since {}.", self.settings.local_time(self.since)))
-            .step(&step.advice, &step.command);
+            .line(format!("Check the console and power of {node}."));
         late.line(format!("the API is down while {node} is, so {node} has probably not come back"))
-            .next_step(step)
+            .line(format!("check the console and power of {node}"))
+            .needs_action(true)
             .short(short)
     }
 

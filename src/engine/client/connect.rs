@@ -46,7 +46,8 @@ pub async fn connect_any(
         match connect_other(&access, others, clock).await {
             Ok((address, client)) => return Ok((access.using_fallback(address), client)),
             Err(errors) => {
-                if let Err(ClientError::Unreachable { detail, .. }) = &mut status {
+                if let Err(ClientError::Unreachable { detail, has_tried_all, .. }) = &mut status {
+                    *has_tried_all = !others.is_empty();
                     detail.extend(errors.iter().flat_map(|error| ["; ", error.as_str()]));
                 }
             }
@@ -95,10 +96,10 @@ pub(super) async fn check(server: &str, client: &kube::Client, clock: &Clock) ->
             ProbeResult::Response(response) => Ok(response.status),
             ProbeResult::TimedOut { seconds } => {
                 let detail = format!("no response within {}", maint_core::text::duration(seconds));
-                Err(ClientError::Unreachable { server, detail })
+                Err(ClientError::Unreachable { server, detail, has_tried_all: false })
             }
             ProbeResult::NoConnection { detail } | ProbeResult::NotSent { detail } => {
-                Err(ClientError::Unreachable { server, detail })
+                Err(ClientError::Unreachable { server, detail, has_tried_all: false })
             }
             ProbeResult::Tls { detail } => Err(ClientError::Tls { server, detail }),
         },

@@ -77,6 +77,8 @@ pub enum ClientError {
         server: String,
         /// The error's text.
         detail: String,
+        /// Whether the cluster's API servers are known, so that each of them was tried.
+        has_tried_all: bool,
     },
     /// The server's certificate could not be verified.
     #[error("cannot verify the certificate of the API server {server}: {detail}")]
@@ -153,10 +155,15 @@ impl ClientError {
                     .to_owned()
             }
             Self::Build { .. } => "check proxy-url, the certificates and the keys in the kubeconfig".to_owned(),
+            Self::Unreachable { has_tried_all: true, .. } => {
+                "no API server that maint knows of responds; check the power and the network of the servers, and that \
+                 k3s or the API server runs there"
+                    .to_owned()
+            }
             Self::Unreachable { .. } => {
                 format!(
-                    "check that the server is running and reachable: {}; to use another API server, pass --server \
-                     HOST:PORT",
+                    "check that the server is running and reachable: {}; if the cluster has another API server, \
+                     pass --server HOST:PORT",
                     command!("kubectl get --raw /version")
                 )
             }
@@ -173,6 +180,14 @@ impl ClientError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_other_server_is_suggested_when_all_were_tried() {
+        for has_tried_all in [false, true] {
+            let error = ClientError::Unreachable { server: "s".to_owned(), detail: String::new(), has_tried_all };
+            assert_eq!(error.remedy().contains("--server"), !has_tried_all);
+        }
+    }
 
     #[test]
     fn rejected_credentials_lead_to_the_file_that_k3s_renews() {

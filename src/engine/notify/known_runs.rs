@@ -8,33 +8,47 @@ use maint_core::run::RunInFlight;
 
 /// The runs by name. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct KnownRuns(Arc<Mutex<BTreeMap<String, RunInFlight>>>);
+pub struct KnownRuns(Arc<Mutex<Known>>);
+
+#[derive(Debug, Default)]
+struct Known {
+    runs: BTreeMap<String, RunInFlight>,
+    led_term: Option<i64>,
+}
 
 impl KnownRuns {
     /// Records what the leader has read or written. `None` is a Maintenance that was deleted.
     pub fn update(&self, name: &str, maintenance: Option<&Maintenance>) {
-        match maintenance.and_then(RunInFlight::of) {
-            Some(run) => self.lock().insert(name.to_owned(), run),
-            None => self.lock().remove(name),
-        };
+        let mut known = self.lock();
+        if let Some(run) = maintenance.and_then(RunInFlight::of) {
+            known.led_term = known.led_term.max(Some(run.term));
+            known.runs.insert(name.to_owned(), run);
+        } else {
+            known.runs.remove(name);
+        }
     }
 
     /// Forgets the runs that the leader's list shows to have ended. The list can be older than [`Self::update`].
     pub fn keep_unfinished(&self, listed: &[Maintenance]) {
-        self.lock().retain(|name, _| listed.iter().any(|run| run.name() == name && !run.phase().is_terminal()));
+        self.lock().runs.retain(|name, _| listed.iter().any(|run| run.name() == name && !run.phase().is_terminal()));
     }
 
     /// Records a standby's list of the unfinished runs.
     pub fn replace(&self, listed: &[Maintenance]) {
-        *self.lock() = listed.iter().filter_map(RunInFlight::of).map(|run| (run.name.clone(), run)).collect();
+        self.lock().runs = listed.iter().filter_map(RunInFlight::of).map(|run| (run.name.clone(), run)).collect();
     }
 
     /// The runs.
     pub fn all(&self) -> Vec<RunInFlight> {
-        self.lock().values().cloned().collect()
+        self.lock().runs.values().cloned().collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, RunInFlight>> {
+    /// The last term of a run that this replica has seen as the leader.
+    pub fn led_term(&self) -> Option<i64> {
+        self.lock().led_term
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Known> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -55,7 +55,9 @@ impl OutageNotifier {
             if let Some(since) = failing_since {
                 // A stall of this replica also costs it the Lease.
                 let has_lost_lease = has_lost_lease && known.is_failing(now);
-                self.queue_due(&mut notices, &OngoingOutage { replica: &self.pod, since, has_lost_lease }, now);
+                let outage =
+                    OngoingOutage { replica: &self.pod, since, has_lost_lease, led_term: self.runs.led_term() };
+                self.queue_due(&mut notices, &outage, now);
             }
             self.deliver(&mut notices);
         }

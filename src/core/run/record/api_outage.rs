@@ -1,14 +1,14 @@
 //! Notifications about an API that is away during a run. They cannot be stored, so each replica keeps its own outbox.
 //!
-//! A leader that loses its Lease notifies at once, unless the gates predicted the outage. Every replica that knew of
-//! the run notifies at its deadline, because it cannot know whether another one is alive.
+//! Without the API, a replica cannot know whether another one is alive, so none relies on another to notify.
 //!
 //! A replica waits for the API and changes nothing meanwhile. The run continues within seconds of the API's return, or
 //! after 30 seconds if the leader has restarted. A replica that knew of the run notifies you without the API.
 //!
 //! The leader sends a critical notification when it loses its Lease, unless the gates predicted the outage, as with a
 //! single server. Each replica sends one if the API is still away at the run's deadline, then reminders, and a last one
-//! when the API is back.
+//! when the API is back. If the outage was predicted, only the last leader does that. In case it has died too, another
+//! replica sends one reminder ten minutes later.
 //!
 //! The deadline is that of the run's phase, or `return_timeout_seconds` after the start of the outage if the commit was
 //! not seen. After an outage, the node has at least a minute to report its new boot.
@@ -24,6 +24,9 @@ use crate::messages::Notification;
 use crate::messages::alerts::{Alert, Repeat};
 use crate::messages::api_outage::{self, ApiOutage};
 use crate::mutant;
+
+/// How long after the deadline of a predicted outage a replica that did not lead the run notifies.
+const STANDBY_SECONDS: i64 = 600;
 
 /// Whether the gates predicted at the start that the API goes down with the node.
 pub fn expects_outage(status: &MaintenanceStatus) -> bool {
@@ -41,6 +44,8 @@ pub struct RunInFlight {
     pub phase: Phase,
     /// Whether the API goes down with the node.
     pub expects_outage: bool,
+    /// The term of the leader that had last advanced it.
+    pub term: i64,
     uid: String,
     /// The deadline of a committed run.
     deadline: Option<Timestamp>,
@@ -56,6 +61,7 @@ impl RunInFlight {
             node: maintenance.spec.node_name.clone(),
             phase,
             expects_outage: expects_outage(status),
+            term: status.term,
             uid: maintenance.metadata.uid.clone().unwrap_or_default(),
             deadline: status.deadline.as_ref().and_then(Time::instant).filter(|_| phase.is_committed()),
             return_seconds: status.limits.as_ref().map_or(0, |limits| limits.return_seconds),
@@ -78,6 +84,8 @@ pub struct OngoingOutage<'a> {
     pub since: Timestamp,
     /// Whether it was the leader, and has lost its Lease.
     pub has_lost_lease: bool,
+    /// The last term in which it has led a run.
+    pub led_term: Option<i64>,
 }
 
 /// What a replica has said about one run and one outage.
@@ -91,13 +99,16 @@ pub struct OutageNotices {
     owner: String,
     since: Timestamp,
     is_late: bool,
+    /// Whether the replica only stands in for the last leader, which has probably notified.
+    stands_in: bool,
 }
 
 impl OutageNotices {
     /// Nothing has been said yet.
     pub fn new(run: RunInFlight, outage: &OngoingOutage<'_>) -> Self {
         let owner = format!("{}-{}-{}", run.uid, outage.replica, outage.since.as_second());
-        Self { run, outbox: Vec::new(), owner, since: outage.since, is_late: false }
+        let stands_in = run.expects_outage && outage.led_term < Some(run.term);
+        Self { run, outbox: Vec::new(), owner, since: outage.since, is_late: false, stands_in }
     }
 
     /// Whether a notification still says that the API is away.
@@ -110,12 +121,16 @@ impl OutageNotices {
         mutant!(SilentInOutage => return);
         let (since, deadline) = (self.since, self.run.deadline(self.since));
         let away = ApiOutage { node: &self.run.node, replica: outage.replica, since, settings };
-        let alert = if !self.is_late && now >= deadline && now.duration_since(since) >= MIN_OUTAGE {
+        let due = if self.stands_in { after(deadline, STANDBY_SECONDS) } else { deadline };
+        let alert = if !self.is_late && now >= due && now.duration_since(since) >= MIN_OUTAGE {
             self.is_late = true;
             // A standby's view can be older than the end of the drain.
             let may_be_down =
                 matches!(self.run.phase, Phase::Draining | Phase::Acting | Phase::Returning | Phase::Held);
-            Alert::New(away.late(deadline, self.run.phase, self.run.expects_outage && may_be_down), Repeat::Never)
+            let late = away.late(deadline, self.run.phase, self.run.expects_outage && may_be_down);
+            Alert::New(if self.stands_in { late.reminder(since, now) } else { late }, Repeat::Never)
+        } else if self.stands_in {
+            return;
         } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::of) {
             Alert::Known(last, Repeat::Since(since))
         } else if outage.has_lost_lease && !self.run.expects_outage {
@@ -132,7 +147,9 @@ impl OutageNotices {
     pub fn when_back(&mut self, now: Timestamp) {
         if self.is_open() {
             let seconds = now.duration_since(self.since).as_secs();
-            let back = api_outage::back(&self.run.name, &self.run.node, seconds);
+            let mut back = api_outage::back(&self.run.name, &self.run.node, seconds);
+            // A chat hears it from the last leader, and in the run's result. Other receivers must resolve this alert.
+            back.content.quiet = self.stands_in;
             self.queue(back.resolves(open_entries(&self.outbox)), now);
         }
     }

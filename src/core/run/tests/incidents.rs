@@ -53,6 +53,30 @@ fn without_spare_voter() -> Simulation {
 }
 
 #[test]
+fn a_start_that_takes_the_api_down_is_announced_with_that_reason() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Returning, 0);
+    let started = &sim.status().outbox[0];
+    let reason = "the Kubernetes API goes down with worker2; if no result follows, worker2 has not returned";
+    assert!(!started.is_routine() && started.text.contains(reason), "{started:?}");
+}
+
+#[test]
+fn the_alert_for_a_dead_server_has_no_command_that_needs_it() {
+    let mut sim = without_spare_voter();
+    sim.run_until(Returning, 0);
+    let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
+    let outage = OngoingOutage { replica: "maint-a", since, has_lost_lease: true, led_term: Some(run.term) };
+    let mut notices = OutageNotices::new(run, &outage);
+    notices.while_away(&outage, &sim.scene.settings, later(since, 3_600));
+
+    let alert = notices.outbox[0].content.clone().unwrap();
+    let short = alert.short.unwrap();
+    assert!(alert.needs_action && alert.command.is_empty() && short.steps.is_empty(), "{short:?}");
+    assert_eq!(short.lines[1], "Check the console and power of worker2.");
+}
+
+#[test]
 fn an_expected_outage_is_no_warning() {
     let mut sim = without_spare_voter();
     sim.run_until(Returning, 0);
@@ -73,7 +97,8 @@ fn an_expected_outage_is_no_warning() {
 /// The second and the headline of what a replica says during an outage of this length, and at its end.
 fn notices(sim: &Simulation, has_lost_lease: bool, seconds: i64) -> Vec<(i64, String)> {
     let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
-    let outage = OngoingOutage { replica: "maint-a", since, has_lost_lease };
+    let outage =
+        OngoingOutage { replica: "maint-a", since, has_lost_lease, led_term: has_lost_lease.then_some(run.term) };
     let mut notices = OutageNotices::new(run, &outage);
     for second in (20..seconds).step_by(20) {
         notices.while_away(&outage, &sim.scene.settings, later(since, second));
@@ -95,10 +120,13 @@ fn an_api_that_stays_away_is_notified_at_the_deadline_and_when_it_is_back() {
     const AGAIN: &str = "critical the Kubernetes API is not back in time (reminder)";
     const BACK: &str = "info the Kubernetes API is back";
     // Whether the outage is predicted, whether the replica was the leader, the seconds, and what is said.
-    let rows: [(bool, bool, i64, &[(i64, &str)]); 6] = [
+    let rows: [(bool, bool, i64, &[(i64, &str)]); 9] = [
         (true, true, 1100, &[]),
         (true, true, 1300, &[(1200, LATE), (1300, BACK)]),
-        (true, false, 16_000, &[(1200, LATE), (15_600, AGAIN), (16_000, BACK)]),
+        (true, true, 16_000, &[(1200, LATE), (15_600, AGAIN), (16_000, BACK)]),
+        (true, false, 1700, &[]),
+        (true, false, 30_000, &[(1800, AGAIN), (30_000, BACK)]),
+        (false, false, 1300, &[(1200, LATE), (1300, BACK)]),
         (false, true, 100, &[(20, LOST), (100, BACK)]),
         (false, false, 100, &[]),
         (false, true, 1300, &[(20, LOST), (1200, LATE), (1300, BACK)]),

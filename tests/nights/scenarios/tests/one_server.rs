@@ -15,12 +15,10 @@ fn reboot(shape: Shape, when_down: impl AsyncFnOnce(&Simulation)) -> OneServerRe
     result
 }
 
-/// The notifications about the API, in order. Each replica sends its own.
+/// The notifications about the API, in order.
 fn said(result: &OneServerResult) -> Vec<&str> {
     let headlines = result.history.truth.attempts.iter().map(|sent| sent.headline.as_str());
-    let mut said: Vec<&str> = headlines.filter(|headline| headline.contains("API")).collect();
-    said.dedup();
-    said
+    headlines.filter(|headline| headline.contains("API")).collect()
 }
 
 /// The seconds from the API's return until the next write of the run's status.
@@ -61,9 +59,16 @@ fn the_invariant_rejects_the_same_night_without_its_notifications() {
 }
 
 #[test]
+fn two_replicas_that_outlive_the_server_notify_once() {
+    let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured: false, down_seconds: RETURN_SECONDS + 120 };
+    let result = reboot(shape, async |_| {});
+    assert_eq!(said(&result), [LATE, BACK], "{}", result.details());
+}
+
+#[test]
 #[ignore = "long"]
 fn a_standby_notifies_if_the_leader_dies_in_the_outage() {
-    let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured: true, down_seconds: RETURN_SECONDS + 120 };
+    let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured: true, down_seconds: RETURN_SECONDS + 720 };
     let result = reboot(shape, async |sim| sim.cluster.lock().faults.stop(REPLICAS[0]));
-    assert_eq!(said(&result), [LATE, BACK], "{}", result.details());
+    assert_eq!(said(&result), [&format!("{LATE} (reminder)"), BACK], "{}", result.details());
 }
