@@ -82,10 +82,21 @@ pub(crate) fn broken_paths(paths: &[String], report: &str, findings: &[FindingSt
     .findings(report, findings, "")
 }
 
-pub(crate) fn recovered_paths(paths: &[String]) -> Notification {
+/// `broken` are the other paths that have failed in the last sweep.
+pub(crate) fn recovered_paths(paths: &[String], broken: &[&String]) -> Notification {
     let state = format!("paths from API server to kubelet recovered: {}", list(paths, MAX_PATHS));
-    Notification::new(MessageKind::Matrix, Severity::Info, "the paths to the kubelets recovered")
+    let mut headline = match paths {
+        [path] => format!("the path {path} recovered"),
+        _ => format!("{} to kubelets recovered", count(paths.len(), "path")),
+    };
+    if !broken.is_empty() {
+        headline = format!("{headline}, but {} {}", count(broken.len(), "other"), plural(broken.len(), "is", "are"));
+        headline.push_str(" broken");
+    }
+
+    Notification::new(MessageKind::Matrix, Severity::Info, headline)
         .line(format!("resolved: {state}"))
+        .lines((!broken.is_empty()).then(|| format!("broken now: {}", list(broken, MAX_PATHS))))
         .summary(&state)
 }
 

@@ -85,3 +85,11 @@ fn a_reminder_is_restored_with_or_without_its_field() {
     let long = Notification::new(MessageKind::Held, Severity::Critical, "x ".repeat(MAX_LINE_CHARS));
     assert!(is_reminder(&long.reminder(at(0), at(4)).into_entry(String::new(), at(4))), "its headline is cut");
 }
+
+#[test]
+fn the_recovery_of_a_path_says_nothing_of_the_others() {
+    let (recovered, other) = (["n1 -> n2".to_owned()], "n1 -> n3".to_owned());
+    let headline = |broken: &[&String]| super::monitor::recovered_paths(&recovered, broken).content.headline;
+    assert_eq!(headline(&[]), "the path n1 -> n2 recovered");
+    assert_eq!(headline(&[&other]), "the path n1 -> n2 recovered, but 1 other is broken");
+}

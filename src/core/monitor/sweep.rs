@@ -1,5 +1,5 @@
-//! The periodic sweep. It notifies once when a path breaks outside any run, and once more when all paths have
-//! recovered.
+//! The periodic sweep. It notifies once when a path breaks outside any run, and once more when the paths that
+//! it has reported have recovered.
 //!
 //! Paths of a node that is not Ready or has a run in flight count as neither broken nor recovered, because other
 //! monitoring or the run reports them. The same applies to paths whose state is unknown.
@@ -102,7 +102,9 @@ impl Sweeps {
             new.map(|(path, _)| path.clone()).take(MAX_PATHS.saturating_sub(left.len())).collect();
         keys.extend(left);
         if keys.is_empty() {
-            return Condition::Fine(text::recovered_paths(reported));
+            // A post-check or a later sweep reports these.
+            let broken: Vec<&String> = self.broken.keys().collect();
+            return Condition::Fine(text::recovered_paths(reported, &broken));
         }
 
         let findings = findings(&paths);

@@ -7,7 +7,7 @@ use maint_core::api::{Document as _, NextStep, VerifiedBoot, names};
 use maint_core::command;
 use maint_core::facts::{Facts, Node};
 use maint_core::health::HealthInput;
-use maint_core::preview::{Forecast, NodeForecast};
+use maint_core::preview::{Expectation, Forecast, NodeForecast};
 use maint_core::scheduling::fleet::schedule_of;
 use maint_core::text::quoted;
 use serde::Serialize;
@@ -60,6 +60,12 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
         .filter_map(|node| Some((node.node.as_str(), node.starts_at?)))
         .collect();
     let Some(&(node, first)) = starts.first() else { return Vec::new() };
+    // The advice must not seem to be about a node that is already being maintained.
+    let (to_keep_one, to_keep_all) = if forecast.nodes.iter().any(|node| node.expected == Expectation::InFlight) {
+        (format!("{node} is next. To keep it up"), "To pause the current run, and keep the other nodes up")
+    } else {
+        (format!("To keep {node} up"), "To keep all nodes up")
+    };
     let hours = |end: Timestamp| end.duration_since(now).as_hours() + 1;
     let (schedule, name) = (schedule_of(facts, settings, node), quoted(node));
     let own = schedule.period_at(first).and_then(|period| period.ends_at).map(|end| {
@@ -71,13 +77,13 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
         } else {
             command!("maint hold {name} --reason skip --for {}h", hours(end))
         };
-        NextStep::optional(format!("To keep {node} up"), command)
+        NextStep::optional(to_keep_one, command)
     });
     // No halt with an end covers a window that never closes.
     let ends: Option<Vec<Timestamp>> =
         starts.iter().map(|&(node, at)| schedule_of(facts, settings, node).period_at(at)?.ends_at).collect();
     let all = ends.and_then(|ends| ends.into_iter().max());
-    let all = all.map(|end| NextStep::optional("To keep all nodes up", command!("maint halt --for {}h", hours(end))));
+    let all = all.map(|end| NextStep::optional(to_keep_all, command!("maint halt --for {}h", hours(end))));
     own.into_iter().chain(all).collect()
 }
 

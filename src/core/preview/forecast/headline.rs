@@ -144,6 +144,8 @@ pub(super) fn of(
     let lead = match groups.keys().next() {
         None if !later.is_empty() => Some("no start is planned so far.".to_owned()),
         None if kured.is_some() => Some("no request so far.".to_owned()),
+        // A request can still arrive in an open window.
+        None if window.is_some() && !is_ahead => Some(format!("so far, {no_node} needs a reboot.")),
         None => Some(format!("{no_node} needs a reboot.")),
         Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => {
             Some(format!("{no_node} reboots."))

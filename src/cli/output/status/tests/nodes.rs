@@ -124,3 +124,30 @@ fn states_a_lasting_blocker_once() {
         assert_eq!(shown.contains("worker2: it has the last replica"), has_note, "{shown}");
     }
 }
+
+const OPEN: &str =
+    "mode = 'auto'\nwindows = [{ name = 'night', days = ['mon'], start = '01:00', duration = '2h', zone = 'UTC' }]";
+
+#[test]
+fn an_open_window_without_a_request_promises_nothing() {
+    let report = World { settings: Some(OPEN), ..World::healthy() }.report();
+    assert!(report.forecast.headline.ends_with(": so far, no node needs a reboot."), "{}", report.forecast.headline);
+}
+
+#[test]
+fn the_way_to_keep_the_next_node_up_is_not_about_the_current_run() {
+    let mut request = maintenance("Pending", |_| {});
+    (request.spec.node_name, request.spec.trigger) = ("worker1".into(), "unattended".into());
+    request.metadata.name = Some("next".into());
+    let world = World { settings: Some(OPEN), ..World::with_runs(vec![maintenance("Returning", |_| {}), request]) };
+    let mut forecast = world.report().forecast;
+    let next = forecast.nodes.iter_mut().find(|node| node.node == "worker1").expect("the node");
+    next.starts_at = Some(at("01:40:00"));
+
+    let (facts, settings) = (Facts::default(), Settings::parse(OPEN, "f").expect("settings"));
+    let (lease, now) = (&world.lease, at("01:30:00"));
+    let cluster =
+        HealthInput { facts: &facts, lease, maintenances: &[], reports: &[], errors: &[], settings: &settings, now };
+    let advice: Vec<String> = tonight::ways_out(&cluster, &forecast).into_iter().map(|step| step.advice).collect();
+    assert_eq!(advice, ["worker1 is next. To keep it up", "To pause the current run, and keep the other nodes up"]);
+}
