@@ -104,8 +104,7 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     let expected = "\
 Cause: API server worker1 cannot open a connection to the kubelet on worker2. Every path worked when the run started.
 Effect: worker2 stays cordoned. No other node reboots until this is resolved.
-Fix: restart k3s on worker2 (without k3s, the kubelet). `maint run worker2 --scope service-restart \
---override kubelet-reachability=repair -- ssh -t worker2 sudo systemctl restart k3s` does so behind the other gates. \
+Fix: restart k3s on worker2 (without k3s, the kubelet) with `ssh -t worker2 sudo systemctl restart k3s`. \
 maint then continues by itself.
 Evidence: worker1 to worker2: broken: 500 with Audit-Id
 Details: `maint show worker2-1`, `maint explain KubeletUnreachable`";
