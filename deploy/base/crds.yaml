@@ -1318,7 +1318,7 @@ spec:
                 description: "For a manual request without `spec.bootID`: the boot in which the leader first saw it. It ends with that boot."
                 type: string
               greenSince:
-                description: Since when all gates have passed in the current phase.
+                description: Since when all gates have passed. It continues from Verifying to Settling.
                 nullable: true
                 type: string
               greenSweeps:
