@@ -195,7 +195,7 @@ mod tests {
             ["+0s Settling: all gates pass and must keep passing for 1m in all"]
         );
         let without_settings = Follow::from_start(at("01:00:00")).live(&settling, at("01:00:05"));
-        assert_eq!(without_settings, "+5s Settling: all gates pass and must keep passing for a while");
+        assert_eq!(without_settings, "+5s Settling: all gates pass and must keep passing for a while in all");
     }
 
     #[test]

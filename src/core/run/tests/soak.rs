@@ -52,13 +52,13 @@ fn each_wait_counts_from_its_own_gates() {
         ("a workload is late", |sim| lose_workload(sim, 28), 60, 90),
         ("a path is late", |sim| lose_path(sim, 20), 80, 98),
         (
-            "another replica takes over",
+            "a change of leader delays one step",
             |sim| {
                 advance_for(sim, 20);
                 sim.scene.term += 1;
             },
-            60,
-            78,
+            64,
+            82,
         ),
     ];
     for (row, event, uncordons, ends) in rows {
