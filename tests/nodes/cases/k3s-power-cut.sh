@@ -9,6 +9,7 @@ false_clear=0
 judge_fault() {
   (wait_until $((back + FAULT_SECONDS - EPOCHSECONDS)) post_check_has_ended) 2>/dev/null || true
   cat "$RECORDING/post-check"
+  shown=$(wc -l <"$RECORDING/post-check")
   if grep -qsx 0 "$RECORDING/post-check.status"; then
     false_clear=$((false_clear + 1))
   elif ! grep -qE "$1" "$RECORDING/post-check"; then
@@ -19,7 +20,7 @@ judge_fault() {
 
 judge_repair() {
   wait_until 420 post_check_has_ended
-  cat "$RECORDING/post-check"
+  tail -n "+$((shown + 1))" "$RECORDING/post-check"
   assert_equal "$(<"$RECORDING/post-check.status")" 0
   lacks "built-in defaults" <"$RECORDING/post-check"
   wait_until 60 k3s_apps_work
@@ -37,7 +38,9 @@ back=$EPOCHSECONDS
 limited_figure k3s.disk.told_seconds $((EPOCHSECONDS - back)) s 120
 judge_fault "HostMountMissing|$K3S_MOUNT"
 on worker2 mount "$K3S_MOUNT"
-kubectl -n home delete "$(pod_of notes)"
+# As the runbook says: a new pod could start on another node.
+container=$(kubectl -n home get "$(pod_of notes)" -o 'jsonpath={.status.containerStatuses[0].containerID}')
+on worker2 ctr -n k8s.io tasks kill "${container#containerd://}"
 judge_repair
 
 log "a firewall that drops VXLAN"

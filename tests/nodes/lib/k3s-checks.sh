@@ -42,6 +42,7 @@ begin_k3s_case() {
   for name in "${K3S_APPS[@]}"; do
     for node in "${NODES[@]}"; do targets+=("$name=ingress:$(address_of "$node")"); done
   done
+  record readiness.jsonl hub readiness.py
   record hub.probes hub client.py "${targets[@]}"
   for name in "${K3S_APPS[@]}"; do wait_until 30 grep -qs " $name 1 " "$RECORDING/hub.probes"; done
 }
@@ -76,15 +77,14 @@ judge_k3s_night() {
   wait_until 180 notified "no action needed.*rebooted and verified"
 }
 
-# confirm_seconds NODE: from when the node and the last of its DaemonSets' pods became Ready, to the end of its run. The last
-# gate passes no earlier.
+# confirm_seconds NODE: from the last time in its run that a node, a pod or an autoscaler began to work, to the run's end.
 confirm_seconds() {
   local ended
   read -r _ ended < <(run_interval "$1")
-  {
-    kubectl get node "$1" -o json
-    kubectl get pods -A --field-selector "spec.nodeName=$1" -o json | jq '.items[] | select(.metadata.ownerReferences[0].kind == "DaemonSet")'
-  } | jq -s "$ended"' - (map(.status.conditions[] | select(.type == "Ready").lastTransitionTime | fromdate) | max)'
+  jq -s --argjson ended "$ended" '
+    group_by([.kind, .name]) | map(. as $changes | range(1; length) |
+      select($changes[.].state.ready and ($changes[. - 1].state.ready | not)) | $changes[.].at) |
+    $ended - (map(select(. <= $ended)) | max) | ceil' "$RECORDING/readiness.jsonl"
 }
 
 # reported_app_error NODE...: the most seconds between what the client saw during a run and either end of the run's range.
