@@ -1,15 +1,12 @@
-# The README's installation on one k3s server with two agents, without kured. Its reboot is that of the server, which is away
-# for five minutes with one application that stays and one that is evicted. The run reports their true downtime.
+# The README's installation on one k3s server with two agents, without kured. The file that an update leaves then reboots the
+# agents, and their server last.
 create_k3s_apps worker1 worker1
 begin_k3s_case k3s-agents-install
 prepare_k3s_values
 
-set_down_seconds 300
-before=$(boot_id worker1)
-install_and_reboot worker1
-was_verified worker1 "$before" pod
-wait_until 60 k3s_apps_work
-
-limited_figure k3s.long_reboot.reported.error_seconds "$(reported_app_error worker1)" s 10
-cat "$RECORDING/reported.jsonl"
+# In an open window, maint looks for the file only once an hour, so the file comes first.
+require_reboots
+apply_values
+judge_k3s_night k3s.agents
+assert_equal "$(rebooted_nodes | tail -n 1)" worker1
 check_limits
