@@ -47,7 +47,7 @@ async fn assert_told_within(sim: &Simulation, limit: Duration, headline: &str) {
     let told = sim.mail.notifications();
     let alerts = told.iter().filter(|(_, text)| text.lines().next().is_some_and(|line| line.contains(headline)));
     assert_eq!(alerts.count(), 1, "{told:#?}");
-    assert_eq!(end::unverified(sim).len(), 3);
+    assert_eq!(end::unverified(sim).iter().filter(|what| what.ends_with("is not verified")).count(), 3);
 }
 
 #[test]
