@@ -42,6 +42,7 @@ mod tenant;
 #[cfg(test)]
 mod testing;
 mod unattended;
+mod upgrades;
 mod verification;
 pub(crate) mod views;
 pub(crate) mod waits;
@@ -450,6 +451,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "the reported downtime of a pod that goes down with its node covers the reboot", waits::stay_is_reported),
     always("S72", "pod-network-respected",
         "no run drains a node whose pods cannot reach a DNS pod, and no post-check passes after a boot that has cut a node off", canary::pod_network_respected),
+    always("S73", "servers-upgrade-first",
+        "no run starts on an agent that would boot a newer k3s than a server runs", upgrades::servers_upgrade_first),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -562,6 +565,7 @@ mod tests {
         ("left-data-stops-window", host_data::tests::LEFT_DATA_STOPS_WINDOW),
         ("bad-kernel-stops", kernels::tests::BAD_KERNEL_STOPS),
         ("crash-precedes-no-reboot", kernels::tests::CRASH_PRECEDES_NO_REBOOT),
+        ("servers-upgrade-first", upgrades::tests::SERVERS_UPGRADE_FIRST),
         ("jobs-may-finish", jobs::tests::JOBS_MAY_FINISH),
         ("quiet-before-end", waits::tests::QUIET_BEFORE_END),
         ("stay-is-reported", waits::tests::STAY_IS_REPORTED),
