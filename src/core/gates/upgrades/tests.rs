@@ -485,12 +485,12 @@ fn a_helm_job_names_the_servers_versions_only_while_they_differ() {
 
 #[test]
 fn an_agent_waits_for_the_servers_and_needs_a_user_if_one_gets_no_upgrade() {
-    use crate::api::SelfResolving::{self, No, Yes};
+    use crate::api::SelfResolving::{self, No, Perhaps, Yes};
     use crate::scheduling::upgrades::tests::{NEW, OLD, run_k3s};
     // What server worker1 runs, its label, whether a Plan is applying, and how the wait of agent worker2 ends.
     let rows: [(&str, Option<&str>, bool, Option<(SelfResolving, &str)>); 5] = [
         (OLD, Some(NEW), false, Some((Yes, "maint reboot worker1"))),
-        (OLD, None, true, Some((Yes, "the servers to reboot"))),
+        (OLD, None, true, Some((Perhaps, "the servers to reboot"))),
         (OLD, None, false, Some((No, "on worker1, where no label k3s requests it"))),
         (OLD, Some("v1.33.2-k3s1"), false, Some((No, "v1.33.13-k3s2 to be installed"))),
         ("v1.33.13+k3s2", Some(NEW), false, None),

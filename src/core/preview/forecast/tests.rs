@@ -120,7 +120,7 @@ fn an_agent_with_a_new_k3s_starts_after_its_server_or_not_at_all() {
         ("mode = 'auto'", |_| {}, "worker2 22:00, worker3 ServerNotUpgraded"),
     ];
     for (config, change, expected) in rows {
-        let found = forecast_of(&format!("{config}\n{LABELS}"), |world| {
+        let found = forecast_of(&format!("{config}\n{LABELS}\ncontrol_plane.allow_quorum_loss = true"), |world| {
             crate::testing::make_worker(world.named(Nodes, "worker3"));
             run_k3s(world.named(Nodes, "worker1"), "v1.33.13+k3s2", None);
             run_k3s(world.named(Nodes, "worker2"), OLD, Some(NEW));
