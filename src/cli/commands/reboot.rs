@@ -23,9 +23,10 @@ pub use target::select_nodes;
 
 /// Shown below `maint reboot --help`.
 const HELP: &str = "\
-Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. The requests are
-stored in the cluster, and continue if the terminal closes. `maint cancel NODE` leaves a node out. A run that fails, is held
-or is replaced ends the rest. Ctrl-C cancels the requests that have not started; SIGTERM only stops watching.";
+Several nodes go in a safe order: workers, then control-plane nodes, then the node of maint's leader. An agent is last if
+its request label names a newer k3s than the servers run. The requests are stored in the cluster, and continue if the
+terminal closes. `maint cancel NODE` leaves a node out. A run that fails, is held or is replaced ends the rest. Ctrl-C
+cancels the requests that have not started; SIGTERM only stops watching.";
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]
