@@ -438,7 +438,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S58", "acceptance-is-narrow",
         "a boot in which a DaemonSet crashes is verified only if a user has accepted that DaemonSet", acceptances::acceptance_is_narrow),
     always("S59", "chat-is-true",
-        "an alert fits a phone, calls no working node down, and no message says that all is well during a halt or beside a dead node", chat::chat_is_true),
+        "an alert fits a phone and calls no working node or application down, that of a hold begins with the applications that are down, and no message says that all is well during a halt or beside a dead node", chat::chat_is_true),
     always("S60", "pinned-apps-return",
         "a node is uncordoned before its verification only for a pod that waits, and neither a broken path nor a DaemonSet that pods do not need keeps such a pod down", pinned::pinned_apps_return),
     always("S61", "crash-precedes-no-reboot",

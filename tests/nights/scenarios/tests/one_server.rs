@@ -70,5 +70,5 @@ fn two_replicas_that_outlive_the_server_notify_once() {
 fn a_standby_notifies_if_the_leader_dies_in_the_outage() {
     let shape = Shape { server: TARGET, replicas: ["n2", "n3"], by_kured: true, down_seconds: RETURN_SECONDS + 720 };
     let result = reboot(shape, async |sim| sim.cluster.lock().faults.stop(REPLICAS[0]));
-    assert_eq!(said(&result), [&format!("{LATE} (reminder)"), BACK], "{}", result.details());
+    assert_eq!(said(&result), [format!("{LATE} (reminder)").as_str(), BACK], "{}", result.details());
 }
