@@ -79,7 +79,7 @@ fn the_alert_for_a_node_that_does_not_return_begins_with_its_pinned_application(
     let result = crate::sample::block_on(simulate(Transport::Typed, &scenario, &Plan { seed: 1, ..Plan::default() }));
     assert_eq!((&result.violations, result.end.phase.as_str()), (&Vec::new(), "Succeeded"), "{}", result.details());
 
-    let outbox = &result.maintenance().and_then(|run| run.status.as_ref()).expect("a status").outbox;
+    let outbox = result.maintenance().and_then(|run| run.status).expect("a status").outbox;
     let alert = outbox.iter().find(|entry| entry.kind == "held").and_then(|entry| entry.content.clone()?.short);
     assert_eq!(alert.expect("an alert").subject, "notes is down, and n1 has not returned");
 }
