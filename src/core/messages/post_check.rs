@@ -132,9 +132,8 @@ impl Report<'_> {
         let keys = faults.iter().filter_map(|one| Some(ProblemKey::new(one.reason.as_str(), &one.subject()?.object)));
         let (reason, first) =
             faults.first().map_or((Reason::PostCheckRed, ""), |one| (one.reason, one.message.as_str()));
-        let since = if self.check.after_shutdown { "the shutdown" } else { "the boot" };
         let (headline, shown) = match reason {
-            Reason::CanaryFailed => (format!("the pod network has been losing traffic since {since}"), faults),
+            Reason::CanaryFailed => ("the pod network loses traffic".to_owned(), faults),
             _ => (first.to_owned(), faults.get(1..).unwrap_or_default()),
         };
 
