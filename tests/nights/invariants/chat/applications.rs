@@ -150,7 +150,9 @@ mod tests {
         };
         set_ready(history, "True");
         history.start("n1");
-        set_ready(history, ready);
+        if ready != "True" {
+            set_ready(history, ready);
+        }
         history.wait(seconds);
 
         let entry = json!({"id": "a", "kind": "held", "severity": "critical", "text": "", "createdAt": "",

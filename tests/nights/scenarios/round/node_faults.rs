@@ -60,7 +60,7 @@ fn a_missing_disk_is_told_within_two_minutes() {
 #[test]
 fn a_node_that_is_cut_off_is_told_and_passes_only_after_its_repair() {
     after_power_cut(Vec::new(), Some(HostFault::CutOff), async |sim| {
-        assert_told_within(sim, 3 * MINUTE, "the pod network has been losing traffic").await;
+        assert_told_within(sim, 3 * MINUTE, "the pod network loses traffic").await;
     });
 }
 
