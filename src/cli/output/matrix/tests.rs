@@ -104,7 +104,7 @@ BROKEN n1 -> n3: no tunnel\\u{1b}[2J from this API server [9 ms]
 ? n1 -> n2: forbidden [9 ms]
 
 API server n1 cannot open a connection to the kubelet on n3
-  all other evaluated paths work; try restarting k3s-agent on n3 (without k3s, the kubelet) with `maint run n3 --scope service-restart -- ssh -t n3 sudo systemctl restart k3s-agent`; maint does not fix this automatically
+  all other evaluated paths work; try restarting k3s on n3 (without k3s, the kubelet) with `maint run n3 --scope service-restart -- ssh -t n3 sudo systemctl restart k3s`; maint does not fix this automatically
 maint only reports problems; nothing was restarted
 next: maint explain KubeletUnreachable
 ";
