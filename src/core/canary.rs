@@ -110,14 +110,17 @@ pub(crate) fn describe_fault(node: &str, result: &CanaryResult) -> String {
 /// The other nodes whose canaries a node's is compared with. Those with a DNS pod come first, because they reach it even if
 /// the network between the nodes is broken.
 pub(crate) fn peers<'a>(node: &Node, facts: &'a Facts, is_eligible: impl Fn(&Node) -> bool) -> Vec<&'a Node> {
-    let dns_pods = facts.dns_pods.valid().filter(|pod| pod.is_ready());
-    let with_dns: BTreeSet<&str> = dns_pods.filter_map(|pod| pod.node_name.as_deref()).collect();
-
+    let with_dns = nodes_with_dns(facts);
     let mut peers: Vec<&Node> = facts.nodes.valid().filter(|other| other.metadata.name != node.metadata.name).collect();
     peers.retain(|peer| peer.is_ready() && is_eligible(peer) && !has_run(peer, facts));
     peers.sort_by_key(|peer| (!with_dns.contains(peer.metadata.name.as_str()), peer.metadata.name.as_str()));
     peers.truncate(MAX_PEERS);
     peers
+}
+
+/// The nodes that have a Ready DNS pod.
+fn nodes_with_dns(facts: &Facts) -> BTreeSet<&str> {
+    facts.dns_pods.valid().filter(|pod| pod.is_ready()).filter_map(|pod| pod.node_name.as_deref()).collect()
 }
 
 /// Whether a run is in flight on the node. It has its own canary.

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Protocol, Protocols, passes, peers, unanswered};
+use super::{Protocol, Protocols, nodes_with_dns, passes, peers, unanswered};
 use crate::api::Document;
 use crate::api::names::STATE_CONFIG_MAP;
 use crate::api::v1alpha1::CanaryResult;
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::gates::other_pods::is_small_cluster;
+use crate::run::is_verified;
 
 /// The attempts in a row after which a protocol may count as denied. Just after a boot, DNS can seem Ready before it runs.
 const ATTEMPTS_FOR_POLICY: u32 = 2;
@@ -104,12 +105,18 @@ impl CanaryRecord {
         self.failures >= LASTING_ATTEMPTS
     }
 
+    /// The protocols that had answers in the latest attempt, or before a boot that is not verified.
+    fn answered(&self) -> Protocols {
+        let mut answered = self.answered_before.clone();
+        if let Some(result) = self.result() {
+            answered.extend(Protocol::ALL.into_iter().filter(|protocol| protocol.is_answered(result)));
+        }
+        answered
+    }
+
     /// Forgets the attempts of the last boot, but not what had answers.
     pub(crate) fn enter_boot(&mut self, node: &Node) {
-        let is_answered = |protocol: &Protocol| self.result().is_some_and(|result| protocol.is_answered(result));
-        let mut answered_before: Protocols = Protocol::ALL.into_iter().filter(is_answered).collect();
-        answered_before.append(&mut self.answered_before);
-
+        let answered_before = self.answered();
         let (uid, boot_id) = (node.metadata.uid.clone(), node.boot_id.clone());
         *self = Self { uid, boot_id, attempt: self.attempt, answered_before, ..Self::default() };
     }
@@ -132,12 +139,18 @@ impl CanaryRecords {
         self.of(node).filter(|record| record.boot_id == node.boot_id)
     }
 
+    /// The protocols that are last known to have had answers on any node.
+    pub(crate) fn answered(&self) -> Protocols {
+        self.0.values().flat_map(CanaryRecord::answered).collect()
+    }
+
     pub(crate) fn peers<'a>(&self, node: &Node, facts: &'a Facts) -> Vec<&'a Node> {
         peers(node, facts, |peer| self.of(peer).is_some())
     }
 
-    /// `is_verified` is whether the node's boot is. Otherwise a result is needed.
-    pub(crate) fn network(&self, node: &Node, is_verified: bool, facts: &Facts, max_lost: u16) -> Network<'_> {
+    /// A boot that is not verified needs a result.
+    pub(crate) fn network(&self, node: &Node, facts: &Facts, max_lost: u16) -> Network<'_> {
+        let is_verified = is_verified(node);
         let without_outcome = if is_verified { Network::Untested } else { Network::Pending };
         let Some(record) = self.of_boot(node) else { return without_outcome };
 
@@ -161,12 +174,17 @@ impl CanaryRecords {
         facts: &Facts,
         max_lost: u16,
     ) -> Network<'a> {
-        let peers: Vec<&CanaryRecord> = self.peers(node, facts).into_iter().filter_map(|peer| self.of(peer)).collect();
-        let counted = || peers.iter().copied().chain([record]).filter(|one| one.result().is_some());
+        let peer_nodes = self.peers(node, facts);
+        let peers: Vec<&CanaryRecord> = peer_nodes.iter().filter_map(|peer| self.of(peer)).collect();
+        let results: Vec<&CanaryResult> = peers.iter().filter_map(|peer| peer.result()).chain([result]).collect();
 
-        let mut denied = unanswered(&counted().filter_map(CanaryRecord::result).collect::<Vec<_>>());
-        // If all of them have booted, and had answers before, the boots are the cause.
-        denied.retain(|protocol| !counted().all(|one| one.answered_before.contains(protocol)));
+        let mut denied = unanswered(&results);
+        // Answers that ended with a boot are its fault, unless they have also ended where no boot can be the cause.
+        if !self.has_result_without_boot(node, &peer_nodes, facts) {
+            for one in peers.iter().copied().chain([record]) {
+                denied.retain(|protocol| !one.answered_before.contains(protocol));
+            }
+        }
 
         if !passes(result, &denied, max_lost) {
             Network::Loses(result)
@@ -175,5 +193,15 @@ impl CanaryRecords {
         } else {
             Network::Works(denied)
         }
+    }
+
+    /// Whether one of these nodes has asked DNS although neither it nor the node of some DNS pod has booted.
+    fn has_result_without_boot(&self, node: &Node, peers: &[&Node], facts: &Facts) -> bool {
+        let mut asked = peers.iter().copied().chain([node]);
+        let has_result =
+            asked.any(|one| is_verified(one) && self.of_boot(one).and_then(CanaryRecord::result).is_some());
+
+        let with_dns = nodes_with_dns(facts);
+        has_result && facts.nodes.valid().any(|one| is_verified(one) && with_dns.contains(one.metadata.name.as_str()))
     }
 }

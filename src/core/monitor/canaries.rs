@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use super::Input;
 use super::hosts::{Context, Effects, NodePod, age};
 use crate::api::SourceId;
@@ -33,6 +35,8 @@ pub(super) struct Canaries {
     has_listed: bool,
     /// Why the API server has rejected a pod, by its name.
     refusals: BTreeMap<String, String>,
+    /// Since when the cluster has had no DNS pod that maint knows.
+    without_dns_since: Option<Timestamp>,
 }
 
 impl Canaries {
@@ -60,7 +64,7 @@ impl Canaries {
         let mut records = self.observe(&stored, &nodes, &context);
 
         let (mut effects, mut current, mut is_waiting) = (Effects::default(), BTreeSet::new(), false);
-        let can_start = facts.canary_pods.is_complete() && awaited_dns(facts).is_none();
+        let can_start = facts.canary_pods.is_complete() && !self.waits_for_dns(input);
         for node in nodes {
             let wait = next_attempt_in(node, &records, &context);
             let Some(record) = records.0.get_mut(&node.metadata.name) else { continue };
@@ -91,6 +95,18 @@ impl Canaries {
         self.is_busy = is_waiting || !current.is_empty() || !remaining.is_empty() || (is_possible && !self.has_listed);
         effects.record = (!is_stored).then_some(records);
         effects
+    }
+
+    /// The wait for a first DNS pod has a limit, since the cluster's DNS may be one that maint does not know.
+    fn waits_for_dns(&mut self, input: &Input<'_>) -> bool {
+        let Input { facts, settings, now, .. } = *input;
+        if !facts.dns_pods.is_complete() || facts.dns_pods.valid().next().is_some() {
+            self.without_dns_since = None;
+            return awaited_dns(facts).is_some();
+        }
+
+        let since = *self.without_dns_since.get_or_insert(now);
+        awaited_dns(facts).is_some() && age(Some(since), now) < settings.canary.timeout_seconds
     }
 
     /// The records with the boots and the results that this poll has seen.
@@ -161,6 +177,14 @@ impl Canaries {
 }
 
 fn store(record: &mut CanaryRecord, outcome: Outcome, input: &Input<'_>) {
+    // Only answers disprove lost queries.
+    let outcome = match (outcome, record.result()) {
+        (Outcome::NotRun(_), Some(last)) if !last.passes(input.settings.canary.max_lost) => {
+            Outcome::Counted(last.clone())
+        }
+        (outcome, _) => outcome,
+    };
+
     let is_alike = record.outcome.as_ref().map(std::mem::discriminant) == Some(std::mem::discriminant(&outcome));
     record.failures = match &outcome {
         Outcome::Counted(result) if result.passes(input.settings.canary.max_lost) => 0,
@@ -196,7 +220,7 @@ fn next_attempt_in(node: &Node, records: &CanaryRecords, context: &Context<'_>) 
     let pause = (i64::from(record.failures.max(1)) * PAUSE_SECONDS).min(MAX_PAUSE_SECONDS);
     let after_pause = Some(pause.saturating_sub(age).max(0));
     let is_idle = settings.mode != Mode::Observe && context.is_free && context.in_flight.is_empty();
-    match records.network(node, is_verified(node), facts, settings.canary.max_lost) {
+    match records.network(node, facts, settings.canary.max_lost) {
         Network::Pending | Network::Loses(_) | Network::TimedOut(_) => after_pause,
         Network::NotChecked(_) if !is_verified(node) => after_pause,
         Network::Works(_) | Network::NotChecked(_) | Network::Untested => {

@@ -29,7 +29,7 @@ pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, inp
         }
 
         let is_lasting = records.of_boot(node).is_some_and(CanaryRecord::has_lasting_failure);
-        match records.network(node, is_verified(node), facts, settings.canary.max_lost) {
+        match records.network(node, facts, settings.canary.max_lost) {
             Network::Works(denied) if denied.len() == Protocol::ALL.len() => {
                 summary.skip(&describe_denial(&denied), name);
             }

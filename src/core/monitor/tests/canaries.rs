@@ -179,6 +179,43 @@ fn a_new_policy_is_learned_from_nodes_that_have_not_booted() {
 }
 
 #[test]
+fn silence_is_no_policy_if_the_only_node_with_dns_has_booted() {
+    let mut site = Site::new(Mode::Auto, ALL);
+    for pod in site.leader.world.of(DnsPods) {
+        pod["spec"]["nodeName"] = json!("worker2");
+    }
+    site.boots(&["worker2"], NONE);
+    assert_eq!(site.wait(60), "unknown block");
+
+    site.answers = ALL;
+    assert!(site.wait(80).ends_with(" pass"));
+}
+
+#[test]
+fn a_canary_that_cannot_run_does_not_disprove_lost_queries() {
+    let mut site = Site::new(Mode::Auto, ALL);
+    site.boots(&["worker2"], CUT_OFF);
+    assert_eq!(site.wait(40), "unknown block");
+
+    site.answers = |node| (node != "worker2").then_some((200, 200));
+    assert_eq!(site.wait(200), "block");
+    site.answers = ALL;
+    assert!(site.wait(200).ends_with(" pass"));
+}
+
+#[test]
+fn the_only_node_does_not_wait_for_ever_for_dns_pods_with_other_labels() {
+    let mut site = Site::new(Mode::Observe, ALL);
+    site.leader.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] == "worker1");
+    site.leader.world.of(DnsPods).clear();
+    site.boots(&["worker1"], ALL);
+    assert_eq!((site.wait(40).as_str(), site.created), ("unknown", 0));
+
+    let timeout = site.case().settings.canary.timeout_seconds;
+    assert_eq!(site.wait(timeout), "unknown pass");
+}
+
+#[test]
 fn an_idle_node_gets_one_canary_a_day_and_none_in_mode_observe() {
     for (mode, daily) in [(Mode::Auto, 3), (Mode::Observe, 0)] {
         let mut site = Site::new(mode, ALL);

@@ -375,6 +375,18 @@ fn lost_queries_prevent_the_cordon() {
 }
 
 #[test]
+fn silence_without_a_result_of_a_peer_is_a_fault_if_the_service_had_answers() {
+    for (answered, phase) in [(json!(["UDP", "TCP"]), Phase::Failed), (json!([]), Phase::Succeeded)] {
+        let mut sim = with_trial(CanaryBehavior::Answers(0, 0), CanaryBehavior::Refused);
+        let data = json!({"canaries": json!({"worker1": {"answeredBefore": answered}}).to_string()});
+        let state = json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": data});
+        sim.scene.world.of(SourceId::ConfigMaps).push(state);
+        sim.run();
+        assert_eq!(sim.phase(), phase, "{}", sim.describe());
+    }
+}
+
+#[test]
 fn only_answers_end_the_wait_before_the_cordon() {
     let rows = [
         (PASSING, Phase::Succeeded),

@@ -11,6 +11,7 @@ use std::ops::ControlFlow::Continue;
 use super::{ended, is_checked, skip, skip_denied};
 use crate::api::v1alpha1::{CanaryResult, CanaryStatus, FindingStatus};
 use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Time, after, names};
+use crate::canary::records::CanaryRecords;
 use crate::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
 use crate::facts::{CanaryPod, Cause, Metadata, Node};
 use crate::gates::{Draft, Problem};
@@ -131,7 +132,16 @@ fn denied_protocols(run: &mut Run<'_>, node: &Node, own: &CanaryResult) -> Optio
             Trial::Impossible(_) => {}
         }
     }
-    (!is_running).then(|| unanswered(&results.iter().collect::<Vec<_>>()))
+    if is_running {
+        return None;
+    }
+
+    let silent = unanswered(&results.iter().collect::<Vec<_>>());
+    if results.len() > 1 {
+        return Some(silent);
+    }
+    // Without a peer's result, only the service's earlier canaries tell a fault from a policy.
+    Some(&silent - &CanaryRecords::stored(facts, settings).answered())
 }
 
 fn try_on(run: &mut Run<'_>, node: &Node) -> Trial {
