@@ -32,9 +32,10 @@ Examples:
   maint post-check --from DUMP                   check a dump
 
 Checks nodes, API servers, etcd voters, every path from an API server to a kubelet, workloads, devices, CoreDNS,
-Longhorn, volume attachments, databases, cordons and their owners, and clocks. It needs a kubeconfig but no running
-service, and falls back to the other known API servers if the kubeconfig's server is down. It waits until it can read
-maint's settings. Progress goes to stderr. It never restarts, uncordons or writes anything.
+Longhorn, volume attachments, databases, cordons and their owners, and clocks. It needs only a kubeconfig, and
+falls back to the other known API servers if the kubeconfig's server is down. If maint is installed, it also waits for
+its settings, and for the service's checks of the hosts and the pod network. Progress goes to stderr. It never restarts,
+uncordons or writes anything.
 
 Exits with 0 if the cluster stayed healthy for the settle time, 3 if something is broken at the timeout, 4 if nothing is
 broken but something could not be checked, and 7 if no API server responded or the settle time was not reached.";
