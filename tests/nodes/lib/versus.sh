@@ -3,8 +3,8 @@
 # A broken night has no end, so both sides are observed for this long.
 readonly BROKEN_NIGHT_SECONDS=240
 
-# The default soaks: three sweeps that are 30 seconds apart, and `settle_for_seconds`.
-readonly VERIFY_SECONDS=60 SETTLE_SECONDS=60
+# The default soaks: three sweeps that are 30 seconds apart, which `settle_for_seconds` overlaps, and the wait after the uncordon.
+readonly VERIFY_SECONDS=60 SETTLE_SECONDS=16
 
 # use_surge: the default waits with surge and steering, until install_maint. The file gets the settings that the chart
 # would add, because the command line reads it. A rule lets the pods move whose host paths stand for network volumes.
