@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::v1alpha1::MaintenanceSpec;
-use crate::api::{Finding, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
+use crate::api::{Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, DrainView, ExpectedDowntime};
 use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Observation, Source};
@@ -192,7 +192,7 @@ fn intended(
         input.now,
     );
     let request = request.map(|maintenance| maintenance.metadata.name.clone());
-    Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new() })
+    Ok(Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides: Vec::new(), roll_size: None })
 }
 
 /// Builds the preview of a run that has not been requested yet. It would replace any pending request, and no backoff
@@ -201,10 +201,11 @@ pub fn request(input: &Input<'_>, spec: &MaintenanceSpec, scope: &Scope, acts: A
     let (strategy, strategy_reason) = strategy_of(scope, spec.strategy == Some(Strategy::Drain.into()));
     let overrides = spec.overrides.iter().map(|entry| entry.gate.as_str()).collect();
     let (scope, trigger) = (scope.clone(), spec.trigger.get().unwrap_or(Trigger::Manual));
+    let roll_size = spec.roll.as_ref().map(|roll| roll.size);
     build(
         input,
         &spec.node_name,
-        Intended { scope, strategy, strategy_reason, acts, trigger, request: None, overrides },
+        Intended { scope, strategy, strategy_reason, acts, trigger, request: None, overrides, roll_size },
         None,
     )
 }
@@ -228,6 +229,8 @@ struct Intended<'a> {
     request: Option<String>,
     /// The overridden gates.
     overrides: Vec<&'a str>,
+    /// The number of nodes in its rolling reboot, if it is part of one.
+    roll_size: Option<i64>,
 }
 
 fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Option<HeldBack>) -> Preview {
@@ -240,6 +243,14 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Optio
     if let Some(at) = input.at {
         let batch = BatchEvaluation { settings, scope, moment: Moment::Start, trigger, now };
         clock::replace(&mut findings, &clock::findings_at(&batch, facts, &[name.to_owned()], at), 0);
+    }
+
+    // Unlike a run of one node, a rolling reboot waits for the paths to its node.
+    if intended.roll_size.is_some() {
+        let run = gates::RunContext { roll_size: intended.roll_size, ..gates::RunContext::default() };
+        let in_roll = GateInput { run: Some(&run), ..query };
+        let paths = gates::spec_of(GateId::KubeletReachability).and_then(|gate| gate.evaluate(&in_roll));
+        clock::replace(&mut findings, &[Vec::from_iter(paths)], 0);
     }
 
     if let Some(request) = &intended.request {
@@ -271,7 +282,7 @@ fn finish(
     since: &FindingTimes,
     held_back: Option<HeldBack>,
 ) -> Preview {
-    let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides } = intended;
+    let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides, .. } = intended;
     let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
     let is_approved = active.iter().any(|maintenance| maintenance.approved);
     let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::of);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use maint_core::api::{SourceId, names};
 use maint_core::config::Settings;
-use maint_core::facts::Facts;
+use maint_core::facts::{Facts, MaintenanceSummary};
 use maint_core::jiff::SignedDuration;
 use maint_core::matrix::Matrix as Sweep;
 use maint_core::state::{self, HealthyMatrix};
@@ -96,7 +96,7 @@ struct Sweeper<'a> {
 
 impl Sweeper<'_> {
     async fn sweep(&self) -> anyhow::Result<Facts> {
-        let sources = [SourceId::ApiServers, SourceId::Matrix].into_iter().collect();
+        let sources = [SourceId::ApiServers, SourceId::Matrix, SourceId::Maintenances].into_iter().collect();
         let target = self.args.node().map(str::to_owned);
         let facts = observe_when_ready(&self.observer, self.clock, &Wanted { sources, target, all_paths: false }).await;
         // Reject an unknown node name instead of reporting a matrix without broken paths.
@@ -114,6 +114,7 @@ impl Sweeper<'_> {
             nodes: &facts.nodes,
             last_healthy: last_healthy.as_ref(),
             only: self.args.node(),
+            is_in_run: facts.maintenances.valid().any(MaintenanceSummary::is_past_commit),
         };
         MatrixReport::new(&sweeps, self.observer.source(), self.clock.now())
     }

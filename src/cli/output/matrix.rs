@@ -58,6 +58,8 @@ pub struct Sweeps<'a> {
     pub last_healthy: Option<&'a HealthyMatrix>,
     /// Limits the report to this node's column, and to its row if it runs an API server.
     pub only: Option<&'a str>,
+    /// Whether a run is past its commit. No other run can start meanwhile.
+    pub is_in_run: bool,
 }
 
 /// The result of one earlier sweep.
@@ -247,7 +249,7 @@ fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagno
     let ready = reported.map(|node| (node.metadata.name.as_str(), node.is_ready())).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.paths.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&matrix.paths, &Context { ready, histories: courses, partial, is_in_run: false })
+    diagnose(&matrix.paths, &Context { ready, histories: courses, partial, is_in_run: sweeps.is_in_run })
 }
 
 /// The observed value. If there is none, adds the cause to `problems`.

@@ -222,6 +222,11 @@ impl MaintenanceSummary {
         self.phase.get().ok().is_none_or(Phase::is_in_flight)
     }
 
+    /// Whether the run is past its commit, and so waits for broken paths and keeps other runs from starting.
+    pub fn is_past_commit(&self) -> bool {
+        self.phase.get().is_ok_and(Phase::is_committed)
+    }
+
     /// Whether this is an unattended request that has started.
     pub fn is_unattended_run(&self) -> bool {
         self.started && self.trigger != Trigger::Manual

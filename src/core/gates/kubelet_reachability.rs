@@ -25,7 +25,7 @@ use super::support::reading::{may_be_a_dump, required, required_value};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::stored_text::path_field;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Trigger};
-use crate::facts::{Facts, Node, Observation};
+use crate::facts::{Facts, MaintenanceSummary, Node, Observation};
 use crate::matrix::classify::DialFailure;
 use crate::matrix::diagnosis::{Context, Shape, diagnose};
 use crate::matrix::{self, ApiServer, Matrix, PathResult, PathVerdict, Readiness};
@@ -323,7 +323,8 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
     let seen: Vec<Cow<'_, PathResult>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
-    let is_in_run = input.run.is_some_and(|run| run.committed_at.is_some());
+    let is_in_run = input.run.is_some_and(|run| run.committed_at.is_some())
+        || input.facts.maintenances.valid().any(MaintenanceSummary::is_past_commit);
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), is_in_run, ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
         paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();

@@ -606,3 +606,22 @@ fn a_request_that_is_held_back_starts_when_kured_is_told() {
     let manual = node(&Input { manual: true, ..input }, "worker2").expect("a configured scope");
     assert_eq!((manual.held_back, manual.begins.at), (None, Some(now())));
 }
+
+#[test]
+fn a_broken_path_to_the_node_blocks_a_rolling_reboot_but_no_run_of_one_node() {
+    let (mut case, settings) = (world(|_| {}).case(), settings(NIGHT));
+    let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("no matrix") };
+    let path = value.paths.iter_mut().find(|path| path.server == "worker1" && path.node == "worker2").unwrap();
+    path.verdict = crate::matrix::PathVerdict::Broken;
+
+    let input = Input { manual: true, ..input(&case, &settings) };
+    let intended = intended(&input, "worker2", &[]).unwrap();
+    for (size, status) in [(1, Status::Warn), (3, Status::Block)] {
+        let roll = json!({"id": "a", "position": 1, "size": size});
+        let spec =
+            json!({"nodeName": "worker2", "scope": "reboot", "action": "pod", "trigger": "manual", "roll": roll});
+        let preview = request(&input, &serde_json::from_value(spec).unwrap(), &intended.scope, intended.acts.clone());
+        let paths = preview.findings.iter().find(|finding| finding.gate == GateId::KubeletReachability).unwrap();
+        assert_eq!(paths.status, status, "{size}");
+    }
+}

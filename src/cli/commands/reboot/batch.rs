@@ -1,6 +1,6 @@
 //! `maint reboot` for several nodes, or for a window: selects and orders the nodes, and asks for one confirmation.
 
-use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
+use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Scope;
 use maint_core::scheduling::requests::sort_for_roll;
@@ -41,7 +41,8 @@ pub(super) async fn run(
     let active = session.unfinished().await?;
     let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
     let mut targets = Vec::with_capacity(nodes.len());
-    for node in nodes {
+    let size = i64::try_from(nodes.len())?;
+    for (position, node) in (1..).zip(nodes) {
         let name = &node.metadata.name;
         let of_node = active
             .iter()
@@ -52,7 +53,9 @@ pub(super) async fn run(
         }
         let action = Box::pin(choose_action(session, Some(&facts), scope, named, node, &pending)).await?;
         let chosen = action.action.map_or_default(Into::into);
-        let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, ..spec.clone() };
+        // The plans depend on the size of the roll. It gets its ID when it is requested.
+        let roll = (!args.tonight).then(|| Roll { id: String::new(), position, size });
+        let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, roll, ..spec.clone() };
         let mut target = Target { node: node.clone(), pending, spec, action, begins: None };
         if args.tonight {
             tonight::prepare(session, &facts, scope, &mut target)?;

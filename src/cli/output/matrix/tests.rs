@@ -45,7 +45,7 @@ fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, PathVerdict, 
 
 fn sweeps<'a>(servers: &'a Observation<Vec<ApiServer>>, matrix: &'a Observation<Matrix>) -> Sweeps<'a> {
     let nodes = &Observation::NotQueried;
-    Sweeps { api_servers: servers, matrix, earlier: &[], nodes, last_healthy: None, only: None }
+    Sweeps { api_servers: servers, matrix, earlier: &[], nodes, last_healthy: None, only: None, is_in_run: false }
 }
 
 fn known<T>(value: T) -> Observation<T> {
@@ -109,6 +109,15 @@ maint only reports problems; nothing was restarted
 next: maint explain KubeletUnreachable
 ";
     assert_eq!(plain(&text(&report, Style { glyphs: Glyphs::Ascii, color: false })), expected);
+}
+
+#[test]
+fn a_run_that_waits_for_the_path_is_not_told_to_start_another() {
+    let (servers, matrix) =
+        (known(ready()), known(matrix(&THREE, &THREE, &[("n1", "n3", PathVerdict::Broken, "502")])));
+    let report = MatrixReport::new(&Sweeps { is_in_run: true, ..sweeps(&servers, &matrix) }, source(), at());
+    let advice = &report.suspects[0].advice;
+    assert!(advice.contains("ssh -t n3 sudo systemctl restart") && !advice.contains("maint run"), "{advice}");
 }
 
 #[test]
