@@ -91,6 +91,8 @@ impl Course {
 /// What the alert of a hold fails to say about these applications.
 fn omission(message: &Message, node: &str, down: &BTreeSet<&str>) -> Option<String> {
     let first = message.first_line().split(", and ").next().unwrap_or_default();
+    // The event after the subject can name the node.
+    let first = first.split(" since ").next().unwrap_or_default();
     let begins_with_them = STATES.iter().any(|state| first.contains(state)) && !first.contains(&format!(" {node} "));
     if !down.is_empty() && !begins_with_them {
         return Some(format!("does not begin with {down:?}"));
