@@ -94,12 +94,12 @@ fn height(screen: &str) -> usize {
 
 #[test]
 #[ignore = "needs script"]
-fn status_tells_a_stuck_pod_once_and_its_cause_first() {
+fn status_tells_a_stuck_pod_once_and_its_application_first() {
     let status = in_terminal(&Demo::start("stuck-pod"), "maint status");
     println!("figure status.stuck-pod.lines {} lines", height(&status));
     assert!(height(&status) <= 20, "{status}");
 
-    let parts = ["stuck-0 has been terminating", "maint explain PodStuckTerminating", "stuck is down", "--accept"];
+    let parts = ["stuck is down", "--accept", "stuck-0 has been terminating", "maint explain PodStuckTerminating"];
     let places = parts.map(|part| status.find(part));
     assert!(places.is_sorted() && parts.iter().all(|part| status.matches(part).count() == 1), "{status}");
 }
