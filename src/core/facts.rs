@@ -166,6 +166,14 @@ macro_rules! declare_facts {
                 $(visitor.visit(&<$type>::$spec, LiveRead::$live, &mut self.$field);)*
             }
 
+            /// The failure of a list whose request was neither answered nor refused.
+            pub(crate) fn failed_request(&self, source: crate::api::SourceId) -> Option<Observation<()>> {
+                $(if source == <$type>::$spec.id {
+                    return self.$field.failed_request().map(|_| self.$field.map(|_| ()));
+                })*
+                None
+            }
+
             /// Fills every list that `check` reads. `target_pods` gets the pods of all nodes.
             ///
             /// Sources that only a run reads ([`InDump::Never`]) and live-only sources (`api_servers`, `matrix`,

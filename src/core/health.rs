@@ -363,13 +363,13 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
 
     // One broken connection fails all reads alike.
     let failed = [
-        failed_request(&facts.config_maps),
-        failed_request(input.lease),
-        failed_request(&facts.maintenances),
-        failed_request(&facts.nodes),
-        failed_request(&facts.daemon_sets),
-        failed_request(&facts.maintenance_reports),
-        failed_request(&facts.own_pods),
+        facts.config_maps.failed_request(),
+        input.lease.failed_request(),
+        facts.maintenances.failed_request(),
+        facts.nodes.failed_request(),
+        facts.daemon_sets.failed_request(),
+        facts.maintenance_reports.failed_request(),
+        facts.own_pods.failed_request(),
     ];
     let failed: Vec<&str> = failed.into_iter().flatten().collect();
     if let Some(first) = failed.first().filter(|_| details.len() <= failed.len()) {
@@ -381,15 +381,6 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
     let next = NextStep::required("Check your access and the API server; see", Command::explain("ObservationFailed"));
     let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
     (!details.is_empty()).then_some(Problem { details, ..problem })
-}
-
-/// The error of a read that was neither refused nor incomplete.
-fn failed_request<T>(observation: &Observation<T>) -> Option<&str> {
-    use FailureKind::{Server, Timeout, Transport};
-    match observation {
-        Observation::Failed { kind: Server | Timeout | Transport, detail, .. } => Some(detail),
-        _ => None,
-    }
 }
 
 /// Describes why a source could not be read. Returns `None` if it was read or is absent.

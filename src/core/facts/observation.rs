@@ -51,6 +51,15 @@ impl<T> Observation<T> {
         }
     }
 
+    /// The error of a read that was neither refused nor incomplete.
+    pub(crate) fn failed_request(&self) -> Option<&str> {
+        use FailureKind::{Server, Timeout, Transport};
+        match self {
+            Self::Failed { kind: Server | Timeout | Transport, detail, .. } => Some(detail),
+            _ => None,
+        }
+    }
+
     /// The value, if it was read.
     pub const fn known(&self) -> Option<&T> {
         match self {

@@ -113,16 +113,40 @@ impl<'a> Draft<'a> {
             Observation::Absent { .. } => Read::Absent,
             Observation::Known { value, .. } => Read::Known(value),
             Observation::Failed { kind, detail, .. } => {
-                let message = format!("cannot read {source} ({kind}): {detail}");
-                let evidence = Evidence::new(source.as_str(), "read", kind.as_str(), "a response");
-                self.push(
-                    Problem::unknown(Reason::ObservationFailed, message, evidence)
-                        .lasting_if(*kind == FailureKind::Forbidden),
-                );
-                self.unreadable.push(source);
+                self.report_failure(source, *kind, detail);
                 Read::Unreadable
             }
         }
+    }
+
+    fn report_failure(&mut self, source: SourceId, kind: FailureKind, detail: &str) {
+        let message = format!("cannot read {source} ({kind}): {detail}");
+        let evidence = Evidence::new(source.as_str(), "read", kind.as_str(), "a response");
+        self.push(
+            Problem::unknown(Reason::ObservationFailed, message, evidence).lasting_if(kind == FailureKind::Forbidden),
+        );
+        self.unreadable.push(source);
+    }
+
+    /// Removes the blocks that an unreadable source might rule out. The unknown of that source keeps the finding from passing,
+    /// also if the gate does not require the source otherwise.
+    fn remove_doubtful_blocks(&mut self) {
+        let (gate, moment) = (self.gate, self.input.moment);
+        let blocks = self.problems.iter().filter(|problem| problem.status == Status::Block);
+        let sources: Vec<SourceId> =
+            blocks.flat_map(|problem| explained::sources(gate, moment, problem.reason)).collect();
+        for source in sources {
+            if !self.unreadable.contains(&source)
+                && let Some(Observation::Failed { kind, detail, .. }) = self.input.facts.failed_request(source)
+            {
+                self.report_failure(source, kind, &detail);
+            }
+        }
+
+        self.problems.retain(|problem| {
+            problem.status != Status::Block
+                || !explained::sources(gate, moment, problem.reason).any(|source| self.unreadable.contains(&source))
+        });
     }
 
     /// The age of a matrix is measured from its first probe, so its limit grows with the row length.
@@ -188,10 +212,7 @@ impl<'a> Draft<'a> {
     }
 
     fn build(mut self, status: Status, reason: Reason, message: String) -> Finding {
-        self.problems.retain(|problem| {
-            problem.status != Status::Block
-                || !explained::may_explain(&self.unreadable, self.gate, self.input.moment, problem.reason)
-        });
+        self.remove_doubtful_blocks();
         // The sort is stable, so the first problem wins a tie.
         self.problems.sort_by_key(|problem| std::cmp::Reverse(problem.status));
         let (status, reason, message, since) = match self.problems.split_first() {

@@ -3,14 +3,18 @@
 //! If that source is unreadable, the finding is unknown and does not report the block, whose advice could be wrong.
 
 use crate::api::Reason::{
-    self, BackupRunning, ControlLoopDown, CoreDNSNotFound, DatabaseOperatorNotReady, KuredLockHeld,
-    KuredLockHeldByMaint, KuredWishUnconfirmed, LonghornCannotRebuild, LonghornDrainRefused,
-    LonghornInstanceManagerNotRunning, LonghornManuallyAttached, LonghornVolumeDegraded, LonghornVolumeRebuilding,
+    self, BackupRunning, ControlLoopDown, CoreDNSNotFound, CoreDNSReplicasColocated, CoreDNSReplicasInsufficient,
+    DatabaseOperatorNotReady, DisruptionBudgetPermanent, KuredLockHeld, KuredLockHeldByMaint, KuredWishUnconfirmed,
+    LonghornCannotRebuild, LonghornDrainRefused, LonghornInstanceManagerNotRunning, LonghornLastReplicaOnTarget,
+    LonghornManuallyAttached, LonghornVolumeDegraded, LonghornVolumeRebuilding, OwnPodCannotRestart,
+    VolumeAttachmentStale, WebhookOnlyOnTarget, WebhookUnavailable,
 };
 use crate::api::{GateId, Moment, SourceId};
 
 const DRAINED: &[Moment] = &[Moment::Handover];
 const DEGRADED: &[Reason] = &[LonghornVolumeDegraded, LonghornVolumeRebuilding];
+const ONLY_COPY: &[Reason] = &[LonghornLastReplicaOnTarget, LonghornVolumeDegraded];
+const WEBHOOKS: &[Reason] = &[WebhookUnavailable, WebhookOnlyOnTarget];
 
 /// A gate, a source, and the reasons that the source can rule out at these moments.
 #[rustfmt::skip]
@@ -33,11 +37,28 @@ const EXPLANATIONS: &[(GateId, SourceId, &[Reason], &[Moment])] = &[
     (GateId::Databases, SourceId::CnpgOperatorPods, &[DatabaseOperatorNotReady], DRAINED),
     // The volume is on another node.
     (GateId::Backups, SourceId::LonghornVolumes, &[BackupRunning], Moment::ALL),
+    // The volume is shared.
+    (GateId::Attachments, SourceId::LonghornVolumes, &[VolumeAttachmentStale], Moment::ALL),
+    // No other node admits a replica, or the drain has placed them.
+    (GateId::CorednsReplicas, SourceId::DnsPods, &[CoreDNSReplicasInsufficient], Moment::ALL),
+    (GateId::CorednsSpread, SourceId::DnsPods, &[CoreDNSReplicasColocated], Moment::ALL),
+    // No budget protects the pod.
+    (GateId::Kured, SourceId::PodDisruptionBudgets, &[OwnPodCannotRestart, DisruptionBudgetPermanent], Moment::ALL),
+    // The volume belongs to a database that has other copies.
+    (GateId::LonghornVolumes, SourceId::CnpgClusters, ONLY_COPY, Moment::ALL),
+    (GateId::LonghornVolumes, SourceId::StatefulSets, ONLY_COPY, Moment::ALL),
+    (GateId::LonghornVolumes, SourceId::TargetPods, ONLY_COPY, Moment::ALL),
+    (GateId::LonghornVolumes, SourceId::VolumeAttachments, ONLY_COPY, Moment::ALL),
+    // The webhook keeps a backend, or has it outside the cluster.
+    (GateId::Replacements, SourceId::Nodes, WEBHOOKS, Moment::ALL),
+    (GateId::Replacements, SourceId::PodDisruptionBudgets, WEBHOOKS, Moment::ALL),
+    (GateId::Replacements, SourceId::WebhookServices, WEBHOOKS, Moment::ALL),
 ];
 
-/// Whether one of the sources could rule out this reason.
-pub(super) fn may_explain(sources: &[SourceId], gate: GateId, moment: Moment, reason: Reason) -> bool {
-    EXPLANATIONS.iter().any(|(id, source, reasons, moments)| {
-        *id == gate && sources.contains(source) && reasons.contains(&reason) && moments.contains(&moment)
-    })
+/// The sources that could rule out this reason.
+pub(super) fn sources(gate: GateId, moment: Moment, reason: Reason) -> impl Iterator<Item = SourceId> {
+    let rows = EXPLANATIONS
+        .iter()
+        .filter(move |(id, _, reasons, moments)| *id == gate && reasons.contains(&reason) && moments.contains(&moment));
+    rows.map(|(_, source, ..)| *source)
 }
