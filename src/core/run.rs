@@ -93,7 +93,6 @@ pub use heartbeat::version_after_heartbeat;
 pub use input::{ExpectedRun, FINALIZER, HookResponse, LeaderPlacement, Rejection, StepInput, Turn};
 pub use measure::dns;
 pub use measure::downtime::DowntimeTracker;
-pub(crate) use ownership::is_verified;
 pub use reads::policy::{ACTION_SOURCES, ReadPolicy, commit_facts, is_ready_for_action};
 pub use reads::required::{RequiredFacts, overlap_sources, queue_sources, required_drain_facts, required_facts};
 pub use reads::waits::{QueueWait, blocker_sources, is_still_blocked, queue_wait};

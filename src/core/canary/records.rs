@@ -12,7 +12,6 @@ use crate::api::v1alpha1::CanaryResult;
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::gates::other_pods::is_small_cluster;
-use crate::run::is_verified;
 
 /// The attempts in a row after which a protocol may count as denied. Just after a boot, DNS can seem Ready before it runs.
 const ATTEMPTS_FOR_POLICY: u32 = 2;
@@ -150,7 +149,7 @@ impl CanaryRecords {
 
     /// A boot that is not verified needs a result.
     pub(crate) fn network(&self, node: &Node, facts: &Facts, max_lost: u16) -> Network<'_> {
-        let is_verified = is_verified(node);
+        let is_verified = node.is_verified();
         let without_outcome = if is_verified { Network::Untested } else { Network::Pending };
         let Some(record) = self.of_boot(node) else { return without_outcome };
 
@@ -199,9 +198,9 @@ impl CanaryRecords {
     fn has_result_without_boot(&self, node: &Node, peers: &[&Node], facts: &Facts) -> bool {
         let mut asked = peers.iter().copied().chain([node]);
         let has_result =
-            asked.any(|one| is_verified(one) && self.of_boot(one).and_then(CanaryRecord::result).is_some());
+            asked.any(|one| one.is_verified() && self.of_boot(one).and_then(CanaryRecord::result).is_some());
 
         let with_dns = nodes_with_dns(facts);
-        has_result && facts.nodes.valid().any(|one| is_verified(one) && with_dns.contains(one.metadata.name.as_str()))
+        has_result && facts.nodes.valid().any(|one| one.is_verified() && with_dns.contains(one.metadata.name.as_str()))
     }
 }

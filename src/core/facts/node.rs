@@ -148,6 +148,11 @@ impl Node {
         VerifiedBoot::parse(self.metadata.annotations.get(names::ANNOTATION_PROVEN)?).ok()
     }
 
+    /// Whether its current boot is verified.
+    pub fn is_verified(&self) -> bool {
+        self.verified_boot().is_some_and(|boot| boot.boot_id == self.boot_id)
+    }
+
     /// Taint that accompanies `spec.unschedulable` (node lifecycle controller).
     pub const UNSCHEDULABLE_TAINT: &'static str = "node.kubernetes.io/unschedulable";
 

@@ -12,7 +12,6 @@ use crate::gates::accepted::{MAX_NAMED, named};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Workload};
 use crate::post_check::{PostCheck, with_bare_pods};
-use crate::run::is_verified;
 use crate::working::is_proven;
 
 /// The most acceptances in the record. The oldest ones end first.
@@ -77,7 +76,7 @@ pub(super) fn update(accepted: &mut Accepted, input: &Input<'_>) -> Option<Strin
     accepted.acceptances.retain_mut(|one| {
         let is_open = Some(&one.source) == open.as_ref();
         one.boots.retain(|name, boot| {
-            facts.nodes.named(name).is_some_and(|node: &Node| node.boot_id == *boot && !is_verified(node))
+            facts.nodes.named(name).is_some_and(|node: &Node| node.boot_id == *boot && !node.is_verified())
         });
         one.faults.retain_mut(|fault| match fault.reason.get() {
             Ok(Reason::DaemonSetPodNotReady) => !has_daemon_set_recovered(fault, input),

@@ -8,7 +8,6 @@ use super::{Input, reports};
 use crate::api::{ReportKind, Verdict};
 use crate::facts::Node;
 use crate::gates::NO_NODE;
-use crate::run::is_verified;
 use crate::text::hash;
 
 /// Maximum boots in one report, at 24 bytes each. The next post-check covers the rest.
@@ -89,7 +88,7 @@ pub(super) fn to_annotate(input: &Input<'_>) -> Vec<VerifiedBoot> {
         .facts
         .nodes
         .valid()
-        .filter(|node| !is_verified(node))
+        .filter(|node| !node.is_verified())
         .filter_map(verified_boot)
         .take(MAX_ANNOTATIONS)
         .collect()

@@ -16,7 +16,6 @@ use crate::canary::{Ended, Protocol, awaited_dns, describe_pod, has_run, one_lin
 use crate::config::Mode;
 use crate::facts::{CanaryPod, Cause, Node, Observation};
 use crate::gates::DNS_READS;
-use crate::run::is_verified;
 use crate::text::hash;
 
 /// The start of the names of these pods. Those of runs start with `maint-`.
@@ -120,7 +119,7 @@ impl Canaries {
                 record.started_at = None;
             } else if record.boot_id != node.boot_id {
                 record.enter_boot(node);
-                record.is_due = !is_verified(node);
+                record.is_due = !node.is_verified();
                 booted.extend(record.is_due.then_some(node));
             } else if !node.is_ready() {
                 record.started_at = None;
@@ -129,7 +128,7 @@ impl Canaries {
                 ended.push(node);
             }
 
-            if record.result().is_some() && (is_verified(node) || context.is_accepted) {
+            if record.result().is_some() && (node.is_verified() || context.is_accepted) {
                 record.answered_before.clear();
             }
             records.0.insert(node.metadata.name.clone(), record);
@@ -222,7 +221,7 @@ fn next_attempt_in(node: &Node, records: &CanaryRecords, context: &Context<'_>) 
     let is_idle = settings.mode != Mode::Observe && context.is_free && context.in_flight.is_empty();
     match records.network(node, facts, settings.canary.max_lost) {
         Network::Pending | Network::Loses(_) | Network::TimedOut(_) => after_pause,
-        Network::NotChecked(_) if !is_verified(node) => after_pause,
+        Network::NotChecked(_) if !node.is_verified() => after_pause,
         Network::Works(_) | Network::NotChecked(_) | Network::Untested => {
             (is_idle && age >= RENEW_SECONDS).then_some(0)
         }

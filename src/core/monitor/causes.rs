@@ -13,7 +13,6 @@ use crate::api::{CheckStatus, Phase, ReportKind, VerifiedBoot, after};
 use crate::facts::{MaintenanceSummary, Node};
 use crate::matrix::Readiness;
 use crate::post_check::SHOWN;
-use crate::run::is_verified;
 use crate::shutdown::release;
 
 /// Nodes and Maintenances are read concurrently. For this many seconds, a Maintenance may show success before its Node
@@ -107,7 +106,7 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
     let (in_flight, succeeded) = (input.in_flight(), successes(input));
     let counted = || input.facts.nodes.valid().filter(|node| !node.is_ignored(input.settings));
     let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()
-        .filter(|node| !node.boot_id.is_empty() && !is_verified(node) && !known.has_boot(node))
+        .filter(|node| !node.boot_id.is_empty() && !node.is_verified() && !known.has_boot(node))
         .filter(|node| {
             let name = node.metadata.name.as_str();
             let just_now = |at: &Timestamp| (*at..after(*at, SKEW_SECONDS)).contains(&input.now);

@@ -27,7 +27,7 @@ use crate::config::Mode;
 use crate::facts::{Metadata, Node, Observation, Pod};
 use crate::gates::host::{has_lost_storage, why_not_between_runs};
 use crate::host::{POD_PREFIX, is_storage_unit, overlaps};
-use crate::run::{Examined, MOUNT_READS, is_verified, needed_mounts, unused_mounts};
+use crate::run::{Examined, MOUNT_READS, needed_mounts, unused_mounts};
 use crate::scheduling::requests::reboot_file;
 use crate::text::hash;
 
@@ -146,7 +146,7 @@ fn can_create(name: &str, node: &Node, input: &Input<'_>) -> bool {
 
 /// Whether a report of the node's boot is compared with an earlier one.
 fn is_compared(record: &HostRecord, node: &Node) -> bool {
-    !is_verified(node) && record.status.before.as_ref().is_some_and(|before| before.boot_id != node.boot_id)
+    !node.is_verified() && record.status.before.as_ref().is_some_and(|before| before.boot_id != node.boot_id)
 }
 
 /// What applies to all nodes in one poll.
@@ -191,7 +191,7 @@ impl<'a> Context<'a> {
             (status.started_at, status.examined_at, status.failures, status.retries) = (None, None, 0, 0);
             status.error.clear();
         }
-        let is_settled = is_verified(node) || self.is_accepted;
+        let is_settled = node.is_verified() || self.is_accepted;
         if is_settled && let Some(after) = status.after.take() {
             (status.before, status.retries) = (Some(after), 0);
         }

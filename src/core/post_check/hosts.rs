@@ -9,7 +9,6 @@ use crate::canary::has_run;
 use crate::facts::Node;
 use crate::gates::host::{GATE, compare, pods, why_disabled};
 use crate::gates::{Draft, GateInput};
-use crate::run::is_verified;
 use crate::text::list;
 
 /// The reports in a row after which a disk is not just slow to mount. They take about half a minute.
@@ -17,7 +16,7 @@ const LASTING_REPORTS: i64 = 3;
 
 pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
-    nodes.retain(|node| node.is_ready() && !is_verified(node));
+    nodes.retain(|node| node.is_ready() && !node.is_verified());
     if nodes.is_empty() {
         return "no host is on an unverified boot".to_owned().into();
     }

@@ -8,7 +8,6 @@ use crate::canary::records::{CanaryRecord, CanaryRecords, Network, why_not_betwe
 use crate::canary::{Protocol, describe_denial, describe_fault, has_run};
 use crate::facts::{Facts, Node};
 use crate::gates::{Draft, GateInput, Problem};
-use crate::run::is_verified;
 use crate::text::list;
 
 pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -65,11 +64,11 @@ pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, inp
 fn with_peers<'a>(checked: Vec<&'a Node>, records: &CanaryRecords, facts: &'a Facts) -> Vec<&'a Node> {
     let mut all: Vec<&Node> = checked.into_iter().filter(|node| node.is_ready()).collect();
     let peers: Vec<&Node> =
-        all.iter().filter(|node| !is_verified(node)).flat_map(|node| records.peers(node, facts)).collect();
+        all.iter().filter(|node| !node.is_verified()).flat_map(|node| records.peers(node, facts)).collect();
 
     all.extend(peers);
     // A node that has booted is more likely the cause.
-    all.sort_by_key(|node| (is_verified(node), node.metadata.name.as_str()));
+    all.sort_by_key(|node| (node.is_verified(), node.metadata.name.as_str()));
     all.dedup_by_key(|node| node.metadata.name.as_str());
     all
 }

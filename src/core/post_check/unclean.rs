@@ -16,7 +16,6 @@ use crate::facts::longhorn::Volume;
 use crate::facts::{Exit, Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::{Draft, GateInput};
-use crate::run::is_verified;
 use crate::text::{list, plural};
 
 /// How long before the time of a boot its effects may be dated. The nodes' clocks differ, and so do their starts.
@@ -166,10 +165,10 @@ fn unclean_boots(input: &GateInput<'_>) -> Vec<UncleanBoot> {
     let unclean = |node: &Node| {
         let name = &node.metadata.name;
         let before = record.as_ref().filter(|record| record.has_other_boot(name, &node.boot_id));
-        let last_healthy = before.map(|record| record.at).filter(|_| !is_verified(node));
+        let last_healthy = before.map(|record| record.at).filter(|_| !node.is_verified());
         let at = match last_healthy {
             Some(_) => times.reported(node)?,
-            None => times.get(node).filter(|boot| !is_verified(node) || now < after(*boot, SHOWN_SECONDS))?,
+            None => times.get(node).filter(|boot| !node.is_verified() || now < after(*boot, SHOWN_SECONDS))?,
         };
 
         let shutdown = shutdown.document().filter(|one| one.awaits(name) && one.since <= now).map(|one| one.since);

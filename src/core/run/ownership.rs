@@ -1,6 +1,5 @@
-//! Determines who owns a node's cordon and whether its boot is verified.
+//! Determines who owns a node's cordon.
 
-use crate::api::{Document as _, VerifiedBoot, names};
 use crate::facts::Node;
 
 /// Whether the run owns the cordon: the annotation names the Maintenance *and* maint's field manager owns
@@ -13,13 +12,4 @@ pub fn owns_cordon(node: &Node, maintenance_uid: &str) -> bool {
 /// Whether the owner annotation names the Maintenance, regardless of who set the cordon.
 pub fn owns_node(node: &Node, maintenance_uid: &str) -> bool {
     node.owner().is_some_and(|owner| owner.maintenance == maintenance_uid)
-}
-
-/// Whether the node's current boot is verified.
-pub(crate) fn is_verified(node: &Node) -> bool {
-    node.metadata
-        .annotations
-        .get(names::ANNOTATION_PROVEN)
-        .and_then(|text| VerifiedBoot::parse(text).ok())
-        .is_some_and(|proven| proven.boot_id == node.boot_id)
 }

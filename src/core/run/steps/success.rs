@@ -7,7 +7,6 @@ use crate::api::v1alpha1::{DowntimeStatus, DrainStatus};
 use crate::api::{Outcome, Phase};
 use crate::facts::Node;
 use crate::run::effect::Effect;
-use crate::run::ownership;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::{Flow, Next, end};
 use crate::text::{count, duration};
@@ -15,7 +14,7 @@ use crate::text::{count, duration};
 /// Marks the current boot as verified. The step ends while the write is pending. A boot that an operator accepted is
 /// not marked.
 pub fn mark_verified(run: &mut Run<'_>, node: &Node) -> Flow {
-    if ownership::is_verified(node) || !run.status.accepted_by.is_empty() {
+    if node.is_verified() || !run.status.accepted_by.is_empty() {
         return Continue(());
     }
     run.emit(Effect::MarkVerified {

@@ -8,7 +8,6 @@ use crate::api::v1alpha1::Maintenance;
 use crate::command::Command;
 use crate::facts::Node;
 use crate::monitor::{CONDITION_REASON, NodeCondition};
-use crate::run::is_verified;
 use crate::stop::Stop;
 use crate::text::quoted;
 use crate::{code, command};
@@ -85,7 +84,7 @@ pub(super) fn notes(run: &Maintenance, node: Option<&Node>) -> Vec<String> {
             "{name} has rebooted and is not verified: run {} after you have cleaned up",
             code!("maint post-check")
         );
-        return if is_verified(node) { Vec::new() } else { vec![note] };
+        return if node.is_verified() { Vec::new() } else { vec![note] };
     }
     let sentinel = run.status.as_ref().and_then(|status| status.kured.as_ref()?.sentinel.as_ref());
     let left = sentinel.filter(|sentinel| sentinel.removed_at.is_empty());
