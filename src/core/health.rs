@@ -26,7 +26,7 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{Explanation, NextStep, Reason, SourceId, Status};
 use crate::command::Command;
 use crate::config::Settings;
-use crate::facts::{Facts, FailureKind, Item, Lease, Listed, Observation};
+use crate::facts::{Facts, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
 
 use failures::FailureProblems;
