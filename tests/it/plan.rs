@@ -115,8 +115,12 @@ fn names_data_that_would_stay_behind() {
 
 #[test]
 fn the_order_names_a_volume_that_the_drain_deletes() {
-    let volume = "    volumes: [{name: zones, emptyDir: {}}]\n    nodeName: worker2";
-    let (_folder, path) = edited_dump("pods.yaml", "    nodeName: worker2", volume);
+    // An application with a disk moves, and its other volumes do not follow it.
+    let pod = "items:\n- {apiVersion: v1, kind: Pod, metadata: {name: wiki-0, namespace: wiki, uid: wiki-0, \
+               ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: wiki, uid: wiki, controller: true}]}, \
+               spec: {nodeName: worker2, volumes: [{name: zones, emptyDir: {}}, {name: disk, iscsi: {}}]}, \
+               status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}}\n";
+    let (_folder, path) = edited_dump("pods.yaml", "items:\n", pod);
 
     let order = maint(&["plan", "--from", &path]);
     let is_named = |line: &str| line.contains("at risk: loses its emptyDir") && line.contains("(zones)");

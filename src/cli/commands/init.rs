@@ -200,7 +200,7 @@ fn describe_rules(rules: &[AcceptingRule]) -> String {
     }
 
     let mut text =
-        "\nmaint does not move these workloads, because they would lose data or stop working. Only if that loss is \
+        "\nmaint does not move these workloads, because they may lose data or stop working. Only if that loss is \
                     harmless, add the workload's rule to the configuration, before any other that selects it:\n"
             .to_owned();
     for AcceptingRule { workload, loses, rule } in rules {

@@ -349,7 +349,9 @@ macro_rules! reason_table {
         SystemPathLeftBehind: Target, No, Exemptible, [OutlastsRun], "a node selector for its node, or a volume that follows the pod";
         /// No node admits a pod's replacement, because its only node has a taint that it does not tolerate.
         TaintNotTolerated: Target, No, Exemptible, [OutlastsRun], "a toleration for the taint, or its removal";
-        /// An eviction erases the only writable storage of a pod.
+        /// A Ready pod could start again on no node.
+        PodMatchesNoNode: Target, No, Exemptible, [], "a node with the labels and the devices that the pod requires";
+        /// An eviction erases a volume that has, or may have, the state of an application.
         EmptyDirDataLost: Target, No, Exemptible, [OutlastsRun], "a PersistentVolumeClaim for the data";
         /// A single replica that serves at its node's address moves to another node.
         PodAddressChanges: Target, No, Exemptible, [OutlastsRun],
@@ -388,6 +390,8 @@ macro_rules! reason_table {
         DaemonSetLastPodOnTarget: Target, No, Exemptible, [], "a working pod on another node, or another acceptance";
         /// A workload has fewer Ready pods than before the run.
         WorkloadNotRecovered: Target, Perhaps, Exemptible, [], "as many Ready pods as before the run";
+        /// Another node has gone back from a kernel that may have broken it.
+        KernelSuspected: Target, No, Exemptible, [], "a node that is verified on that kernel or a newer one";
         /// A node offers fewer GPUs, other devices or huge pages than before, or than its pods need.
         DeviceMissing: Target, Perhaps, Exemptible, [],
             "the device, its driver and its device plugin to work on the node";
@@ -422,7 +426,7 @@ macro_rules! reason_table {
         DatabaseNotReconciled: Target, No, Protected, [], "the annotation cnpg.io/reconciliationLoop to be removed";
         /// A PostgreSQL cluster cannot archive its WAL.
         DatabaseArchivingFails: Target, Perhaps, Exemptible, [], "a WAL archive that accepts files again";
-        /// A PostgreSQL standby is on an earlier timeline than its primary.
+        /// A PostgreSQL standby has diverged, or is on an earlier timeline than its primary.
         DatabaseStandbyDiverged: Target, Perhaps, Exemptible, [], "the standby to follow its primary, or a new one";
 
         // network-agent
@@ -483,7 +487,7 @@ macro_rules! reason_table {
         /// A pod that moves data for a backup or restore runs on the target.
         BackupPodOnTarget: Target, Yes, Exemptible, [], "that pod to finish";
         /// Longhorn is copying or cleaning up data of a volume on the target.
-        LonghornWorkOnTarget: Target, Yes, Exemptible, [], "the Longhorn operation to finish";
+        LonghornWorkOnTarget: Target, Perhaps, Exemptible, [], "the Longhorn operation to finish";
         /// A backup or restore has been unfinished for so long that maint does not wait for it.
         BackupAbandoned: Target, No, Exemptible, [], "the abandoned object to be deleted";
 

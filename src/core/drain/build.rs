@@ -19,7 +19,7 @@ use super::pod::pinning::{ReturnCause, has_returned, is_only_node, is_pinned};
 use super::pod::rules::Treatment;
 use super::pod::waves::Wave;
 use super::staying;
-use crate::api::names;
+use crate::api::{Trigger, names};
 use crate::config::Settings;
 use crate::config::Then;
 use crate::facts::{Facts, Item, Pod, PodDisruptionBudget, Source};
@@ -124,6 +124,7 @@ impl<'a> DrainView<'a> {
             databases: DatabaseBaseline::predicted(facts),
             facts,
             settings: input.settings,
+            trigger: input.stay.trigger.unwrap_or(Trigger::Unattended),
             checks_capacity: checks_capacity(facts, input.settings),
             workloads,
             unscheduled,

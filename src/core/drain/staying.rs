@@ -22,13 +22,17 @@
 //! - A pinned pod is evicted, unless it would lose its `emptyDir` or its admission. The pods of Jobs and of maint never
 //!   stay.
 //! - An `emptyDir` is scratch space if only an init container writes to it, or if each mount path has a part such as
-//!   `tmp`, `cache`, `run` or `log` and the volume has no name such as `data`. So is a home directory, except in a
-//!   StatefulSet.
-//! - The components of the cluster are the pods in `kube-system` or with a system priority class, those of DNS, storage
-//!   and the network, the backends of webhooks, Flux, Argo CD and the known operators. A StatefulSet among them still
-//!   stays for its state.
+//!   `tmp`, `cache`, `run` or `log`, ends in `plugins` or `docker-entrypoint.d`, or is a hidden directory in `/`. So is a
+//!   home directory, except in a StatefulSet, and a volume with a name such as `tmp` or `cache`. A name such as `data` wins
+//!   over the path, and a path such as `/config` or `/var/lib` over the name.
+//! - An `emptyDir` with state is a doubtful loss beside a writable share or host path: its pod stays if it can, and never
+//!   blocks. Beside a writable block or local volume, or in one of several replicas of a Deployment, it keeps no pod.
+//! - Several members of a StatefulSet without a budget stay together for their `emptyDir`, if another runs elsewhere.
+//! - The components of the cluster are the pods in `kube-system`, those of DNS, storage and the network, the backends of
+//!   webhooks, Flux, Argo CD and the known operators. A StatefulSet among them still stays for its state.
 //! - Traefik's `emptyDir` is scratch space, unless its arguments store ACME certificates there. It then stays if it can.
-//! - A system's data directory is one such as `/var/lib/containers` or `/var/lib/longhorn`.
+//! - An application's own writable directory below a system path, such as `/var/lib/containers` or `/etc/ssl`, is a
+//!   doubtful loss. Temporary and runtime paths, such as `/tmp` and `/run`, do not count.
 //! - A single replica's address is the host network, a host port, or the node's address in the `externalIPs` of a
 //!   Service with `externalTrafficPolicy: Local`. k3s's ServiceLB is none of these, because every node answers.
 //! - Every path in `/dev` counts as a device, except common ones such as `/dev/dri` and `/dev/net/tun`.
@@ -72,12 +76,15 @@ const MIN_TOLERATION_SECONDS: i64 = 120;
 
 /// Keeps each pod that a move would harm, or notes why it cannot stay.
 pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
-    let decisions: Vec<_> = view.entries.iter().map(|entry| decision(view, entry, input)).collect();
+    let decide = |entry| (decision(view, entry, input), is_one_of_several_members_with_state(view, entry));
+    let decisions: Vec<_> = view.entries.iter().map(decide).collect();
 
-    for (entry, decision) in view.entries.iter_mut().zip(decisions) {
+    for (entry, (decision, is_one_of_several)) in view.entries.iter_mut().zip(decisions) {
         match decision {
             Decision::Moves => {}
             Decision::Stays(losses) => {
+                // Otherwise each would wait for the other.
+                entry.treatment.force |= is_one_of_several;
                 entry.disposition = Disposition::Stays(StayReason::Kept(losses));
                 entry.returns = None;
                 entry.scalable = false;
@@ -112,7 +119,9 @@ pub fn state_at_power_off(pod: &Pod, facts: &Facts, settings: &Settings) -> Opti
 
     match obstacle_of_volumes(pod, facts, std::slice::from_ref(&state)) {
         None => Some(StateAtPowerOff::Kept),
-        Some(why) => why.blocks(&state).then_some(StateAtPowerOff::Attached),
+        Some(CannotStay::EphemeralVolume) => Some(StateAtPowerOff::Attached),
+        // Its other volume must detach, which matters more.
+        Some(_) => None,
     }
 }
 
@@ -257,7 +266,7 @@ fn obstacle_of_restart(pod: &Pod) -> Option<CannotStay> {
     if pod.devices.iter().any(|name| !name.starts_with("hugepages-")) || pod.node_content.has_resource_claims {
         Some(CannotStay::Device)
     } else {
-        pod.placement.unreachable_seconds.filter(|limit| *limit < MIN_TOLERATION_SECONDS).map(CannotStay::Toleration)
+        pod.placement.unreachable_seconds().filter(|limit| *limit < MIN_TOLERATION_SECONDS).map(CannotStay::Toleration)
     }
 }
 
@@ -293,13 +302,26 @@ fn stops_too_many_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
     if view.is_only_node() {
         return false;
     }
-    let siblings = view.to_evict().filter(|other| other.pod.is_live() && is_same_workload(entry.pod, other.pod));
-    let here = i64::try_from(siblings.count()).unwrap_or(i64::MAX);
+    let (here, desired) = (replicas_on_node(view, entry), view.workloads.replicas(entry.pod));
 
     if matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
-        return here > 1 && !entry.treatment.force;
+        // A plain reboot keeps the data of these members, and nothing but a move erases it.
+        let may_stay = is_one_of_several_members_with_state(view, entry) && desired.is_some_and(|all| all > here);
+        return here > 1 && !entry.treatment.force && !may_stay;
     }
-    entry.guarded && view.workloads.replicas(entry.pod).is_some_and(|desired| desired > 1 && here >= desired)
+    entry.guarded && desired.is_some_and(|desired| desired > 1 && here >= desired)
+}
+
+fn replicas_on_node(view: &DrainView<'_>, entry: &PodEntry<'_>) -> i64 {
+    let siblings = view.to_evict().filter(|other| other.pod.is_live() && is_same_workload(entry.pod, other.pod));
+    i64::try_from(siblings.count()).unwrap_or(i64::MAX)
+}
+
+/// Whether the node has several members of the pod's StatefulSet, which has no budget and only `emptyDir` storage.
+fn is_one_of_several_members_with_state(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    matches!(entry.queue, EvictionQueue::StatefulSet(_))
+        && matches!(move_cost::own_state(entry.pod, view.facts, view.settings), Some(Loss::State(_)))
+        && replicas_on_node(view, entry) > 1
 }
 
 /// Why the pod's availability matters more than a loss that its replacement works without.

@@ -68,13 +68,13 @@ fn is_network_controller(pod: &Pod) -> bool {
     images.any(|image| announces_addresses(image) || NETWORK_OPERATORS.iter().any(|name| image.contains(name)))
 }
 
-/// Whether the pod is a part of the cluster itself. Its clients find it through the API, on whichever node it runs.
+/// Whether the pod is a part of the cluster itself. Its clients find it through the API, on whichever node it runs. A system
+/// priority class does not show that, since owners also give one to their important applications.
 pub fn is_infrastructure(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
     let namespace = pod.metadata.namespace.as_str();
     let mut neighbors = facts.daemon_sets.valid().filter(|set| set.metadata.namespace == namespace);
 
     ["kube-system", &settings.coredns.namespace, &settings.longhorn.namespace].contains(&namespace)
-        || pod.has_system_priority_class()
         || is_storage_controller(pod)
         || pod.node_content.all_images().any(|image| image.contains(CSI_NODE_SIDECAR))
         || is_network_controller(pod)

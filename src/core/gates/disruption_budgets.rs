@@ -39,7 +39,7 @@ use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, EvictionCheck, Leftover, Operator, PodEntry, Refusal, Surge,
-    check_eviction, failing_sibling,
+    check_eviction, failing_sibling, rule_in_words,
 };
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 use crate::working::{is_failing, is_in_crash_loop};
@@ -99,7 +99,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         if !(has_unread && may_be_met_by_surge(&view, budget)) {
             let message = format!("budget {}/{}: {}", budget.namespace, budget.name, budget.why);
             let problem = Problem::block(Reason::DisruptionBudgetPermanent, message, evidence(budget));
-            draft.push(problem.advising(&budget.advice, budget.fix.clone()));
+            draft.push(problem.advising(&advice_with_rule(&view, budget), budget.fix.clone()));
         }
     }
     for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
@@ -117,6 +117,19 @@ fn check(input: &GateInput<'_>) -> Finding {
     check_leftovers(&mut draft, input, &view);
     stuck::check(&mut draft, input, &view);
     draft.finish(plan.verdict_line())
+}
+
+/// A surge would satisfy the budget of a pod that stays, so the rule that lets it move is another way out.
+fn advice_with_rule(view: &DrainView<'_>, budget: &BudgetSummary) -> String {
+    let Some(entry) = view.kept().find(|entry| entry.stays_despite_surge() && is_covered(entry, budget)) else {
+        return budget.advice.clone();
+    };
+    let (pod, rule) = (&entry.pod.metadata.name, rule_in_words(view, entry));
+    format!("pod {pod} stays, and does not surge; if its move is harmless, add {rule}; otherwise, {}", budget.advice)
+}
+
+fn is_covered(entry: &PodEntry<'_>, budget: &BudgetSummary) -> bool {
+    entry.budgets.iter().any(|own| own.metadata.namespace == budget.namespace && own.metadata.name == budget.name)
 }
 
 /// Returns a failing pod, if such pods use up the budget even when all others are healthy.
@@ -230,9 +243,7 @@ fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &D
 
 /// Whether the budget covers a pod of which it is unknown whether it surges.
 fn may_be_met_by_surge(view: &DrainView<'_>, budget: &BudgetSummary) -> bool {
-    let undecided = view.to_evict().filter(|entry| matches!(entry.surge, Surge::Unknown(_)));
-    let mut budgets = undecided.flat_map(|entry| &entry.budgets);
-    budgets.any(|own| own.metadata.namespace == budget.namespace && own.metadata.name == budget.name)
+    view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_)) && is_covered(entry, budget))
 }
 
 /// Whether the budget is at zero by design, has its desired healthy pods, and its responsible gate is enabled.

@@ -40,6 +40,7 @@ pub(super) const fn limit_for(kind: NoteKind, limit: usize) -> usize {
     match kind {
         NoteKind::Stays
         | NoteKind::StaysDespiteSurge
+        | NoteKind::StaysBriefly
         | NoteKind::Descheduler
         | NoteKind::LeavesNode
         | NoteKind::ClientAddress
@@ -64,7 +65,7 @@ pub(super) fn notes(plan: &DrainPlan, limit: usize) -> Vec<[String; 2]> {
         match note.kind {
             // The downtime has what these cost.
             NoteKind::BrieflyDown | NoteKind::WaitsForNode | NoteKind::PulledFirst => {}
-            NoteKind::Stays | NoteKind::StaysDespiteSurge => stays.push(line),
+            NoteKind::Stays | NoteKind::StaysDespiteSurge | NoteKind::StaysBriefly => stays.push(line),
             _ => risks.push(line),
         }
     }

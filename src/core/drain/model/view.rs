@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use super::eviction::EvictionQueue;
 use super::surge_state::Surge;
 use super::workloads::Workloads;
-use crate::api::Action;
 use crate::api::v1alpha1::HostStatus;
+use crate::api::{Action, Trigger};
 use crate::config::{Scope, Settings, Then};
 use crate::drain::pod::cannot_stay::CannotStay;
 use crate::drain::pod::classify::{Disposition, StayReason};
@@ -54,6 +54,8 @@ impl<'a> DrainInput<'a, '_> {
 pub struct StayInput<'a> {
     /// The kind of maintenance.
     pub scope: Option<&'a Scope>,
+    /// What has requested it. `None` counts as unattended.
+    pub trigger: Option<Trigger>,
     /// The run's own examinations of the host.
     pub host: Option<&'a HostStatus>,
     /// The [decisions](DrainView::stay_decisions) of a run that has started. Its later steps read fewer sources, and
@@ -80,6 +82,7 @@ pub struct DrainView<'a> {
     pub databases: DatabaseBaseline,
     pub(in crate::drain) facts: &'a Facts,
     pub(in crate::drain) settings: &'a Settings,
+    pub(in crate::drain) trigger: Trigger,
     /// Whether requests count. In a large cluster, only some pods of the other nodes are read.
     pub(in crate::drain) checks_capacity: bool,
     pub(in crate::drain) workloads: Workloads<'a>,
@@ -134,6 +137,11 @@ impl PodEntry<'_> {
     /// Whether the pod stays for the reboot, because a move would harm it.
     pub const fn is_kept(&self) -> bool {
         matches!(self.disposition, Disposition::Stays(StayReason::Kept(_)))
+    }
+
+    /// Whether the pod stays although a rule asks for a surge of its Deployment.
+    pub fn stays_despite_surge(&self) -> bool {
+        self.is_kept() && self.treatment.surge.is_some() && self.pod.deployment().is_some()
     }
 
     /// Whether the reboot stops the pod in place of an eviction, and so needs the permission of one.

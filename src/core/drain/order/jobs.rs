@@ -5,8 +5,7 @@
 //! After the cordon and the pre-hooks, and before any eviction, a run waits for each pod of a Job that:
 //!
 //! - is running or runs an init container, or has been starting for less than two minutes;
-//! - is less than two hours old, and has not come to the node despite the cordon;
-//! - has not restarted, and whose Job has no failed pod;
+//! - has not come to the node despite the cordon;
 //! - has no drain label, and no rule with `then`. Use `then = "evict"` to turn the wait off.
 //!
 //! The wait ends ten minutes after the start of Cordoning, and counts toward no timeout. An unattended run ends it
@@ -26,8 +25,6 @@ use crate::facts::{Pod, PodPhase, TriState};
 
 /// The longest time that a run waits for Jobs.
 pub const JOB_WAIT_SECONDS: i64 = 600;
-/// An older pod is unlikely to end within that time.
-const MAX_AGE_SECONDS: i64 = 7200;
 /// How long a pod may need to start its containers. A CronJob can begin in the same minute as a window.
 const STARTING_SECONDS: i64 = 120;
 
@@ -60,10 +57,9 @@ fn may_finish(view: &DrainView<'_>, entry: &PodEntry<'_>, cordoned_at: Timestamp
         return false;
     }
 
-    let is_old = pod.metadata.created.is_some_and(|created| after(created, MAX_AGE_SECONDS) <= cordoned_at);
     // Pods that pass the cordon could follow each other without a pause.
     let came_later = entry.returns.is_some() && pod.arrived() > Some(cordoned_at);
-    !is_old && !came_later && is_running(pod, view.pods_at) && !has_failed(view, pod)
+    !came_later && is_running(pod, view.pods_at)
 }
 
 /// A pod is Pending while its init containers work, which is where many backups dump their database.
@@ -76,13 +72,6 @@ fn is_running(pod: &Pod, now: Timestamp) -> bool {
     let starting_since = pod.arrived().max(initialized.and_then(|condition| condition.last_transition));
     let is_starting = starting_since.is_some_and(|since| now < after(since, STARTING_SECONDS));
     pod.phase == PodPhase::Running || pod.runs_init_container || is_starting
-}
-
-/// A Job that cannot be read has not failed as far as is known, and the wait has a limit.
-fn has_failed(view: &DrainView<'_>, pod: &Pod) -> bool {
-    pod.restarts > 0
-        || pod.diagnosis.as_ref().is_some_and(|diagnosis| diagnosis.exit.is_some())
-        || view.facts.jobs.controlling(pod).is_some_and(|job| job.failed > 0)
 }
 
 #[cfg(test)]
@@ -118,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_young_pod_that_works_may_finish() {
+    fn a_pod_that_works_may_finish_whatever_its_age_or_its_failures() {
         let created = |seconds| json!({"metadata": {"creationTimestamp": ago(seconds)}});
         let pending = |seconds, list: &str, state: Value| {
             json!({"metadata": {"creationTimestamp": ago(seconds)},
@@ -128,9 +117,8 @@ mod tests {
         let runs = json!({"running": {"startedAt": ago(470)}});
         let rows = [
             ("running", json!({}), AWAITED),
-            ("almost two hours old", created(7199), AWAITED),
-            ("two hours old", created(7200), INTERRUPTED),
-            ("restarted", json!({"status": {"containerStatuses": [{"restartCount": 1}]}}), INTERRUPTED),
+            ("a day old", created(86_400), AWAITED),
+            ("restarted", json!({"status": {"containerStatuses": [{"restartCount": 1}]}}), AWAITED),
             ("in its init container", pending(480, "initContainerStatuses", runs), AWAITED),
             ("just scheduled", pending(5, "containerStatuses", waits("ContainerCreating")), AWAITED),
             ("without its volume", pending(480, "containerStatuses", waits("ContainerCreating")), INTERRUPTED),
@@ -142,7 +130,7 @@ mod tests {
         for (row, change, expected) in rows {
             assert_eq!(judge(change, 0, ""), (expected, expected == AWAITED), "{row}");
         }
-        assert_eq!(judge(json!({}), 1, ""), (INTERRUPTED, false), "an earlier pod has failed");
+        assert_eq!(judge(json!({}), 1, ""), (AWAITED, true), "an earlier pod has failed");
     }
 
     #[test]

@@ -2,7 +2,9 @@
 
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::pod::pinning::ReturnCause;
-use crate::facts::{Constraints, Node, Pod, Taint, TaintEffect, Taints};
+use crate::drain::pod::workload::workload_of;
+use crate::facts::{Constraints, Facts, Node, Pod, Taint, TaintEffect, Taints};
+use crate::text::list;
 
 /// Where the replacement of an evicted pod can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +61,46 @@ impl<'a> DrainView<'a> {
             Destination::NoNode
         }
     }
+}
+
+/// What every node lacks for a Ready pod to start again, as after the removal of a label or the renaming of a device. The
+/// kubelet checks selectors and devices at its start, so staying does not help. It does not check taints.
+pub fn missing_for_start(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
+    let (pod, facts) = (entry.pod, view.facts);
+    let is_application = pod.is_ready() && pod.is_recreated() && workload_of(pod).is_some();
+    // `force` accepts the loss of the pod.
+    if !is_application || entry.treatment.force || !facts.nodes.is_complete() || facts.nodes.named(view.node).is_none()
+    {
+        return None;
+    }
+
+    let constraints = Constraints::of(pod, facts);
+    let is_candidate = |node: &&Node| {
+        if node.metadata.name == view.node {
+            constraints.select(node)
+        } else {
+            pod.would_move() && constraints.allow(node, Taints::Lasting)
+        }
+    };
+    let has_devices = |node: &Node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0);
+    let mut candidates = facts.nodes.valid().filter(is_candidate).peekable();
+
+    if candidates.peek().is_none() {
+        Some(unmet_selector(pod, facts))
+    } else if candidates.any(has_devices) {
+        None
+    } else {
+        Some(format!("{} for it", list(pod.devices.iter(), usize::MAX)))
+    }
+}
+
+fn unmet_selector(pod: &Pod, facts: &Facts) -> String {
+    for (key, value) in pod.placement.node_selector.entries() {
+        if !facts.nodes.valid().any(|node| node.metadata.labels.get(key) == Some(value)) {
+            return format!("the label {key}={value}");
+        }
+    }
+    "the labels that its selectors and volumes require, without a taint that excludes it".to_owned()
 }
 
 /// The taint that keeps the replacement off this node, if no other node admits it. The kubelet does not check a `NoSchedule`

@@ -12,7 +12,7 @@ use crate::drain::pod::obstacle::pod_security;
 use crate::drain::pod::operator::Operator;
 use crate::drain::pod::pinning::is_pinned;
 use crate::drain::pod::workload::{cluster_of_instance, workload_of};
-use crate::facts::{Access, Content, Facts, LastingVolume, Node, OwnVolume, Pod, Service, Storage, components};
+use crate::facts::{Access, Content, Facts, Node, OwnVolume, Pod, Service, Storage, components};
 
 /// A pod that listens on one of these ports of its node is an entry to the cluster, such as an ingress controller.
 const WEB_PORTS: [i64; 2] = [80, 443];
@@ -46,12 +46,12 @@ pub(in crate::drain) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Ve
     losses
 }
 
-/// The loss of the volumes that are deleted with the pod, if they are the only writable storage of an application or hold
+/// The loss of the volumes that are deleted with the pod, if they may have the only copy of an application's state, or hold
 /// certificates.
 pub fn own_state(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
     workload_of(pod)?;
     let certificates = volumes_with(pod, Content::Certificates);
-    only_storage(pod, facts, settings)
+    state_of_application(pod, facts, settings)
         .or_else(|| (!certificates.is_empty()).then_some(Loss::Certificates(certificates)))
 }
 
@@ -60,22 +60,50 @@ fn volumes_with(pod: &Pod, content: Content) -> Vec<String> {
     volumes.map(|volume| volume.name.clone()).collect()
 }
 
-fn only_storage(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
+fn state_of_application(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
+    let content = most_valuable_content(pod, facts, settings)?;
+    if has_twin(pod, facts) {
+        return None;
+    }
+
+    let names = volumes_with(pod, content);
+    match other_storage(pod, facts) {
+        // An application keeps its database on such a volume, so its own are usually helpers.
+        OtherStorage::Disk => None,
+        OtherStorage::Files => Some(Loss::PossibleState(names)),
+        OtherStorage::None if content == Content::Home || components::is_alertmanager(pod) => {
+            Some(Loss::PossibleState(names))
+        }
+        OtherStorage::None => Some(Loss::State(names)),
+    }
+}
+
+/// What the own volumes of an application hold, if that is more than scratch space.
+fn most_valuable_content(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Content> {
     let contents = deleted_volumes(pod).iter().map(|volume| volume.content);
     let content = contents.filter(|content| *content != Content::Certificates).max()?;
-    let names = volumes_with(pod, content);
     let is_member = pod.is_controlled_by("StatefulSet");
 
-    let loss = match content {
-        Content::State if components::is_alertmanager(pod) => Loss::PossibleState(names),
-        Content::State => Loss::State(names),
-        Content::Home if is_member => Loss::PossibleState(names),
-        Content::Home | Content::Scratch | Content::Certificates => return None,
+    let counts = match content {
+        // A StatefulSet with state is taken at its word, also in the namespace of a component.
+        Content::State => is_member || !is_component(pod, facts, settings),
+        Content::Home => is_member && !is_component(pod, facts, settings),
+        Content::Scratch | Content::Certificates => false,
     };
-    // A StatefulSet with state is taken at its word, also in the namespace of a component.
-    let is_exempt = || !(is_member && content == Content::State) && is_component(pod, facts, settings);
-    let is_disposable = writes_elsewhere(pod) || has_twin(pod, facts) || is_exempt();
-    (!is_disposable).then_some(loss)
+    counts.then_some(content)
+}
+
+/// The volumes that may have state, and that the pod's deletion erases. Plans and results name these, even if the pod is free
+/// to move.
+pub fn erased_volumes(pod: &Pod, facts: &Facts, settings: &Settings) -> Vec<String> {
+    // A Job starts its work again, and a pod that has ended has lost them already.
+    if pod.is_controlled_by("Job") || pod.is_finished() {
+        return Vec::new();
+    }
+
+    let mut names = most_valuable_content(pod, facts, settings).map_or_default(|content| volumes_with(pod, content));
+    names.extend(volumes_with(pod, Content::Certificates));
+    names
 }
 
 /// The volumes that the pod's deletion erases and a reboot keeps. Those of a database instance hold nothing that counts.
@@ -83,11 +111,39 @@ pub fn deleted_volumes(pod: &Pod) -> &[OwnVolume] {
     if cluster_of_instance(pod).is_some() { &[] } else { &pod.placement.own_volumes }
 }
 
-/// Whether the pod can write to storage that outlives it. Its own volumes are then usually helpers.
-fn writes_elsewhere(pod: &Pod) -> bool {
-    let is_storage =
-        |volume: &LastingVolume| volume.access == Access::Writable && volume.inline != Some(Storage::Unknown);
-    pod.lasting_volumes.iter().any(is_storage) || !pod.node_content.data_paths.is_empty()
+/// The storage that outlives a pod, and to which it can write. A later variant says more about where its state is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum OtherStorage {
+    None,
+    /// A share or a host path, which often has only a library. So may a claim whose volume is unknown.
+    Files,
+    /// A block volume, or a local one.
+    Disk,
+}
+
+fn other_storage(pod: &Pod, facts: &Facts) -> OtherStorage {
+    let mut found = if pod.node_content.data_paths.is_empty() { OtherStorage::None } else { OtherStorage::Files };
+    for volume in pod.lasting_volumes.iter().filter(|volume| volume.access == Access::Writable) {
+        found = found.max(match volume.inline {
+            Some(Storage::Block) => OtherStorage::Disk,
+            Some(Storage::Files) => OtherStorage::Files,
+            Some(Storage::Unknown) => OtherStorage::None,
+            None => storage_of_claim(pod, &volume.name, facts),
+        });
+    }
+    found
+}
+
+fn storage_of_claim(pod: &Pod, claim: &str, facts: &Facts) -> OtherStorage {
+    let mut volumes = facts.volumes_of(pod);
+    let Some(volume) = volumes.find(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim)) else {
+        return OtherStorage::Files;
+    };
+
+    // The local-path provisioner creates host paths with a node affinity.
+    let is_local = !volume.nodes.is_empty() && volume.is_host_path();
+    let is_share = volume.is_file_share || (volume.is_for_many_nodes && volume.storage == Storage::Files);
+    if is_share && !is_local { OtherStorage::Files } else { OtherStorage::Disk }
 }
 
 /// Whether the pod is one of several that are interchangeable, so that none can have data of its own.

@@ -106,7 +106,7 @@ pub(crate) fn data_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
 
 /// An application reads its library from a host path. A component of the cluster reads what its installer has put on each node.
 fn reads_files_of_any_node(pod: &Pod) -> bool {
-    pod.metadata.namespace == "kube-system" || pod.has_system_priority_class()
+    pod.metadata.namespace == "kube-system"
 }
 
 /// Each claim of the pod, with its path, if its volume is a host path on no particular node.

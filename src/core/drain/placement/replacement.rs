@@ -71,10 +71,11 @@ fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle>
 
     let mut obstacles = Vec::new();
     for loss in move_cost::of(view, entry) {
-        let blocks = why.blocks(&loss);
+        let blocks = why.blocks(&loss, view.trigger);
         obstacles.push(match loss {
             Loss::OnlyNode(taint) => Obstacle::Tainted(taint),
-            Loss::State(volumes) | Loss::PossibleState(volumes) => Obstacle::State { volumes, blocks },
+            Loss::State(volumes) => Obstacle::State { volumes, blocks },
+            Loss::PossibleState(volumes) => Obstacle::PossibleState(volumes),
             Loss::Certificates(volumes) => Obstacle::Certificates(volumes),
             Loss::SystemData(paths) if can_leave() => Obstacle::SystemData { paths, selector: selector() },
             Loss::Address(address) if can_leave() => Obstacle::Address { address, selector: selector() },

@@ -1,6 +1,7 @@
 //! Why a pod cannot stay on its node for the reboot, and whether that blocks the node.
 
 use super::loss::{Loss, Weight};
+use crate::api::Trigger;
 
 /// Why a pod must leave its node although a move harms it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,12 +36,18 @@ pub enum CannotStay {
 
 impl CannotStay {
     /// Whether the node is blocked, rather than the pod moved at this loss.
-    pub(in crate::drain) const fn blocks(&self, loss: &Loss) -> bool {
+    pub(in crate::drain) fn blocks(&self, loss: &Loss, trigger: Trigger) -> bool {
         match loss.weight() {
             Weight::Breaks => true,
-            Weight::Erases => matches!(self, Self::Kured | Self::Replicas | Self::EphemeralVolume),
+            // A user who is present can decide.
+            Weight::Erases => trigger == Trigger::Manual || !self.is_unavoidable(),
             Weight::Doubtful => false,
         }
+    }
+
+    /// Whether a plain reboot replaces the pod too, or no run could do without it.
+    const fn is_unavoidable(&self) -> bool {
+        matches!(self, Self::GracefulShutdown | Self::Device | Self::Toleration(_) | Self::NeededByRun)
     }
 }
 

@@ -11,11 +11,12 @@ pub enum Loss {
     OnlyNode(String),
     /// These volumes, which are all the writable storage that it has.
     State(Vec<String>),
-    /// The same, if they often hold nothing of value: a StatefulSet's home directory, or the silences of Alertmanager.
+    /// These volumes, if they may hold nothing of value: a StatefulSet's home directory, the silences of Alertmanager, or one
+    /// beside a share or a host path.
     PossibleState(Vec<String>),
     /// These volumes, in which Traefik stores its ACME certificates.
     Certificates(Vec<String>),
-    /// These directories, in which it writes below a system's data directory.
+    /// These directories, in which it writes below a system's directory.
     SystemData(Vec<String>),
     /// Its admission, because its namespace has since got a Pod Security level that it violates.
     Admission,
@@ -28,7 +29,7 @@ pub enum Loss {
 pub(in crate::drain) enum Weight {
     /// It may cost nothing. A pod that cannot stay moves, and the plan and the result name the loss.
     Doubtful,
-    /// The replacement works, without the data. That blocks the node if the user can remove what keeps the pod from staying.
+    /// The replacement works, without the data. That blocks the node, unless a night could not avoid it.
     Erases,
     /// The replacement does not work as it should. That blocks the node.
     Breaks,

@@ -67,6 +67,8 @@ pub enum Obstacle {
         /// Whether that blocks the node.
         blocks: bool,
     },
+    /// Its replacement starts without these volumes, which may hold state.
+    PossibleState(Vec<String>),
     /// Its replacement starts without the ACME certificates in these volumes.
     Certificates(Vec<String>),
     /// Its replacement can be scheduled on another node, without what it has written below a system's data directory.
@@ -132,6 +134,7 @@ impl Obstacle {
             | Self::SharedClaim { .. }
             | Self::Tainted(_)
             | Self::State { .. }
+            | Self::PossibleState(_)
             | Self::Certificates(_)
             | Self::SystemData { .. }
             | Self::Address { .. }
@@ -173,6 +176,7 @@ impl Obstacle {
                 (format!("PersistentVolumeClaim {claim}"), format!("also used by {other}"), "not shared")
             }
             Self::State { volumes, .. } => ("only storage".to_owned(), text::list(volumes, 3), "a claim"),
+            Self::PossibleState(volumes) => ("emptyDir".to_owned(), text::list(volumes, 3), "a claim"),
             Self::Certificates(volumes) => ("ACME storage".to_owned(), text::list(volumes, 3), "a claim"),
             Self::Address { address, .. } => ("address".to_owned(), address.to_string(), "one that follows the pod"),
             Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
@@ -192,7 +196,7 @@ impl Obstacle {
             Self::HostDevice { .. } => Reason::HostDeviceLeftBehind,
             Self::SharedClaim { .. } => Reason::ClaimShared,
             Self::Tainted(_) => Reason::TaintNotTolerated,
-            Self::State { .. } | Self::Certificates(_) => Reason::EmptyDirDataLost,
+            Self::State { .. } | Self::PossibleState(_) | Self::Certificates(_) => Reason::EmptyDirDataLost,
             Self::SystemData { .. } => Reason::SystemPathLeftBehind,
             Self::Address { .. } => Reason::PodAddressChanges,
             Self::PodSecurity { .. } => Reason::PodSecurityViolated,
@@ -221,7 +225,7 @@ impl Obstacle {
                 return format!("if it keeps data there, give the pod the nodeSelector {selector}");
             }
             Self::Tainted(_) => "give the pod a toleration, or remove the taint",
-            Self::State { .. } => "if you need that data, give it a PersistentVolumeClaim",
+            Self::State { .. } | Self::PossibleState(_) => "if you need that data, give it a PersistentVolumeClaim",
             Self::Certificates(_) => "to keep them, give it a PersistentVolumeClaim",
             Self::DeletedClaim(_) => "copy the data or set the volume's reclaim policy to Retain, then delete the pod",
             Self::DeletedVolume(_) => "move the data to a new claim, or recreate the volume with reclaim policy Retain",
@@ -274,6 +278,9 @@ impl std::fmt::Display for Obstacle {
             Self::State { volumes, .. } => {
                 let volumes = text::list(volumes, 3);
                 return write!(f, "has only emptyDir or ephemeral storage ({volumes}), which its eviction erases");
+            }
+            Self::PossibleState(volumes) => {
+                return write!(f, "may have data in emptyDir {}, which its eviction erases", text::list(volumes, 3));
             }
             Self::Certificates(volumes) => {
                 let volumes = text::list(volumes, 3);

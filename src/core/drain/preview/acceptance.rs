@@ -31,22 +31,41 @@ fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Acce
     };
     let losses = match (&entry.disposition, &entry.cannot_stay) {
         (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(is_own_data) => losses.clone(),
-        (_, Some(why)) => Some(move_cost::of(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss)))?,
+        (_, Some(why)) => {
+            Some(move_cost::of(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss, view.trigger)))?
+        }
         _ => return None,
     };
 
     let (namespace, (_, name)) = (&entry.pod.metadata.namespace, workload_of(entry.pod)?);
     let mut rule = Vec::new();
-    if let Some(labels) = labels_for_rule(view, entry.pod) {
-        let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let quoted = |text: &str| toml::Value::from(text).to_string();
-        rule = vec![
-            "[[drain.rules]]".to_owned(),
-            format!("name = {}", quoted(&format!("move-{namespace}-{name}"))),
-            format!("namespaces = [{}]", quoted(namespace)),
-            format!("pods = {}", quoted(&selector.join(","))),
-            "then = \"evict\"".to_owned(),
-        ];
+    if let Some(keys) = keys_of_rule(view, entry) {
+        rule =
+            vec!["[[drain.rules]]".to_owned(), format!("name = {}", toml_string(&format!("move-{namespace}-{name}")))];
+        rule.extend(keys);
     }
     Some(AcceptingRule { workload: format!("{namespace}/{name}"), loses: describe_losses(&losses), rule })
+}
+
+/// The rule that lets the pod move, as a part of a sentence.
+pub fn rule_in_words(view: &DrainView<'_>, entry: &PodEntry<'_>) -> String {
+    match keys_of_rule(view, entry) {
+        Some([namespaces, pods, then]) => format!("a drain rule with {namespaces}, {pods} and {then}"),
+        None => "a drain rule for the pod with then = \"evict\"".to_owned(),
+    }
+}
+
+/// `None` if no labels select only this workload.
+fn keys_of_rule(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<[String; 3]> {
+    let labels = labels_for_rule(view, entry.pod)?;
+    let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    Some([
+        format!("namespaces = [{}]", toml_string(&entry.pod.metadata.namespace)),
+        format!("pods = {}", toml_string(&selector.join(","))),
+        "then = \"evict\"".to_owned(),
+    ])
+}
+
+fn toml_string(text: &str) -> String {
+    toml::Value::from(text).to_string()
 }

@@ -12,13 +12,16 @@ use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::order::database::commits_wait_until;
 use crate::drain::placement::descheduler::{DESCHEDULER_RISK, has_descheduler};
 use crate::drain::placement::destination::Destination;
-use crate::drain::placement::move_cost::{self, deleted_volumes};
+use crate::drain::placement::move_cost;
 use crate::drain::placement::node_content::other_nodes;
 use crate::drain::placement::webhooks::lost_webhooks;
 use crate::drain::pod::classify::{Disposition, StayReason, describe_losses};
 use crate::drain::pod::loss::Loss;
 use crate::facts::cnpg::Database;
-use crate::facts::{Content, Pod, cnpg};
+use crate::facts::{Pod, cnpg};
+
+/// For how long Kubernetes lets a pod tolerate a node that is down.
+const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 
 crate::api::names! {
     /// What a note is about.
@@ -31,6 +34,8 @@ crate::api::names! {
         Stays = "stays",
         /// Pods that stay do not surge.
         StaysDespiteSurge = "stays-despite-surge",
+        /// Without the permission of surge, Kubernetes deletes the pods that stay if their node is away for long.
+        StaysBriefly = "stays-briefly",
         /// The descheduler can evict the pods that stay.
         Descheduler = "descheduler",
         /// Pods that cannot stay start on another node, without the data, device, image or address of this one.
@@ -87,6 +92,9 @@ impl NoteKind {
             Self::Stays => format!("stays on {node} for the reboot, because a move would harm it"),
             Self::StaysDespiteSurge => {
                 "does not surge, unless a drain rule with then = \"evict\" accepts what a move costs".to_owned()
+            }
+            Self::StaysBriefly => {
+                format!("is deleted if {node} is away for five minutes; with surge on, maint extends that time")
             }
             Self::Descheduler => DESCHEDULER_RISK.to_owned(),
             Self::LeavesNode => format!("moves away from what it has on {node}"),
@@ -147,9 +155,7 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         {
             add(NoteKind::ClientAddress, workload_name(entry.pod));
         }
-        let least = if entry.pod.is_controlled_by("StatefulSet") { Content::Home } else { Content::State };
-        let volumes = deleted_volumes(entry.pod).iter().filter(|volume| volume.content >= least);
-        let names: Vec<&str> = volumes.map(|volume| volume.name.as_str()).collect();
+        let names = move_cost::erased_volumes(entry.pod, view.facts, view.settings);
         if !names.is_empty() {
             add(NoteKind::EmptyDir, format!("{} ({})", workload_name(entry.pod), names.join(", ")));
         }
@@ -157,7 +163,12 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     for entry in &view.entries {
         if let Disposition::Stays(StayReason::Kept(losses)) = &entry.disposition {
             add(NoteKind::Stays, format!("{} ({})", workload_name(entry.pod), describe_losses(losses)));
-            if entry.treatment.surge.is_some() && entry.pod.deployment().is_some() {
+            if !view.settings.drain.has_surge()
+                && entry.pod.placement.unreachable_seconds() == Some(DEFAULT_TOLERATION_SECONDS)
+            {
+                add(NoteKind::StaysBriefly, workload_name(entry.pod));
+            }
+            if entry.stays_despite_surge() {
                 add(NoteKind::StaysDespiteSurge, workload_name(entry.pod));
             }
         }

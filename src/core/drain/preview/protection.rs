@@ -23,7 +23,7 @@ use crate::text::{list, quoted};
 pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
     match obstacle {
         Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
-        Obstacle::State { .. } | Obstacle::Certificates(_) | Obstacle::Tainted(_) => None,
+        Obstacle::State { .. } | Obstacle::PossibleState(_) | Obstacle::Certificates(_) | Obstacle::Tainted(_) => None,
         // The replicas of DNS must run on different nodes.
         _ if serves_dns(entry.pod, view.settings) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),
@@ -80,7 +80,10 @@ pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
 
     // A pod that cannot stay with its host path blocks its node, and has its pin there. DNS must not be pinned.
     let blocks = |entry: &PodEntry<'_>| {
-        entry.cannot_stay.as_ref().is_some_and(|why| move_cost::of(view, entry).iter().any(|loss| why.blocks(loss)))
+        entry
+            .cannot_stay
+            .as_ref()
+            .is_some_and(|why| move_cost::of(view, entry).iter().any(|loss| why.blocks(loss, view.trigger)))
     };
     view.disrupted()
         .filter(|entry| !blocks(entry) && !serves_dns(entry.pod, view.settings))

@@ -10,6 +10,7 @@ use crate::drain::order::database;
 use crate::drain::order::guard::is_replaceable;
 use crate::drain::order::jobs::{JOB_WAIT_SECONDS, is_awaited_job, unfinished_job};
 use crate::drain::placement::destination::Destination;
+use crate::drain::placement::move_cost::erased_volumes;
 use crate::drain::placement::webhooks::{LostWebhook, lost_injectors};
 use crate::drain::pod::classify::{Disposition, StayReason};
 use crate::drain::pod::pinning::ReturnCause;
@@ -137,14 +138,9 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     } else if pod.placement.names_only(node) {
         warn(WarningKind::Pinned, "can run only on this node and is down until the node returns".to_owned());
     }
-    if !pod.placement.empty_dirs.is_empty() && cluster_of_instance(pod).is_none() {
-        let names: Vec<String> = pod
-            .placement
-            .empty_dirs
-            .iter()
-            .map(|dir| if dir.in_memory { format!("{} (in memory)", dir.name) } else { dir.name.clone() })
-            .collect();
-        warn(WarningKind::EmptyDir, format!("loses its emptyDir data: {}", names.join(", ")));
+    let erased = erased_volumes(pod, view.facts, view.settings);
+    if !erased.is_empty() {
+        warn(WarningKind::EmptyDir, format!("loses its emptyDir data: {}", erased.join(", ")));
     }
     let grace = grace_of(entry);
     if stop_seconds(view, entry) > deadline_seconds {
@@ -350,12 +346,13 @@ mod tests {
                 "emptyDir",
                 warnings_for(
                     spec(
-                        json!({"volumes": [{"name": "tmp", "emptyDir": {}}, {"name": "shm", "emptyDir": {"medium": "Memory"}}]}),
+                        json!({"volumes": [{"name": "tmp", "emptyDir": {}}, {"name": "shm", "emptyDir": {"medium": "Memory"}},
+                            {"name": "db", "emptyDir": {}}, {"name": "disk", "iscsi": {}}]}),
                     ),
                     vec![],
                     vec![],
                 ),
-                &["empty-dir shop/web-0 loses its emptyDir data: tmp, shm (in memory)"],
+                &["empty-dir shop/web-0 loses its emptyDir data: db"],
             ),
             (
                 "one replica",

@@ -23,6 +23,15 @@ const SYSTEM_PATHS: &[&str] = &[
     "/var/lib/docker/containers", "/var/lib/longhorn", "/var/lib/rancher/k3s/agent", "/var/lib/rook",
     "/var/lib/rancher/rke2/agent", "/var/lib/rancher/rke2/server",
 ];
+/// The system paths below which no application has a directory of its own: those that are temporary, those of the running
+/// system, and those that the system fills on every node.
+#[rustfmt::skip]
+const PATHS_WITHOUT_DATA: &[&str] = &[
+    "/dev", "/proc", "/run", "/sys", "/tmp", "/var/lib/dbus", "/var/lock", "/var/run", "/var/tmp",
+    "/bin", "/sbin", "/usr/bin", "/usr/local/bin", "/usr/sbin", "/lib/firmware", "/lib/modules", "/usr/lib/modules",
+    "/etc/cni/net.d", "/opt/cni/bin", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/ssl/certs", "/usr/share/zoneinfo",
+    "/var/log/containers", "/var/log/journal", "/var/log/pods",
+];
 /// The files in `/dev` that every node has, or that an application can do without, as it can without a GPU's acceleration. Any
 /// other device may be on one node only, such as a Zigbee stick or a disc drive.
 #[rustfmt::skip]
@@ -49,7 +58,7 @@ pub struct NodeContent {
     pub has_pull_secrets: bool,
     /// The host paths in which a container can write data.
     pub data_paths: BTreeSet<String>,
-    /// The directories below a system's data directory in which a container can write.
+    /// The directories below a system's directory in which a container can write.
     pub system_data_paths: BTreeSet<String>,
     /// The host paths from which containers only read data.
     pub read_paths: BTreeSet<String>,
@@ -169,11 +178,7 @@ fn is_below_system_data(path: &Path) -> bool {
     let is_of_kubelet = in_kubelet.next().is_some()
         && in_kubelet.next().is_none_or(|part| KUBELET_DIRECTORIES.iter().any(|known| part == *known));
 
-    path.starts_with("/var/lib")
-        && !path.starts_with("/var/lib/dbus")
-        && !is_whole
-        && !is_of_kubelet
-        && !is_socket(path)
+    !PATHS_WITHOUT_DATA.iter().any(|known| path.starts_with(known)) && !is_whole && !is_of_kubelet && !is_socket(path)
 }
 
 fn is_socket(path: &Path) -> bool {

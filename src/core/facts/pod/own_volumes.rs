@@ -14,6 +14,11 @@ pub(crate) const SCRATCH_WORDS: [&str; 15] = [
 /// Words in the name of a volume that show state, wherever it is mounted. Kafka's data is in a directory `log`.
 const STATE_WORDS: [&str; 5] = ["data", "datadir", "storage", "db", "database"];
 
+/// Words in the name of a volume that show scratch space, unless it is mounted in a directory of state.
+const SCRATCH_NAMES: [&str; 4] = ["tmp", "temp", "cache", "scratch"];
+/// Directories that a pod fills at each start, or mounts only to hide the files of its image.
+const REFILLED_DIRECTORIES: [&str; 2] = ["plugins", "docker-entrypoint.d"];
+
 /// An `emptyDir` on the node's disk, or an `ephemeral` volume. One in memory does not survive a reboot either.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnVolume {
@@ -57,14 +62,12 @@ impl OwnVolume {
 impl Content {
     /// Without a mount path, as in a reduced dump, the name of the volume decides.
     fn of(volume: &str, spec: &Fields<'_>) -> Result<Self, Malformed> {
-        let (mut paths, mut has_writer) = (Vec::new(), false);
-        for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
-            for mount in container.objects("volumeMounts")? {
-                if mount.optional_str("name")? == Some(volume) {
-                    paths.extend(mount.optional_str("mountPath")?);
-                }
-            }
-        }
+        let is_filled = !mount_paths(volume, &spec.objects("initContainers")?)?.is_empty();
+        // An init container can mount it anywhere to fill it, so only the paths of the others show what it holds.
+        let paths =
+            [mount_paths(volume, &sidecars(spec)?)?, mount_paths(volume, &spec.objects("containers")?)?].concat();
+
+        let mut has_writer = false;
         let mut writers = sidecars(spec)?;
         for container in spec.objects("containers")? {
             if !container.optional_str("image")?.is_some_and(traefik::is_image) {
@@ -81,13 +84,15 @@ impl Content {
         }
 
         let is_named = |words: &[&str]| volume.split(['-', '_']).any(|word| words.contains(&word));
-        Ok(if paths.is_empty() {
+        Ok(if paths.is_empty() && !is_filled {
             if is_named(&SCRATCH_WORDS) { Self::Scratch } else { Self::State }
         } else if !has_writer {
             // An init container or Traefik fills it, and does so again in the replacement.
             Self::Scratch
         } else if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
             Self::State
+        } else if is_named(&SCRATCH_NAMES) && !paths.iter().any(|path| is_path_of_state(path)) {
+            Self::Scratch
         } else {
             paths.into_iter().map(Self::at).fold(Self::Scratch, Self::max)
         })
@@ -95,7 +100,11 @@ impl Content {
 
     /// A directory below a home directory is the application's own.
     fn at(path: &str) -> Self {
-        if path.split('/').any(|directory| SCRATCH_WORDS.contains(&directory.trim_start_matches('.'))) {
+        let is_refilled = REFILLED_DIRECTORIES.iter().any(|name| Path::new(path).ends_with(name));
+        // A program without a home directory puts its caches there.
+        let is_hidden_in_root = path.starts_with("/.") && Path::new(path).parent() == Some(Path::new("/"));
+
+        if has_directory(path, &SCRATCH_WORDS) || is_refilled || (is_hidden_in_root && !is_path_of_state(path)) {
             Self::Scratch
         } else if Path::new(path).parent() == Some(Path::new("/home")) || Path::new(path) == Path::new("/home") {
             Self::Home
@@ -103,6 +112,27 @@ impl Content {
             Self::State
         }
     }
+}
+
+fn mount_paths<'a>(volume: &str, containers: &[Fields<'a>]) -> Result<Vec<&'a str>, Malformed> {
+    let mut paths = Vec::new();
+    for container in containers {
+        for mount in container.objects("volumeMounts")? {
+            if mount.optional_str("name")? == Some(volume) {
+                paths.extend(mount.optional_str("mountPath")?);
+            }
+        }
+    }
+    Ok(paths)
+}
+
+fn has_directory(path: &str, words: &[&str]) -> bool {
+    path.split('/').any(|directory| words.contains(&directory.trim_start_matches('.')))
+}
+
+/// Whether applications usually keep their state there.
+fn is_path_of_state(path: &str) -> bool {
+    Path::new(path).starts_with("/var/lib") || has_directory(path, &STATE_WORDS) || has_directory(path, &["config"])
 }
 
 /// Whether the arguments of this container of Traefik store certificates in the volume.
@@ -140,7 +170,7 @@ mod tests {
 
     #[test]
     fn the_mount_path_decides_and_else_the_name() {
-        let rows: [(&str, &[&str], Content); 16] = [
+        let rows: [(&str, &[&str], Content); 25] = [
             ("argocd-application-controller-tmp", &["/tmp"], Scratch),
             ("argocd-home", &["/home/argocd"], Home),
             ("socket-dir", &["/var/lib/csi/sockets/pluginproxy/"], Scratch),
@@ -155,6 +185,15 @@ mod tests {
             ("data", &["/var/lib/kafka/log"], State),
             ("storage", &["/tmp/loki"], State),
             ("tmp-data", &["/tmp"], Scratch),
+            ("plugins", &["/plugins"], Scratch),
+            ("data", &["/plugins"], State),
+            ("a", &["/plugins/data"], State),
+            ("a", &["/docker-entrypoint.d"], Scratch),
+            ("sigstore", &["/.sigstore"], Scratch),
+            ("a", &["/.config"], State),
+            ("model-cache", &["/models"], Scratch),
+            ("tmp", &["/config"], State),
+            ("node-modules", &["/home/node/.n8n"], State),
             ("nginx-cache", &[], Scratch),
             ("storage", &[], State),
         ];
@@ -164,6 +203,14 @@ mod tests {
             let spec = Fields::root("Pod", &spec).expect("an object");
             assert_eq!(Content::of(name, &spec).ok(), Some(expected), "{name} at {paths:?}");
         }
+    }
+
+    #[test]
+    fn the_path_at_which_an_init_container_fills_it_does_not_count() {
+        let at = |path: &str| json!([{"volumeMounts": [{"name": "a", "mountPath": path}]}]);
+        let spec = json!({"initContainers": at("/target"), "containers": at("/plugins")});
+        let spec = Fields::root("Pod", &spec).expect("an object");
+        assert_eq!(Content::of("a", &spec).ok(), Some(Scratch));
     }
 
     #[test]

@@ -10,8 +10,6 @@ use crate::meta::selector::{LabelSelector, Labels};
 /// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Placement {
-    /// The `emptyDir` volumes, whose data is lost with the pod.
-    pub empty_dirs: Vec<EmptyDir>,
     /// Names of the PersistentVolumeClaims. An `ephemeral` volume is listed by its volume name.
     pub claims: Vec<String>,
     /// The positions of the `ephemeral` volumes in `claims`.
@@ -36,8 +34,10 @@ pub struct Placement {
     tolerations: Shared<Vec<Toleration>>,
     /// Whether it has scheduling gates, or names a scheduler other than the default one.
     pub has_own_scheduling: bool,
-    /// For how many seconds it tolerates a node that is unreachable, if that is limited.
-    pub unreachable_seconds: Option<i64>,
+    /// Its toleration for a node that is unreachable, if that is limited.
+    unreachable: Option<TimedToleration>,
+    /// The same for a node that is not Ready.
+    not_ready: Option<TimedToleration>,
 }
 
 /// An entry of `spec.tolerations`. A field that is not set is empty.
@@ -68,13 +68,13 @@ impl Toleration {
     }
 }
 
-/// An `emptyDir` volume.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EmptyDir {
-    /// Name of the volume.
-    pub name: String,
-    /// Whether `medium` is `Memory`. Otherwise the volume is on the node's disk.
-    pub in_memory: bool,
+/// A toleration after which Kubernetes deletes the pod from a node that is down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TimedToleration {
+    /// Its position in `spec.tolerations`.
+    pub index: u16,
+    /// `tolerationSeconds`
+    pub seconds: i64,
 }
 
 /// The label with the host name of a node.
@@ -84,14 +84,10 @@ impl Placement {
     /// Reads a pod's `spec`.
     /// Fails if a field has the wrong type.
     pub(super) fn of(spec: &Fields<'_>, namespace: &str) -> Result<Self, Malformed> {
-        let (mut empty_dirs, mut claims, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut claims, mut ephemeral) = (Vec::new(), Vec::new());
         let mut drivers = Vec::new();
         for volume in spec.objects("volumes")? {
             let name = volume.optional_str("name")?.unwrap_or_default();
-            if let Some(empty_dir) = volume.optional_object("emptyDir")? {
-                let in_memory = empty_dir.optional_str("medium")? == Some("Memory");
-                empty_dirs.push(EmptyDir { name: name.to_owned(), in_memory });
-            }
             if let Some(claim) = volume.optional_object("persistentVolumeClaim")? {
                 claims.push(claim.optional_str("claimName")?.unwrap_or_default().to_owned());
             }
@@ -113,7 +109,6 @@ impl Placement {
         let has_own_scheduling = !spec.objects("schedulingGates")?.is_empty()
             || spec.optional_str("schedulerName")?.is_some_and(|name| name != "default-scheduler");
         Ok(Self {
-            empty_dirs,
             claims,
             ephemeral,
             own_volumes: OwnVolume::list(spec)?,
@@ -125,8 +120,19 @@ impl Placement {
             node_selector,
             tolerations,
             has_own_scheduling,
-            unreachable_seconds: unreachable_seconds(spec)?,
+            unreachable: timed_toleration(spec, "node.kubernetes.io/unreachable")?,
+            not_ready: timed_toleration(spec, "node.kubernetes.io/not-ready")?,
         })
+    }
+
+    /// For how many seconds it tolerates a node that is unreachable, if that is limited.
+    pub fn unreachable_seconds(&self) -> Option<i64> {
+        self.unreachable.map(|toleration| toleration.seconds)
+    }
+
+    /// The tolerations that limit how long the pod's node may be down. One without a key is listed twice.
+    pub fn timed_tolerations(&self) -> impl Iterator<Item = TimedToleration> {
+        self.unreachable.into_iter().chain(self.not_ready)
     }
 
     /// The names of the `ephemeral` volumes, whose claims are deleted with the pod.
@@ -237,12 +243,12 @@ fn tolerations(spec: &Fields<'_>) -> Result<Vec<Toleration>, Malformed> {
 }
 
 /// Kubernetes applies the first toleration that matches a taint.
-fn unreachable_seconds(spec: &Fields<'_>) -> Result<Option<i64>, Malformed> {
-    for entry in spec.objects("tolerations")? {
-        if matches!(entry.optional_str("key")?, None | Some("" | "node.kubernetes.io/unreachable"))
+fn timed_toleration(spec: &Fields<'_>, taint: &str) -> Result<Option<TimedToleration>, Malformed> {
+    for (index, entry) in (0..=u16::MAX).zip(spec.objects("tolerations")?) {
+        if entry.optional_str("key")?.is_none_or(|key| key.is_empty() || key == taint)
             && matches!(entry.optional_str("effect")?, None | Some("" | "NoExecute"))
         {
-            return entry.optional_i64("tolerationSeconds");
+            return Ok(entry.optional_i64("tolerationSeconds")?.map(|seconds| TimedToleration { index, seconds }));
         }
     }
     Ok(None)
@@ -278,8 +284,8 @@ mod tests {
             {"name": "data", "persistentVolumeClaim": {"claimName": "data-web-0"}},
             {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {}}}, {"name": "config", "configMap": {"name": "c"}},
         ]}));
-        let dirs: Vec<_> = found.empty_dirs.iter().map(|dir| (dir.name.as_str(), dir.in_memory)).collect();
-        assert_eq!(dirs, [("tmp", false), ("shm", true)]);
+        let own: Vec<&str> = found.own_volumes.iter().map(|volume| volume.name.as_str()).collect();
+        assert_eq!(own, ["tmp", "scratch"]);
         assert_eq!(found.claims, ["data-web-0", "scratch"]);
         assert_eq!(found.lasting_claims().collect::<Vec<_>>(), ["data-web-0"]);
     }

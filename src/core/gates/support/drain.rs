@@ -47,6 +47,7 @@ pub(crate) fn drain_input<'a>(input: &GateInput<'a>) -> DrainInput<'a, 'a> {
     let GateInput { facts, settings, target, scope, run, now, .. } = *input;
     let stay = StayInput {
         scope: Some(scope),
+        trigger: Some(input.trigger),
         host: run.and_then(|run| run.host.as_deref()),
         decisions: run.and_then(|run| run.stays.as_ref()),
     };

@@ -152,7 +152,8 @@ const WITHOUT_ROW: &[Reason] = {
         BreakerOpen, EtcdMembersUnknown, IdentityProviderOnlyOnTarget, JobRunningOnTarget, KuredAlertActive,
         KuredVersionUnknown, NoRoomElsewhere, NodeAddressChanged, OwnPodCannotRestart, ParallelRunConflict,
         PoolCanaryPending, PoolSoaking, WebhookOnlyOnTarget, WorkloadNotRecovered, PodAwayFromData,
-        DeviceMissing, KuredBlockingPod, HostDeviceLeftBehind, ImagePullFailed, ServerNotUpgraded,
+        DeviceMissing, KuredBlockingPod, HostDeviceLeftBehind, ImagePullFailed, ServerNotUpgraded, PodMatchesNoNode,
+        KernelSuspected,
     ]
 };
 

@@ -3,9 +3,10 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, reboot_command};
+use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger, reboot_command};
 use crate::drain::{
-    CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, protection,
+    CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, missing_for_start,
+    protection, rule_in_words,
 };
 use crate::facts::{Observation, Pod};
 use crate::gates::support::listing::read_built_in;
@@ -45,7 +46,21 @@ pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainV
             _ => continue,
         };
         draft.extend(obstacles.iter().map(|obstacle| problem(input, view, entry, obstacle)));
+        if is_start {
+            draft.extend(cannot_start_again(input, view, entry));
+        }
     }
+}
+
+/// A manual run only warns, because its reboot may bring back what is missing.
+fn cannot_start_again(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<Problem> {
+    let missing = missing_for_start(view, entry)?;
+    let status = if input.trigger == Trigger::Manual { Status::Warn } else { Status::Block };
+
+    let name = entry.pod.metadata.full_name();
+    let message = format!("pod {name} could not start again, because no node has {missing}");
+    let evidence = Evidence::new(format!("Pod {name}"), "nodes that admit it", "0", "at least 1");
+    Some(Problem::new(status, Reason::PodMatchesNoNode, message, evidence).needs(format!("a node with {missing}")))
 }
 
 /// A move that breaks an application blocks every run. A user accepts it with a drain rule or an override.
@@ -60,25 +75,31 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
         return problem.advising(&obstacle.remedy(), None);
     }
 
+    // The remedies below keep the data, and this accepts its loss.
+    let accept = match obstacle {
+        Obstacle::State { .. } => format!("to accept the loss, add {}; ", rule_in_words(view, entry)),
+        _ => String::new(),
+    };
     if entry.cannot_stay == Some(CannotStay::Kured) {
         return match selector_remedy(input.facts, input.target, entry.pod, input.settings) {
             Ok(fix) => problem
-                .advising(&advice_of(&fix), Some(fix))
+                .advising(&format!("{accept}{}", advice_of(&fix)), Some(fix))
                 .needs(format!("kured to have {}", drain_selector_argument())),
-            Err(needs) => problem.advising(&format!("to stay, it needs {needs}"), None).needs(needs),
+            Err(needs) => problem.advising(&format!("{accept}to stay, it needs {needs}"), None).needs(needs),
         };
     }
     if let Some(fix) = protection(view, entry, obstacle) {
         return problem.advising(&advice_of(&fix), Some(fix));
     }
     if entry.cannot_stay == Some(CannotStay::Replicas) && matches!(entry.queue, EvictionQueue::StatefulSet(_)) {
-        let advice = "to let them stay and go down together, give them a drain rule with force = true";
-        return problem.advising(advice, None);
+        let advice = format!("{accept}to let them stay and go down together, give them a drain rule with force = true");
+        return problem.advising(&advice, None);
     }
 
     let advice = format!(
-        "{}; if the move is harmless, give the pod a drain rule with then = \"evict\"; to accept it once, run: {}",
+        "{}; if the move is harmless, add {}; to accept it once, run: {}",
         obstacle.remedy(),
+        rule_in_words(view, entry),
         reboot_command(input.target, &input.scope.name, None).with(" --override workloads=WHY")
     );
     problem.advising(&advice, None)

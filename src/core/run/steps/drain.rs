@@ -49,7 +49,12 @@ pub fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
         settings: run.input.settings,
         action: run.action().ok(),
         cutoff: run.drain_cutoff(),
-        stay: StayInput { scope: Some(&scope), host: run.status.host.as_deref(), decisions },
+        stay: StayInput {
+            scope: Some(&scope),
+            trigger: Some(run.trigger()),
+            host: run.status.host.as_deref(),
+            decisions,
+        },
         now: run.input.now,
     };
     let mut view = DrainView::of(run.input.facts, &question)?;

@@ -7,19 +7,17 @@ use std::ops::ControlFlow::Continue;
 use jiff::Timestamp;
 
 use super::drain;
-use crate::api::v1alpha1::{DrainStatus, EvictedJobPod};
+use crate::api::v1alpha1::DrainStatus;
 use crate::api::{Action, Phase, Strategy, Time, after};
 use crate::drain::{DrainPlan, DrainView, JOB_WAIT_SECONDS, awaited_jobs, unfinished_job};
 use crate::mutant;
-use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::{Flow, stay};
 use crate::text::{list, plural};
 use crate::working::is_in_future;
 
-/// Maximum number of Jobs that a message names, and of pods that the status lists.
+/// Maximum number of Jobs that a message names.
 const MAX_NAMED: usize = 5;
-const MAX_STORED: usize = 50;
 
 /// Cordoning: continues once no Job may finish any more.
 pub fn let_finish(run: &mut Run<'_>) -> Flow {
@@ -68,10 +66,9 @@ fn latest_drain(run: &Run<'_>, view: &DrainView<'_>) -> Option<Timestamp> {
     Some(after(hard_stop, -planned.max(run.input.settings.expected_duration_seconds).min(longest)))
 }
 
-/// Tracks the Jobs that a step in this phase interrupts, and warns of them at the end of the drain or at the commit.
+/// Warns of the Jobs that the run interrupts, at the end of the drain or at the commit.
 pub fn record_interruptions(run: &mut Run<'_>, phase: Phase) {
     if phase == Phase::Draining {
-        track_evictions(run);
         let evicted = run.status.drain.as_ref().and_then(DrainStatus::interrupted_jobs);
         if let Some(jobs) = evicted.filter(|_| run.status.phase != Phase::Draining) {
             run.warn(format!("the drain interrupted {jobs}"));
@@ -82,29 +79,6 @@ pub fn record_interruptions(run: &mut Run<'_>, phase: Phase) {
     let commits = phase == Phase::Acting && run.status.phase == Phase::Returning;
     if commits && run.status.reboots && run.action() != Ok(Action::External) {
         warn_of_remaining(run);
-    }
-}
-
-/// A pod is stored before its eviction, because it can be gone by the next step. It is removed again if it has survived.
-fn track_evictions(run: &mut Run<'_>) {
-    let (pods, responses) = (&run.input.facts.target_pods, run.input.responses);
-    let Some(drain) = run.status.drain.as_mut() else { return };
-    let is_sent = |uid: &str| {
-        let sends = |effect: &Effect| matches!(effect, Effect::Evict(all) if all.iter().any(|one| one.uid == uid));
-        run.effects.iter().any(sends)
-    };
-
-    let stored = &mut drain.evicted_job_pods;
-    for pod in pods.valid().filter(|pod| !pod.is_terminating()) {
-        let uid = &pod.metadata.uid;
-        let is_stored = stored.iter().any(|known| known.uid == *uid);
-        if !is_sent(uid) {
-            if is_stored && !responses.may_have_succeeded(uid, pods.at().unwrap_or(Timestamp::MIN)) {
-                stored.retain(|known| known.uid != *uid);
-            }
-        } else if !is_stored && stored.len() < MAX_STORED {
-            stored.extend(unfinished_job(pod).map(|job| EvictedJobPod { job, uid: uid.clone() }));
-        }
     }
 }
 

@@ -53,6 +53,7 @@ fn summary(run: &Run<'_>) -> String {
     parts.extend(
         status.drain.iter().filter_map(DrainStatus::interrupted_jobs).map(|jobs| format!("interrupted {jobs}")),
     );
+    parts.extend(status.drain.iter().filter_map(DrainStatus::erased_volumes).map(|erased| format!("erased {erased}")));
     let kernel_wait = status.drain.iter().flat_map(|drain| &drain.kernel_wait).filter(|wait| wait.seconds > 0);
     parts.extend(kernel_wait.map(|wait| format!("waited {} for pods on other software", duration(wait.seconds))));
     parts.extend(status.dns.iter().filter(|dns| dns.is_notable()).map(ToString::to_string));

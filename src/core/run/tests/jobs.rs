@@ -86,12 +86,11 @@ fn a_pod_that_turns_two_hours_old_meanwhile_is_still_awaited() {
 }
 
 #[test]
-fn a_failure_ends_the_wait() {
+fn a_job_that_tries_again_is_still_awaited() {
     let mut sim = with_job(reboot());
     wait(&mut sim, 60);
     job_pod(&mut sim)["status"]["containerStatuses"] = json!([{"restartCount": 1}]);
-    assert!(seconds_until_drain(&mut sim) <= 2);
-    assert!(result(&mut sim).contains(INTERRUPTED));
+    wait(&mut sim, 300);
 }
 
 #[test]

@@ -282,7 +282,8 @@ fn a_pod_whose_only_state_is_an_empty_dir_keeps_running() {
         (json!({}), 2, true),
         (json!({"metadata": {"labels": argo}}), 1, false),
         (json!({"spec": {"tolerations": brief}}), 1, false),
-        (json!({"spec": {"volumes": [own, {"name": "a", "nfs": {"server": "nas"}}]}}), 1, false),
+        (json!({"spec": {"volumes": [own, {"name": "a", "nfs": {"server": "nas"}}]}}), 1, true),
+        (json!({"spec": {"volumes": [own, {"name": "a", "iscsi": {}}]}}), 1, false),
         (json!({"spec": {"volumes": [own, {"name": "tmp", "ephemeral": {}}]}}), 1, false),
         (json!({"spec": {"volumes": [{"name": "db", "emptyDir": {"medium": "Memory"}}]}}), 1, false),
     ];

@@ -46,7 +46,7 @@ fn a_pod_that_depends_on_its_node_is_named_with_the_cause() {
 }
 
 #[test]
-fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
+fn real_losses_come_first_and_scratch_space_has_no_note() {
     let mut pods: Vec<Value> = (0..12).map(|at| with_empty_dir(app(&format!("a{at}"), "aaaaa"), "tmp")).collect();
     // One of two replicas has no state of its own, and a pod with so brief a toleration cannot stay.
     let wiki = with_empty_dir(app("wiki", "aaaaa"), "uploads");
@@ -59,7 +59,7 @@ fn real_losses_come_before_scratch_space_and_only_the_text_omits_names() {
     let [state, others] = &found[..] else { panic!("{found:?}") };
     assert!(state.to_string().starts_with("StatefulSet shop/mongo loses the data"), "{state}");
     assert_eq!(Warning::lines(&found)[1], "these lose their emptyDir or ephemeral volumes: shop/wiki (uploads)");
-    assert_eq!(json!(others).to_string().matches("(tmp)").count(), 12);
+    assert!(!json!(others).to_string().contains("tmp"), "{others}");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn the_text_has_one_line_for_the_pods_that_return_and_none_for_scratch_space() {
     let case = world(&[notes, photos, with_empty_dir(app("web", "aaaaa"), "tmp")]).case();
 
     let found = plan(&case).warnings(&case.facts, &case.settings, 900);
-    assert_eq!(found.len(), 3);
+    assert_eq!(found.len(), 2);
     assert_eq!(
         Warning::lines(&found),
         ["these need their nodes, to which maint returns them: shop/notes, shop/photos"]

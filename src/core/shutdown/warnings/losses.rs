@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Warning, name_of};
 use crate::config::Settings;
-use crate::drain::{
-    DeletionCheck, NodeDependencies, Treatment, deleted_volumes, node_selector, own_state, workload_of,
-};
-use crate::facts::{Content, Facts, Pod, Webhook};
+use crate::drain::{DeletionCheck, NodeDependencies, Treatment, erased_volumes, node_selector, own_state, workload_of};
+use crate::facts::{Facts, Pod, Webhook};
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
 use crate::shutdown::start::needs_scheduler;
@@ -27,7 +25,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let (stateful, others): (Vec<&Pod>, Vec<&Pod>) =
         stopped.iter().partition(|pod| own_state(pod, facts, settings).is_some());
     let lost = stateful.into_iter().filter_map(|pod| {
-        let ((kind, _), volumes) = (workload_of(pod)?, volumes_with(pod, Content::Scratch));
+        let ((kind, _), volumes) = (workload_of(pod)?, list(erased_volumes(pod, facts, settings), usize::MAX));
         Some(format!("{kind} {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
     });
 
@@ -36,7 +34,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
     let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
 
-    warnings.extend(of_other_volumes(&others));
+    warnings.extend(of_other_volumes(&others, facts, settings));
     warnings.extend(of_unavailable_webhooks(stopped, facts));
     warnings.extend(of_imported_images(stopped));
     let jobs = stopped.iter().filter(|pod| pod.is_controlled_by("Job")).map(|pod| name_of(pod));
@@ -124,21 +122,16 @@ fn of_imported_images(stopped: &[&Pod]) -> Option<Warning> {
     )
 }
 
-/// The other volumes that are deleted with their pods. The text leaves out scratch space.
-fn of_other_volumes(pods: &[&Pod]) -> Option<Warning> {
-    let described = |least: Content| {
-        pods.iter().filter_map(move |pod| {
-            let volumes = volumes_with(pod, least);
-            (!volumes.is_empty()).then(|| format!("{} ({volumes})", name_of(pod)))
-        })
-    };
+/// The other volumes that are deleted with their pods, and may have state.
+fn of_other_volumes(pods: &[&Pod], facts: &Facts, settings: &Settings) -> Option<Warning> {
+    let mut described = Vec::new();
+    for pod in pods {
+        let volumes = erased_volumes(pod, facts, settings);
+        if !volumes.is_empty() {
+            described.push(format!("{} ({})", name_of(pod), list(volumes, usize::MAX)));
+        }
+    }
 
-    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described(Content::Scratch), " are lost")?;
-    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described(Content::State)))
-}
-
-/// Lists the volumes that are deleted with the pod, and whose content is at least this valuable.
-fn volumes_with(pod: &Pod, least: Content) -> String {
-    let volumes = deleted_volumes(pod).iter().filter(|volume| volume.content >= least);
-    list(volumes.map(|volume| &volume.name), usize::MAX)
+    let all = Warning::listing("the emptyDir and ephemeral volumes of ", described.iter().cloned(), " are lost")?;
+    Some(all.summarized("these lose their emptyDir or ephemeral volumes", described))
 }

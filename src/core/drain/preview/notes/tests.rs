@@ -47,8 +47,8 @@ fn one_line_lists_the_workloads_of_each_effect() {
     let gpu = json!({"containers": [{"resources": {"limits": {"gpu.intel.com/i915": "1"}}}]});
     let volumes = json!([{"name": "temp", "emptyDir": {}}, {"name": "data", "emptyDir": {}}]);
     let facts = facts(&[
-        ("flux", json!({"volumes": volumes, "priorityClassName": "system-cluster-critical"})),
-        ("grafana", json!({"volumes": volumes})),
+        ("flux", json!({"volumes": [{"name": "data", "emptyDir": {}}, {"name": "disk", "iscsi": {}}]})),
+        ("grafana", json!({"volumes": volumes, "priorityClassName": "system-cluster-critical"})),
         ("sonarr", json!({})),
         ("plex", gpu),
         ("zigbee2mqtt", json!({"nodeSelector": {"usb": "zigbee"}})),

@@ -105,7 +105,7 @@ impl fmt::Display for DrainPlan {
             writeln!(f, "{warning}")?;
         }
         for note in &self.notes {
-            writeln!(f, "{}", note.line(usize::MAX))?;
+            writeln!(f, "{}", crate::text::sanitize(&note.line(usize::MAX)))?;
         }
         Ok(())
     }

@@ -285,3 +285,20 @@ pub(super) fn alertmanager(world: &mut World) {
 pub(super) fn graceful(world: &mut World) {
     examined(world, &[json!({}), json!({"gracefulShutdown": true})]);
 }
+
+/// A component of the cluster.
+pub(super) fn in_kube_system(world: &mut World) {
+    for source in [TargetPods, ReplicaSets, StatefulSets] {
+        world.of(source)[0]["metadata"]["namespace"] = json!("kube-system");
+    }
+}
+
+/// A claim of k3s's default storage class.
+pub(super) fn local_path(world: &mut World) {
+    world.named(Nodes, "worker2")["metadata"]["labels"]["disk"] = json!("ssd");
+    let term = json!({"matchExpressions": [{"key": "disk", "operator": "In", "values": ["ssd"]}]});
+    claim(
+        world,
+        json!({"hostPath": {"path": "/srv/web"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}),
+    );
+}

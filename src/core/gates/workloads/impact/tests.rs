@@ -181,7 +181,11 @@ fn capacity_on_other_nodes() {
     let roomy = with(&world, Nodes, memory, json!("4Gi"));
     warns(&with(&roomy, Nodes, "/status/allocatable/cpu", json!("1999m")), "", reason, &[]);
     warns(&with(&roomy, Nodes, "/spec/unschedulable", json!(true)), "", reason, &[]);
-    warns(&with(&roomy, TargetPods, "/spec/nodeSelector", json!({"gpu": "yes"})), "", reason, &[]);
+    let mut selective = with(&roomy, TargetPods, "/spec/nodeSelector", json!({"gpu": "yes"}));
+    assert_eq!(evaluate(&selective, "").reason, Reason::PodMatchesNoNode);
+    selective.named(Nodes, "worker1")["metadata"]["labels"]["gpu"] = json!("yes");
+    selective.named(Nodes, "worker1")["status"]["allocatable"]["cpu"] = json!("1");
+    warns(&selective, "", reason, &[]);
     let tainted = with(&roomy, Nodes, "/spec/taints", json!([{"key": "own", "effect": "NoSchedule"}]));
     warns(&tainted, "", reason, &[(TargetPods, "/spec/tolerations", json!([{"key": "own"}]))]);
 

@@ -169,7 +169,7 @@ pub(in crate::gates) fn table() -> Table {
             "/var/lib/containers/web",
         ),
         ("a later taint", tainted, start, Block, TaintNotTolerated, "does not tolerate the taint dedicated"),
-        ("only an emptyDir", without_persistence, manual_power_off, Warn, EmptyDirDataLost, "storage (db)"),
+        ("only an emptyDir", without_persistence, manual_power_off, Block, EmptyDirDataLost, "add a drain rule with"),
         ("the host network", on_host_network, start, Warn, PodAddressChanges, "a volume that may have to detach"),
         ("a shared claim", shared, start, Block, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
         ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
