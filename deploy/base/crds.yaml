@@ -844,8 +844,8 @@ spec:
                   properties:
                     crashedAt:
                       description: >-
-                        When it last crashed, if that was in the day before the cordon, RFC 3339 UTC.
-                        It is then not watched.
+                        Release 0.8.0 stored its last crash before the cordon here, RFC 3339 UTC.
+                        Nothing reads it.
                       nullable: true
                       type: string
                     crashedBeforeCommit:
@@ -894,6 +894,11 @@ spec:
                         were only briefly unready.
                       format: int64
                       type: integer
+                    revision:
+                      description: >-
+                        The revision of its pods at the cordon, if its controller labels them. Another
+                        one ends the watch too.
+                      type: string
                     unready:
                       description: The UIDs of the pods that `ready` does not count. The list can be truncated.
                       items:
@@ -1068,6 +1073,29 @@ spec:
                       3339 UTC.
                     nullable: true
                     type: string
+                  erased:
+                    description: >-
+                      The pods whose eviction erases volumes that may have state. The list can be
+                      truncated.
+                    items:
+                      description: The `emptyDir` and ephemeral volumes of an evicted pod that may have had state.
+                      properties:
+                        uid:
+                          default: ""
+                          description: The pod's UID.
+                          type: string
+                        volumes:
+                          default: []
+                          description: The names of the volumes.
+                          items:
+                            type: string
+                          type: array
+                        workload:
+                          default: ""
+                          description: The pod's workload, as `namespace/name`.
+                          type: string
+                      type: object
+                    type: array
                   evicted:
                     default: 0
                     description: The number of evictions that the API server accepted.
@@ -1088,6 +1116,10 @@ spec:
                           type: string
                       type: object
                     type: array
+                  firstEvictionAt:
+                    description: When the first eviction was sent, RFC 3339 UTC.
+                    nullable: true
+                    type: string
                   impossibleSince:
                     description: Since when the drain cannot finish unless a user intervenes. RFC 3339 UTC.
                     nullable: true
@@ -1201,6 +1233,24 @@ spec:
                   remedy:
                     default: ""
                     description: What resolves it.
+                    type: string
+                type: object
+              failedOn:
+                description: The kernel on which a watched workload had failed until it recovered.
+                nullable: true
+                properties:
+                  kernel:
+                    default: ""
+                    description: The kernel's release.
+                    type: string
+                  node:
+                    default: ""
+                    description: The node.
+                    type: string
+                  workload:
+                    description: >-
+                      The workload that has failed on it, as `Kind namespace/name`. Empty if the node
+                      did not come back.
                     type: string
                 type: object
               findings:
@@ -2655,6 +2705,9 @@ spec:
                       default: ""
                       description: What is needed to resolve it.
                       type: string
+                    node:
+                      description: The name of that node.
+                      type: string
                     object:
                       default: ""
                       description: The object, as `Kind namespace/name`.
@@ -2819,6 +2872,53 @@ spec:
                   - phase
                   type: object
                 type: array
+              tolerations:
+                description: The pods whose tolerations the run raises, until they are restored.
+                items:
+                  description: >-
+                    A pod that stays on the node, and whose tolerations the run raises. The entry
+                    is stored before they change.
+                  properties:
+                    attempts:
+                      default: 0
+                      description: The requests for the present change.
+                      format: int64
+                      type: integer
+                    before:
+                      default: []
+                      description: The values to restore.
+                      items:
+                        description: The limit of one toleration of a pod.
+                        properties:
+                          index:
+                            default: 0
+                            description: Its position in `spec.tolerations`.
+                            format: int64
+                            type: integer
+                          seconds:
+                            default: 0
+                            description: Its `tolerationSeconds`.
+                            format: int64
+                            type: integer
+                        type: object
+                      type: array
+                    isRestoring:
+                      description: Whether the present change restores the values.
+                      type: boolean
+                    name:
+                      default: ""
+                      description: "`namespace/name`"
+                      type: string
+                    triedAt:
+                      description: When the last of them was sent, RFC 3339 UTC.
+                      nullable: true
+                      type: string
+                    uid:
+                      default: ""
+                      description: The pod's UID.
+                      type: string
+                  type: object
+                type: array
               unrecovered:
                 description: |-
                   The workloads that a finished run has left down or that have failed on newer software since, and in any phase those
@@ -2839,6 +2939,9 @@ spec:
                     needs:
                       default: ""
                       description: What is needed to resolve it.
+                      type: string
+                    node:
+                      description: The name of that node.
                       type: string
                     object:
                       default: ""
@@ -2932,6 +3035,9 @@ spec:
                 items:
                   type: string
                 type: array
+              wasNotBack:
+                description: Whether the run was ever held as `NodeNotBack`.
+                type: boolean
               window:
                 description: The window in which an unattended run started.
                 nullable: true
@@ -2956,8 +3062,8 @@ spec:
                   properties:
                     crashedAt:
                       description: >-
-                        When it last crashed, if that was in the day before the cordon, RFC 3339 UTC.
-                        It is then not watched.
+                        Release 0.8.0 stored its last crash before the cordon here, RFC 3339 UTC.
+                        Nothing reads it.
                       nullable: true
                       type: string
                     crashedBeforeCommit:
@@ -3006,6 +3112,11 @@ spec:
                         were only briefly unready.
                       format: int64
                       type: integer
+                    revision:
+                      description: >-
+                        The revision of its pods at the cordon, if its controller labels them. Another
+                        one ends the watch too.
+                      type: string
                     unready:
                       description: The UIDs of the pods that `ready` does not count. The list can be truncated.
                       items:

@@ -371,8 +371,9 @@ spec:
   policyName: maint-pods
   validationActions: [Deny]
 ---
-# The pods of workloads: one label, whose move releases a pod from its ReplicaSet or gives it back. Only ../surge grants
-# the permission. A policy does not see the pod's node, so it cannot require the cordon.
+# The pods of workloads: one label, whose move releases a pod from its ReplicaSet or gives it back, or else the time for
+# which a pod tolerates a node that is down. Only ../surge grants the permission.
+# A policy does not see the pod's node, so it cannot require the cordon.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -396,8 +397,14 @@ spec:
       expression: object.metadata.?labels.orValue({})
     - name: oldLabels
       expression: oldObject.metadata.?labels.orValue({})
+    - name: tolerations
+      expression: object.spec.?tolerations.orValue([])
+    - name: oldTolerations
+      expression: oldObject.spec.?tolerations.orValue([])
+    - name: keepsLabels
+      expression: variables.labels == variables.oldLabels
     - name: isRelease
-      expression: "!('pod-template-hash' in variables.labels)"
+      expression: "!variables.keepsLabels && !('pod-template-hash' in variables.labels)"
     - name: source
       expression: "variables.isRelease ? 'pod-template-hash' : 'maint.dev/pod-template-hash'"
     - name: target
@@ -406,6 +413,7 @@ spec:
     - reason: Forbidden
       message: maint may only move a pod's label pod-template-hash to maint.dev/pod-template-hash, or back; do it as a user
       expression: >-
+        variables.keepsLabels ||
         variables.source in variables.oldLabels &&
         (!(variables.source in variables.labels) ||
         variables.labels[variables.source] == variables.oldLabels[variables.source]) &&
@@ -414,9 +422,19 @@ spec:
         variables.oldLabels.all(key, key == variables.source || variables.labels[?key] == variables.oldLabels[?key]) &&
         variables.labels.all(key, key == variables.target || key in variables.oldLabels)
     - reason: Forbidden
-      message: maint may change nothing but a label of a pod; if a webhook changes more, exclude maint's requests from it
+      message: maint may only set the tolerationSeconds for a node that is down, to at least 120; do it as a user
       expression: >-
-        object.spec == oldObject.spec &&
+        size(variables.tolerations) == size(variables.oldTolerations) &&
+        variables.tolerations.all(one, one in variables.oldTolerations ||
+        variables.keepsLabels && one.?tolerationSeconds.orValue(0) >= 120 &&
+        one.?key.orValue('') in ['', 'node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'])
+    - reason: Forbidden
+      message: >-
+        maint may change nothing but a label or the tolerations of a pod; if a webhook changes more, exclude maint's
+        requests from it
+      expression: >-
+        [dyn(object).spec, dyn(oldObject).spec].all(fields, fields.all(key,
+        key == 'tolerations' || dyn(object).spec[?key] == dyn(oldObject).spec[?key])) &&
         [dyn(object).metadata, dyn(oldObject).metadata].all(fields, fields.all(key,
         key in ['labels', 'managedFields', 'resourceVersion', 'generation'] ||
         dyn(object).metadata[?key] == dyn(oldObject).metadata[?key]))

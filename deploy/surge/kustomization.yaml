@@ -1,5 +1,6 @@
-# Optional: the permission to start a pod's replacement before its eviction. The base's policy maint-surge limits it to
-# one label. See ../../runbooks/guide/drain.md.
+# Optional: the permission to start a pod's replacement before its eviction, and to keep a pod that stays through a slow
+# reboot. The base's policy maint-surge limits it to one label and two tolerations.
+# See ../../runbooks/guide/drain.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

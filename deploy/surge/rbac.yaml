@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # release a pod from its ReplicaSet, and restore it; only the policy maint-surge restricts patch to a label
+  # release a pod from its ReplicaSet, and restore it; only the policy maint-surge restricts patch to a label and to tolerations
   - apiGroups: [""]
     resources: [pods]
     verbs: [patch]

@@ -126,7 +126,8 @@ mutants! {
     ForgetsLeftData, "forgets-left-data", "a pod that has left its data does not stop the window";
     ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";
     TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
-    InterruptsJobs, "interrupts-jobs", "a drain begins while a young Job is running on the node";
+    InterruptsJobs, "interrupts-jobs", "a drain begins while a Job is running on the node";
+    KeepsTolerations, "keeps-tolerations", "Kubernetes deletes a pod that stays while the run still waits for its node";
     WaitsForAllDaemons, "waits-for-all-daemons", "an application that only its node admits waits for any DaemonSet";
     EndsAtUncordon, "ends-at-uncordon", "a run ends without watching what its uncordon sets off";
     ExcusesUnrepairedPaths, "excuses-unrepaired-paths", "a path that a manual run was to repair need not work afterward";

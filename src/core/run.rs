@@ -83,7 +83,9 @@ use actions::kured::{labels, not_rebooted};
 use record::{conditions, incidents};
 use state::{Run, Target};
 use steps::drain::surge;
-use steps::{canary, denial, failing, hooks, host, host_data, jobs, pre_pull, verification, workloads};
+use steps::{
+    canary, denial, evicted, failing, hooks, host, host_data, jobs, pre_pull, tolerations, verification, workloads,
+};
 use transition::hold;
 
 pub(crate) use actions::kured::request::is_grant_requested_again;
@@ -212,6 +214,9 @@ fn advance(run: &mut Run<'_>, phase: Phase) -> ControlFlow<()> {
         run.keep_lock(node);
     }
     workloads::join(run);
+    if phase == Phase::Draining {
+        evicted::track(run);
+    }
     jobs::record_interruptions(run, phase);
     failing::during_run(run);
     surge::restore(run);
@@ -227,6 +232,7 @@ fn clean_up(run: &mut Run<'_>) {
     host::reconcile_pods(run);
     canary::reconcile_pod(run);
     pre_pull::clean_up(run);
+    tolerations::restore_after_return(run);
 }
 
 impl Run<'_> {

@@ -134,6 +134,23 @@ fn label_request(change: &LabelMove) -> Result<ApiRequest, WriteError> {
     Ok(pods.patch(&change.name, &patch_as(FIELD_MANAGER), &Patch::Merge(change.patch()))?)
 }
 
+/// A merge patch would replace the whole list, and so remove a toleration that was added meanwhile.
+fn tolerations_request(
+    namespace: &str,
+    name: &str,
+    uid: &str,
+    tolerations: &[maint_core::api::v1alpha1::TolerationSeconds],
+) -> Result<ApiRequest, WriteError> {
+    let mut operations = vec![json!({"op": "test", "path": "/metadata/uid", "value": uid})];
+    for toleration in tolerations {
+        let path = format!("/spec/tolerations/{}/tolerationSeconds", toleration.index);
+        operations.push(json!({"op": "replace", "path": path, "value": toleration.seconds}));
+    }
+
+    let request = api::namespaced::<Pod>(namespace).patch(name, &patch_as(FIELD_MANAGER), &Patch::Merge(operations))?;
+    Ok(api::as_json_patch(request))
+}
+
 /// Builds the patch that adds or removes maint's finalizer.
 fn set_finalizer(maintenance: &Maintenance, present: bool) -> Result<ApiRequest, WriteError> {
     let mut finalizers = maintenance.metadata.finalizers.clone().unwrap_or_default();
@@ -196,6 +213,9 @@ impl Fenced for KubeFenced {
             // Evictions go through `evict`, so that no response is lost.
             Effect::Evict(_) => Err(WriteError::Invalid("evictions must be sent individually".to_owned())),
             Effect::MoveLabel(change) => self.remove(guard, label_request(change)?).await,
+            Effect::SetTolerations { namespace, name, uid, tolerations } => {
+                self.remove(guard, tolerations_request(namespace, name, uid, tolerations)?).await
+            }
             Effect::CreateActionPod { .. }
             | Effect::CreateSentinelPod { .. }
             | Effect::CreatePreflightPod { .. }

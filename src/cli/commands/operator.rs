@@ -267,6 +267,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         phase if accept && phase.is_terminal() && !maintenance.unrecovered().is_empty() => {
             Ok("accepted; once the leader has recorded this, no node waits for the workloads of this run")
         }
+        phase if accept && phase.is_terminal() && maintenance.has_unaccepted_kernel() => {
+            Ok("accepted; no node waits for the kernel that this run gave cause to suspect")
+        }
         phase if accept && phase.is_terminal() && maintenance.has_harmed_workloads() => {
             Ok("accepted; the workloads that this run has left failing or moved no longer need attention")
         }

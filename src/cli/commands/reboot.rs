@@ -78,12 +78,17 @@ impl Reboot {
             return Err(Failure::usage("--tonight needs action kured or pod, because the run is unattended"));
         }
         let node = self.only_node().unwrap_or_default();
-        Ok((self.request.build_spec(node, settings, &scope, self.action, false)?, scope))
+        Ok((self.request.build_spec(node, settings, &scope, self.action_for(&scope), false)?, scope))
     }
 
     /// The node, if exactly one is named.
     fn only_node(&self) -> Option<&str> {
         if let [node] = self.nodes.as_slice() { Some(node) } else { None }
+    }
+
+    /// The action that the user has named, or else the only one that suits the scope. No user acts in a window.
+    fn action_for(&self, scope: &Scope) -> Option<Action> {
+        self.action.or(action_of_scope(&scope.name).filter(|_| !self.tonight))
     }
 
     /// Runs the subcommand in an existing session.
@@ -97,7 +102,7 @@ impl Reboot {
     ) -> anyhow::Result<Exit> {
         self.request.require_support(session).await?;
         self.request.set_author(session, &mut spec).await?;
-        if action_of_scope(&scope.name).is_some_and(|action| self.action != Some(action)) {
+        if action_of_scope(&scope.name).is_some_and(|action| self.action_for(scope) != Some(action)) {
             terminal::stderr(
                 "warning: maint switches nothing off: this run reboots the node with the configured command, and then \
                  uncordons it\n  \
@@ -108,7 +113,7 @@ impl Reboot {
             return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
         }
         let (node, pending) = load_target(session, &spec.node_name).await?;
-        let action = Box::pin(choose_action(session, None, scope, self.action, &node, &pending)).await?;
+        let action = Box::pin(choose_action(session, None, scope, self.action_for(scope), &node, &pending)).await?;
         spec.action = action.action.map_or_default(Into::into);
         if let Some(exit) =
             Box::pin(self.request.confirm_request(session, common, (&mut spec, !self.detach), scope, action, &pending))

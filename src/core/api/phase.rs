@@ -175,6 +175,7 @@ names! {
         ///
         /// 1. Check the node's console and power. It may hang in its shutdown, its boot loader or a disk check.
         /// 2. If it is up, check its network and its kubelet (`k3s` or `k3s-agent` on k3s).
+        /// 3. If it fails on a new kernel, boot the previous one. The other nodes then wait with `KernelSuspected`.
         ///
         /// The run continues when the node is Ready with a new boot ID. If it is back and the run is still held, run
         /// `maint resume NAME`. If it stays down, `maint cancel NAME --accept` ends the run.

@@ -50,7 +50,10 @@ pub use check::{Acceptance, CheckStatus, ReportKind};
 pub use command::{OperatorCommand, Override};
 pub use dns::{DnsEvent, DnsStatus};
 pub use downtime::{DowntimeStatus, WorkloadDowntime};
-pub use drain::{DrainStatus, EvictedJobPod, KernelWait, PinnedWait, PodWait, RemainingPod, SurgeStatus};
+pub use drain::{
+    DrainStatus, ErasedVolumes, EvictedJobPod, KernelWait, PinnedWait, PodWait, RaisedTolerations, RemainingPod,
+    SurgeStatus, TolerationSeconds,
+};
 pub use explanation::Explanation;
 pub use hook::{HeldFrom, HookStage, HookState, HookStatus, HookStepStatus};
 pub use host::{HostDirectory, HostFile, HostReport, HostStatus, MissedMount};
@@ -70,7 +73,7 @@ pub use roll::Roll;
 pub use short_form::ShortForm;
 pub use skipped_check::SkippedCheck;
 pub(crate) use software::Difference;
-pub use software::Software;
+pub use software::{Software, SuspectedKernel};
 pub use stability::StorageWait;
 pub use workload::WorkloadStatus;
 
@@ -343,6 +346,9 @@ pub struct MaintenanceStatus {
     /// The pods that the drain releases from their ReplicaSets, until each is evicted or restored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub surges: Vec<SurgeStatus>,
+    /// The pods whose tolerations the run raises, until they are restored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tolerations: Vec<RaisedTolerations>,
     /// The workloads that had a pod on the node when it was cordoned or drained. Each must recover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub workloads: Vec<WorkloadStatus>,
@@ -356,6 +362,12 @@ pub struct MaintenanceStatus {
     /// that are away from their data. Other runs wait until each is back, or `resume` accepts them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unrecovered: Vec<Regression>,
+    /// Whether the run was ever held as `NodeNotBack`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_not_back: bool,
+    /// The kernel on which a watched workload had failed until it recovered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_on: Option<SuspectedKernel>,
     /// The user who has accepted the workloads that the finished run has left failing or moved, and does not wait for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result_accepted_by: Option<String>,

@@ -114,6 +114,7 @@ impl Run<'_> {
 
     fn hold(&mut self, outcome: Lenient<Outcome>, severity: Severity, why: String) {
         mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
+        self.status.was_not_back |= outcome == Outcome::NodeNotBack;
         self.status.outcome = outcome;
         self.status.accepted_by.clear();
         self.effects.clear();

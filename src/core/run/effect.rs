@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::Owner;
-use crate::api::v1alpha1::HookStage;
+use crate::api::v1alpha1::{HookStage, TolerationSeconds};
 use crate::config::Settings;
 use crate::drain::{Eviction, LabelAction, LabelMove};
 
@@ -50,6 +50,17 @@ pub enum Effect {
     Evict(Vec<Eviction>),
     /// Releases a pod from its ReplicaSet or restores it, guarded by its uid and resourceVersion.
     MoveLabel(LabelMove),
+    /// Sets the limits of a pod's tolerations, guarded by its uid.
+    SetTolerations {
+        /// The pod's namespace.
+        namespace: String,
+        /// Its name.
+        name: String,
+        /// Its uid.
+        uid: String,
+        /// The new values.
+        tolerations: Vec<TolerationSeconds>,
+    },
     /// Creates the pod that runs the action. It is named after the Maintenance, so there can be only one.
     CreateActionPod {
         /// Name of the pod.
@@ -222,6 +233,7 @@ impl Effect {
             Self::Evict(_) => "evict",
             Self::MoveLabel(LabelMove { action: LabelAction::Release, .. }) => "release-pod",
             Self::MoveLabel(_) => "restore-pod",
+            Self::SetTolerations { .. } => "set-tolerations",
             Self::CreateActionPod { .. } => "create-action-pod",
             Self::DeletePod { role, .. } => role.as_str(),
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",

@@ -250,7 +250,7 @@ const SERVICE_SURGE: &[Row] = &[
         CLUSTER,
         all("", "pods"),
         &["patch"],
-        "release a pod from its ReplicaSet, and restore it; only the policy maint-surge restricts patch to a label",
+        "release a pod from its ReplicaSet, and restore it; only the policy maint-surge restricts patch to a label and to tolerations",
     ),
     (CLUSTER, all("", "pods"), &["list"], "find released pods"),
     (CLUSTER, all("apps", "replicasets"), &["list"], "find released pods"),

@@ -62,3 +62,12 @@ pub(crate) fn with_parameter(mut request: ApiRequest, parameter: &str) -> Result
     *request.uri_mut() = uri.map_err(|error| RequestError::BuildRequest(error.into()))?;
     Ok(request)
 }
+
+/// Turns a merge patch whose body is a list of operations into a JSON patch. `Patch::Json` needs an optional feature of kube,
+/// and differs only in this header.
+pub(crate) fn as_json_patch(mut request: ApiRequest) -> ApiRequest {
+    request
+        .headers_mut()
+        .insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static("application/json-patch+json"));
+    request
+}

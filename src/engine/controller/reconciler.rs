@@ -425,6 +425,8 @@ impl Reconciler {
                 (Some(pod), _) => self.count_rejection(pod, result.as_ref().err()),
                 // One step counts as one attempt.
                 (None, _) if has_failed => {}
+                // The run counts these attempts itself, and can do without the change.
+                (None, _) if matches!(effect, Effect::SetTolerations { .. }) => {}
                 (None, Err(error)) if error.is_policy_denial() => self.count_rejection(effect.as_str(), Some(error)),
                 (None, Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_) | WriteError::Invalid(_))))
                     if matches!(effect, Effect::MoveLabel(_)) =>
@@ -436,6 +438,9 @@ impl Reconciler {
             }
             if let Err(error) = result {
                 tracing::info!(effect = effect.as_str(), category = error.category(), %error, "failed to apply effect");
+                if matches!(effect, Effect::SetTolerations { .. }) {
+                    continue;
+                }
                 has_failed = true;
                 // The pods do not depend on each other.
                 if matches!(effect, Effect::MoveLabel(_)) {

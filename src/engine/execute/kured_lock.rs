@@ -4,7 +4,6 @@
 //! annotation is absent. A merge patch with a resourceVersion would conflict with the DaemonSet's frequent status
 //! changes during a reboot.
 
-use http::header::{CONTENT_TYPE, HeaderValue};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::api::Patch;
 use maint_core::run::SetLock;
@@ -15,10 +14,7 @@ use crate::client::api::{self, ApiRequest, RequestError};
 /// Builds the request for this field manager.
 pub(crate) fn request(set: &SetLock, manager: &str) -> Result<ApiRequest, RequestError> {
     let daemon_sets = api::namespaced::<DaemonSet>(&set.namespace);
-    let mut request = daemon_sets.patch(&set.name, &api::patch_as(manager), &Patch::Merge(patch(set)))?;
-    // `Patch::Json` needs an optional feature of kube, and differs only in this header.
-    request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json-patch+json"));
-    Ok(request)
+    Ok(api::as_json_patch(daemon_sets.patch(&set.name, &api::patch_as(manager), &Patch::Merge(patch(set)))?))
 }
 
 /// Builds the JSON patch.

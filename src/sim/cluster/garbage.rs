@@ -49,13 +49,19 @@ fn orphaned_roles(store: &Store) -> impl Iterator<Item = ObjectKey> {
 pub fn unreachable(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let found = store.object(&ObjectKey::node(node)).filter(|node| !object::is_true(node, "Ready"));
     let Some(ready) = found.and_then(|node| object::condition(node, "Ready")) else { return Vec::new() };
-    if !nodes::is_older(object::time(ready, "/lastTransitionTime"), state.settings.toleration, now) {
-        return Vec::new();
-    }
+    let since = object::time(ready, "/lastTransitionTime");
     nodes::pods_on(store, node)
         .filter(|pod| !object::is_deleting(pod) && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet")
+        .filter(|pod| nodes::is_older(since, own_toleration(pod).unwrap_or(state.settings.toleration), now))
         .map(|pod| Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod))))
         .collect()
+}
+
+/// For how long the pod says that it tolerates an unreachable node.
+fn own_toleration(pod: &serde_json::Value) -> Option<std::time::Duration> {
+    let tolerations = pod["spec"]["tolerations"].as_array()?;
+    let own = tolerations.iter().find(|one| one["key"] == "node.kubernetes.io/unreachable")?;
+    own["tolerationSeconds"].as_u64().map(std::time::Duration::from_secs)
 }
 
 #[cfg(test)]

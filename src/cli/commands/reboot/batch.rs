@@ -39,7 +39,7 @@ pub(super) async fn run(
     let leader = session.leader_node(&facts).await;
     sort_for_roll(&mut nodes, session.leader_settings(), leader.as_deref());
     let active = session.unfinished().await?;
-    let named = args.action.or(session.leader_settings().requests.action.filter(|_| args.tonight));
+    let named = args.action_for(scope).or(session.leader_settings().requests.action.filter(|_| args.tonight));
     let mut targets = Vec::with_capacity(nodes.len());
     let size = i64::try_from(nodes.len())?;
     for (position, node) in (1..).zip(nodes) {

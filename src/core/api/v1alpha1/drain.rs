@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::api::{Lenient, Time};
 use crate::text::{list, plural};
 
-/// Maximum number of interrupted Jobs that a message names.
-const MAX_NAMED_JOBS: usize = 10;
+/// Maximum number of Jobs or workloads that a message names.
+const MAX_NAMED: usize = 10;
 
 /// Progress of the drain. Lists are sorted worst first and can be truncated.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +27,9 @@ pub struct DrainStatus {
     /// The same pods as in `waiting`, for programs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<RemainingPod>,
+    /// When the first eviction was sent, RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_eviction_at: Option<Time>,
     /// Pods that a controller creates on the node after this time are not evicted. RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cutoff: Option<Time>,
@@ -42,6 +45,51 @@ pub struct DrainStatus {
     /// The unfinished pods of Jobs that were evicted, or are being evicted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub evicted_job_pods: Vec<EvictedJobPod>,
+    /// The pods whose eviction erases volumes that may have state. The list can be truncated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub erased: Vec<ErasedVolumes>,
+}
+
+/// The `emptyDir` and ephemeral volumes of an evicted pod that may have had state.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ErasedVolumes {
+    /// The pod's workload, as `namespace/name`.
+    pub workload: String,
+    /// The pod's UID.
+    pub uid: String,
+    /// The names of the volumes.
+    pub volumes: Vec<String>,
+}
+
+/// A pod that stays on the node, and whose tolerations the run raises. The entry is stored before they change.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RaisedTolerations {
+    /// `namespace/name`
+    pub name: String,
+    /// The pod's UID.
+    pub uid: String,
+    /// The values to restore.
+    pub before: Vec<TolerationSeconds>,
+    /// The requests for the present change.
+    pub attempts: i64,
+    /// When the last of them was sent, RFC 3339 UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tried_at: Option<Time>,
+    /// Whether the present change restores the values.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_restoring: bool,
+}
+
+/// The limit of one toleration of a pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct TolerationSeconds {
+    /// Its position in `spec.tolerations`.
+    pub index: i64,
+    /// Its `tolerationSeconds`.
+    pub seconds: i64,
 }
 
 /// The time for which pinned pods keep running, because the action would have to wait for something else.
@@ -131,7 +179,14 @@ impl DrainStatus {
     pub fn interrupted_jobs(&self) -> Option<String> {
         let jobs: BTreeSet<&String> = self.evicted_job_pods.iter().map(|pod| &pod.job).collect();
         let kind = plural(jobs.len(), "Job", "Jobs");
-        (!jobs.is_empty()).then(|| format!("{kind} {}", list(jobs, MAX_NAMED_JOBS)))
+        (!jobs.is_empty()).then(|| format!("{kind} {}", list(jobs, MAX_NAMED)))
+    }
+
+    /// `emptyDir config of media/sonarr`, for each workload whose volumes the drain has erased.
+    pub fn erased_volumes(&self) -> Option<String> {
+        let described = self.erased.iter().map(|pod| format!("{} of {}", pod.volumes.join(" and "), pod.workload));
+        let described: BTreeSet<String> = described.collect();
+        (!described.is_empty()).then(|| format!("emptyDir {}", list(described, MAX_NAMED)))
     }
 
     /// Each listed pod, with its line of `waiting`.

@@ -6,7 +6,7 @@ use crate::api::{Action, Moment, Outcome, Phase};
 use crate::run::actions::kured::{closing, commit, grant};
 use crate::run::actions::{external, pod};
 use crate::run::state::{Run, Target};
-use crate::run::steps::{cordon, host, preconditions};
+use crate::run::steps::{cordon, host, preconditions, tolerations};
 use crate::run::transition::{Next, back_out, commit, stays};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -38,6 +38,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     if run.is_past_deadline() {
         return back_out(Outcome::ActionNotStarted, Phase::Failed, timeout_message(run));
     }
+    tolerations::require_raised(run)?;
     match run.action() {
         Ok(Action::Kured) => grant::hand_over(run, node),
         Ok(Action::External) => external::hand_over(run, node),

@@ -6,7 +6,7 @@ use crate::run::state::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::run::steps::drain::progress::DrainState;
 use crate::run::steps::drain::storage::{self, Recheck};
 use crate::run::steps::drain::{self, surge};
-use crate::run::steps::{cordon, preconditions};
+use crate::run::steps::{cordon, preconditions, tolerations};
 use crate::run::transition::{Next, back_out, enter, leaves, stay};
 
 /// The message of the run while a gate blocks.
@@ -58,6 +58,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
         // The next poll is already scheduled.
         DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
         DrainState::Surging(moves) => surge::move_labels(run, moves),
+    }
+    // Doing this beside the evictions keeps it from delaying the reboot.
+    if run.status.node.as_ref().is_some_and(|node| node.stays.values().any(|stays| *stays)) {
+        tolerations::raise(run);
     }
     stay()
 }

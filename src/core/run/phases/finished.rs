@@ -6,10 +6,10 @@ use crate::mutant;
 use crate::run::actions::kured::{closing, sentinel};
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
-use crate::run::steps::{canary, failing, preflight};
+use crate::run::steps::{canary, failing, preflight, tolerations};
 use crate::run::transition::{Next, stay};
 
-/// Cleans up after a finished run (action pod, sentinel, kured's lock, canary), then removes the finalizer.
+/// Cleans up after a finished run (action pod, sentinel, kured's lock, canary, tolerations), then removes the finalizer.
 pub fn step(run: &mut Run<'_>) -> Next {
     failing::after_run(run);
     if !run.has_finalizer() {
@@ -41,6 +41,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
     run.notify_end(run.messages().grant_closed(), SLOW_CLOSING);
     if !canary::is_gone(run) || !preflight::clean_up(run) {
         return run.wait(FAST_POLL_SECONDS);
+    }
+    if !tolerations::restore(run) {
+        // The node may be down for long.
+        return stay();
     }
     if run.is_deleted() && !run.status.unrecovered.is_empty() {
         // The workloads would be forgotten with the Maintenance.

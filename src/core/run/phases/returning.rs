@@ -3,7 +3,7 @@
 mod failed_action;
 mod repeat_grant;
 
-use crate::api::{Action, Lenient, Outcome, Phase};
+use crate::api::{Action, Lenient, Outcome, POWER_OFF_SCOPE, Phase, Time};
 use crate::config::Severity;
 use crate::facts::Node;
 use crate::run::actions::external;
@@ -11,6 +11,9 @@ use crate::run::actions::kured::{commit, not_rebooted};
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::steps::{cordon, early_uncordon, verification};
 use crate::run::transition::{Next, enter, hold, stay};
+
+/// How long a node may be switched off before its user is alerted.
+const POWER_OFF_SECONDS: i64 = 86_400;
 
 pub fn step(run: &mut Run<'_>) -> Next {
     // A grant ends with any step that does not renew it.
@@ -27,6 +30,7 @@ pub fn step(run: &mut Run<'_>) -> Next {
     }
     failed_action::hold_on_failure(run, node)?;
     external::abort(run)?;
+    wait_longer_if_switched_off(run, node);
     if run.is_past_deadline() {
         let (outcome, why) = timeout_outcome(run, node);
         not_rebooted::announce(run, node);
@@ -41,6 +45,19 @@ pub fn step(run: &mut Run<'_>) -> Next {
         run.requeue_in(FAST_POLL_SECONDS);
     }
     stay()
+}
+
+/// The return timeout still applies to a node that its user has not switched off.
+fn wait_longer_if_switched_off(run: &mut Run<'_>, node: &Node) {
+    if run.input.maintenance.spec.scope != POWER_OFF_SCOPE || node.is_ready() {
+        return;
+    }
+    let committed_at = run.status.committed_at.as_ref().and_then(Time::instant);
+    let Some((limits, committed_at)) = run.status.limits.as_mut().zip(committed_at) else { return };
+    if limits.return_seconds < POWER_OFF_SECONDS {
+        limits.return_seconds = POWER_OFF_SECONDS;
+        run.extend_deadline(committed_at);
+    }
 }
 
 /// While a node shows no sign of the reboot that a user has reported, the run still waits for that user.

@@ -161,6 +161,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         }
         sources.extend(maintenance.status.iter().flat_map(|status| pinned::sources(status, settings)));
     }
+    if maintenance.status.as_ref().is_some_and(|status| !status.tolerations.is_empty()) && phase != Phase::Returning {
+        // Shows the pods whose tolerations are to be restored.
+        sources.insert(SourceId::TargetPods);
+    }
     let has_surges = maintenance.status.as_ref().is_some_and(|status| !status.surges.is_empty());
     if has_surges {
         // Shows the pods to restore, and whether anything would adopt them.
@@ -218,8 +222,6 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
     if phase == Phase::Cordoning {
         // Shows the claims that are host paths.
         sources.insert(SourceId::PersistentVolumes);
-        // A Job that has failed before is not waited for.
-        sources.insert(SourceId::Jobs);
     }
     if maintenance.status.as_ref().is_some_and(|status| status.away_from_data().next().is_some()) {
         // The remedy removes no cordon while kured holds its lock for the node.
