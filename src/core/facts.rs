@@ -103,8 +103,8 @@ pub use persistent_volume::PersistentVolume;
 pub use persistent_volume_claim::PersistentVolumeClaim;
 pub(crate) use pod::SCRATCH_WORDS;
 pub use pod::{
-    Cause, Constraints, Content, Diagnosis, EmptyDir, Exit, HOST_NAME, OwnVolume, Placement, Pod, PodPhase,
-    SecurityLevel, SecurityPolicy, Spreading, Taints, Violations,
+    Cause, Constraints, Content, Diagnosis, Exit, HOST_NAME, OwnVolume, Placement, Pod, PodPhase, SecurityLevel,
+    SecurityPolicy, Spreading, Taints, TimedToleration, Violations,
 };
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;

@@ -27,6 +27,7 @@ mod doctor;
 mod drain_limit;
 mod explain;
 mod fixtures;
+mod free_text;
 mod health;
 mod inputs;
 mod installation;

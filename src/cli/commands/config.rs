@@ -115,6 +115,14 @@ pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
 fn load(path: &Path) -> anyhow::Result<(String, Settings)> {
     let text =
         text_file::read(path, Settings::MAX_FILE_BYTES).with_context(|| format!("cannot read {}", path.display()))?;
+    if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml")
+        && text.contains("configToml:")
+    {
+        anyhow::bail!(
+            "{} has the values of the chart; pass a TOML file with the text of its configToml",
+            path.display()
+        );
+    }
     let settings = Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)?;
     maint_engine::notify::check_templates(&settings).map_err(|error| anyhow::anyhow!("{}: {error}", path.display()))?;
     Ok((text, settings))

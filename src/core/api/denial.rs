@@ -3,6 +3,20 @@
 /// What precedes the cause in the message of a 403.
 const FORBIDDEN: &str = "is forbidden: ";
 
+/// The starts of the causes that the API server's own admission plugins give for a pod.
+const SAFE_CAUSES: [&str; 8] = [
+    "error looking up service account",
+    "no PriorityClass with name",
+    "pod rejected: RuntimeClass",
+    "failed quota",
+    "maximum ",
+    "minimum ",
+    "unable to create new content in namespace",
+    "pod node label selector conflicts",
+];
+/// Stands for a message that is not known to be safe.
+const OTHER_ERROR: &str = "`kubectl describe replicaset` shows the error";
+
 /// Why the API server has refused a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Denial {
@@ -57,6 +71,23 @@ impl Denial {
         Self::of(message) == Some(self)
     }
 
+    /// The part of a message that cannot quote the refused object. It has the same kind, and is its own safe part.
+    pub fn safe_part(message: &str) -> &str {
+        let up_to = |end: &str| message.find(end).map_or(OTHER_ERROR, |at| &message[..at + end.len()]);
+        match Self::of(message) {
+            Some(Self::Webhook) => up_to("denied the request"),
+            Some(Self::Policy { .. }) => up_to("denied request"),
+            // The API server has worded these from names and numbers.
+            Some(Self::Quota | Self::PodSecurity | Self::WebhookFailed { lacks_endpoints: true }) => message,
+            Some(Self::WebhookFailed { .. }) => {
+                // The webhook's name ends before its response.
+                message.find("\": ").map_or(message, |at| &message[..=at])
+            }
+            Some(Self::Forbidden) if SAFE_CAUSES.iter().any(|cause| Self::cause(message).starts_with(cause)) => message,
+            _ => OTHER_ERROR,
+        }
+    }
+
     /// The message without the name of the refused object.
     pub fn cause(message: &str) -> &str {
         message.split_once(FORBIDDEN).map_or(message, |(_, cause)| cause)
@@ -66,6 +97,23 @@ impl Denial {
 #[cfg(test)]
 mod tests {
     use super::Denial::{self, *};
+
+    #[test]
+    fn the_safe_part_has_no_text_of_a_webhook_a_policy_or_a_field() {
+        let rows = [
+            ("admission webhook \"w\" denied the request: KEY=hunter2", "webhook \"w\" denied the request"),
+            ("ValidatingAdmissionPolicy 'p' with binding 'b' denied request: hunter2", "'b' denied request"),
+            ("failed calling webhook \"w\": the server said hunter2", "failed calling webhook \"w\""),
+            ("spec.containers[0].env[0].name: Invalid value: \"hunter2\"", "shows the error"),
+            ("exceeded quota: q, requested: pods=1", "requested: pods=1"),
+            ("no PriorityClass with name high was found", "high was found"),
+        ];
+        for (cause, end) in rows {
+            let message = format!("pods \"a\" is forbidden: {cause}");
+            let safe = Denial::safe_part(&message);
+            assert!(safe.ends_with(end) && Denial::safe_part(safe) == safe, "{safe}");
+        }
+    }
 
     #[test]
     fn each_message_has_one_kind() {

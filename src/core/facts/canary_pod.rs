@@ -51,8 +51,11 @@ impl Source for CanaryPod {
                 (waiting, terminated) = (state.optional_object("waiting")?, state.optional_object("terminated")?);
             }
         }
+        // A snapshot passes every pod to this decoder.
+        let metadata = Metadata::of(root)?;
+        let own_status = Some(&status).filter(|_| metadata.namespace == names::CANARY);
         let mut reasons = Vec::new();
-        for part in std::iter::once(&status).chain(&waiting).chain(&terminated) {
+        for part in own_status.into_iter().chain(&waiting).chain(&terminated) {
             for key in ["reason", "message"] {
                 reasons.extend(part.optional_str(key)?.map(str::to_owned));
             }
@@ -60,7 +63,7 @@ impl Source for CanaryPod {
         let exit_code = terminated.as_ref().map_or(Ok(None), |terminated| terminated.optional_i64("exitCode"))?;
         let output = terminated.map_or(Ok(None), |terminated| terminated.optional_str("message"))?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata,
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
             output: output.unwrap_or_default().to_owned(),
             exit_code,

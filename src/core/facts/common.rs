@@ -193,7 +193,7 @@ pub struct Condition {
     pub status: TriState,
     /// `reason`; empty if not set.
     pub reason: SharedString,
-    /// `message`; empty if not set.
+    /// `message`; empty unless it is known to have no secrets.
     pub message: SharedString,
     /// `lastTransitionTime`
     pub last_transition: Option<Timestamp>,
@@ -221,14 +221,33 @@ impl Condition {
             other => return Err(entry.malformed("status", format!("is `{other}`, expected True, False or Unknown"))),
         };
         let heartbeat = entry.optional_time("lastHeartbeatTime")?;
+        let (kind, reason) = (entry.str("type")?, entry.shared_str("reason")?);
+        let message =
+            if has_safe_message(kind, &reason) { entry.shared_str("message")? } else { SharedString::default() };
         Ok(Self {
-            kind: entry.str("type")?.into(),
+            kind: kind.into(),
             status,
-            reason: entry.shared_str("reason")?,
-            message: entry.shared_str("message")?,
+            reason,
+            message,
             last_transition: entry.optional_time("lastTransitionTime")?,
             last_heartbeat: if heartbeat.is_some() { heartbeat } else { entry.optional_time("lastProbeTime")? },
         })
+    }
+}
+
+/// Whether the message of such a condition has only names, numbers and a controller's own words. Others can quote a Secret or
+/// a command line. What is not read reaches no snapshot, record or message.
+fn has_safe_message(kind: &str, reason: &str) -> bool {
+    match kind {
+        // The scheduler's for a pod, and Longhorn's for a replica. Longhorn's older releases use lower case.
+        "PodScheduled" | "Scheduled" | "scheduled" => true,
+        "DisruptionAllowed" => reason == "SyncFailed",
+        // Those about other metrics quote an adapter.
+        "ScalingActive" | "AbleToScale" => matches!(
+            reason,
+            "FailedGetResourceMetric" | "FailedGetContainerResourceMetric" | "FailedGetScale" | "ScalingDisabled"
+        ),
+        _ => false,
     }
 }
 

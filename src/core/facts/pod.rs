@@ -28,7 +28,7 @@ pub(super) use node_content::{host_path, plugged_device};
 pub(crate) use own_volumes::SCRATCH_WORDS;
 pub use own_volumes::{Content, OwnVolume};
 pub use placement::HOST_NAME;
-pub use placement::{EmptyDir, Placement};
+pub use placement::{Placement, TimedToleration};
 pub use security::{SecurityLevel, SecurityPolicy, Violations};
 pub use spreading::Spreading;
 
@@ -252,6 +252,18 @@ impl Pod {
 
     /// Describes why the pod is not Ready. It never quotes a container.
     pub fn not_ready_reason(&self) -> String {
+        match self.failing_init_container().filter(|_| !self.is_terminating()) {
+            Some(name) => format!("init container {name}: {}", self.cause_of_not_ready()),
+            None => self.cause_of_not_ready(),
+        }
+    }
+
+    /// The init container that cannot start or keeps failing.
+    pub fn failing_init_container(&self) -> Option<&str> {
+        self.diagnosis.as_ref()?.init_container.as_deref()
+    }
+
+    fn cause_of_not_ready(&self) -> String {
         if let Some(message) = self.unschedulable() {
             return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
         }

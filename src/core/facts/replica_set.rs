@@ -53,6 +53,16 @@ impl ReplicaSet {
     }
 }
 
+/// Why it cannot create pods, without what the message may quote of their template.
+fn failure(status: &Fields<'_>) -> Result<Option<String>, Malformed> {
+    for (condition, fields) in Condition::list(status)?.iter().zip(status.objects("conditions")?) {
+        if condition.kind == "ReplicaFailure" && condition.status == TriState::True {
+            return Ok(Some(Denial::safe_part(fields.optional_str("message")?.unwrap_or_default()).to_owned()));
+        }
+    }
+    Ok(None)
+}
+
 impl Source for ReplicaSet {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::ReplicaSets,
@@ -67,8 +77,6 @@ impl Source for ReplicaSet {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let is_failure =
-            |condition: &Condition| condition.kind == "ReplicaFailure" && condition.status == TriState::True;
         let annotations = root.object("metadata")?.string_map("annotations")?;
         let number = |key: &str| annotations.get(key).and_then(|text| text.parse().ok());
         Ok(Self {
@@ -80,10 +88,7 @@ impl Source for ReplicaSet {
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
             available_replicas: root.object("status")?.optional_i64("availableReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),
-            failure: Condition::list(&root.object("status")?)?
-                .into_iter()
-                .find(is_failure)
-                .map(|condition| condition.message.to_string()),
+            failure: failure(&root.object("status")?)?,
             adoption: Adoption::of(&root.object("spec")?)?,
             node_name: template_node_name(root)?,
         })

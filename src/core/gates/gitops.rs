@@ -29,9 +29,11 @@ use super::support::listing::not_queried;
 use super::support::reading::may_be_a_dump;
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::code;
 use crate::facts::flux::{FluxObject, FluxState};
 use crate::facts::{Condition, Listed, Metadata};
 use crate::kured::installations;
+use crate::text::quoted;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Gitops,
@@ -44,8 +46,6 @@ pub(super) const GATE: GateSpec = GateSpec {
     options: Options { configured_moments: |settings| &settings.gitops.moments, ..Options::DEFAULT },
 };
 
-/// The maximum length of a condition message in a finding. Helm's messages can be very long.
-const MAX_MESSAGE_CHARS: usize = 160;
 /// The reason of an object that waits for another in its `spec.dependsOn`.
 const WAITING: &str = "DependencyNotReady";
 
@@ -118,8 +118,10 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other:
             (Status::Block, Reason::GitOpsReconciling, message, since(ready), evidence)
         }
         FluxState::Failing(condition) => {
+            let (namespace, own) = (quoted(&other.metadata.namespace), quoted(&other.metadata.name));
+            let see = code!("kubectl -n {namespace} describe {} {own}", kind.to_lowercase());
             let value = format!("{} {}", condition.status.as_str(), condition.reason);
-            let message = format!("{kind} {name} is failing{}", condition_suffix(Some(condition)));
+            let message = format!("{kind} {name} is failing{}; see {see}", condition_suffix(Some(condition)));
             let field = format!("status.conditions[{}]", condition.kind);
             let evidence = Evidence::new(object, field, value, "Ready=True");
             (Status::Block, Reason::GitOpsFailing, message, since(Some(condition)), evidence)
@@ -133,16 +135,11 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other:
     }
 }
 
+/// Flux's messages can quote a Secret, so this has only the reason.
 fn condition_suffix(condition: Option<&Condition>) -> String {
-    let Some(condition) = condition else { return String::new() };
-    let line = condition.message.split_whitespace().collect::<Vec<_>>().join(" ");
-    let shown = crate::text::shorten(line.trim_end_matches('.'), MAX_MESSAGE_CHARS);
-    match (condition.reason.as_str(), shown.as_str()) {
-        ("", "") => String::new(),
-        (reason, "") => format!(" ({reason})"),
-        ("", message) => format!(" ({message})"),
-        (reason, message) => format!(" ({reason}: {message})"),
-    }
+    condition
+        .filter(|condition| !condition.reason.is_empty())
+        .map_or_default(|condition| format!(" ({})", condition.reason))
 }
 
 /// Names the Flux objects that manage the Node and kured's DaemonSet. This only affects the message.

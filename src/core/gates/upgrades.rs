@@ -170,7 +170,6 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
 /// Formats why the Plan is incomplete, such as a failed Job or a closed window.
 fn format_cause(complete: Option<&Condition>) -> String {
     match complete {
-        Some(complete) if !complete.message.is_empty() => format!(" ({})", complete.message),
         Some(complete) if !complete.reason.is_empty() => format!(" ({})", complete.reason),
         _ => String::new(),
     }

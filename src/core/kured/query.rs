@@ -169,9 +169,8 @@ fn check_hold(query: &KuredQuery<'_>, node: &Node) -> Result<(), QueryDecision> 
     let name = query.node;
     Err(match node.hold(query.now) {
         Restriction::None | Restriction::Expired(_) => return Ok(()),
-        Restriction::Active(hold) => {
-            QueryDecision::deny(format!("{name} was put on hold by {}: {}", hold.author(), hold.reason))
-        }
+        // Any client of the Service can ask, so it learns neither who nor why.
+        Restriction::Active(_) => QueryDecision::deny(format!("{name} is on hold")),
         Restriction::Unreadable { error, .. } => QueryDecision::error(format!(
             "annotation {ANNOTATION_HOLD} of {name} {error}; run {}",
             code!("maint release {name}")

@@ -72,7 +72,7 @@ impl Stored {
 pub struct Published {
     /// The leader's version.
     pub version: String,
-    /// Its settings. URLs have no credentials or query, and files and variables have the prefix `pod:`.
+    /// Its settings. URLs have no credentials, path or query, and files and variables have the prefix `pod:`.
     pub settings: Settings,
     /// The entries that this version does not understand, such as `run.new_key`.
     pub ignored: Vec<String>,
@@ -125,7 +125,7 @@ fn edit_strings(value: &mut Value, key: &str, edit: &dyn Fn(&str, &str) -> Optio
     }
 }
 
-/// Returns a URL without its credentials and query, or `None` if the text is no URL.
+/// Returns a URL without its credentials, path and query, or `None` if the text is no URL.
 fn redact_url(text: &str) -> Option<String> {
     let (scheme, rest) = text.split_once("://")?;
     if !["http", "https"].iter().any(|known| scheme.eq_ignore_ascii_case(known)) {
@@ -133,6 +133,11 @@ fn redact_url(text: &str) -> Option<String> {
     }
     let (location, query) = rest.split_once('?').map_or((rest, None), |(location, query)| (location, Some(query)));
     let location = location.rsplit_once('@').map_or(location, |(_, host)| host);
+    let location = match location.split_once('/') {
+        None | Some((_, "")) => location.to_owned(),
+        Some((host, path)) if path.contains("$node") => format!("{host}/{REDACTED}/$node"),
+        Some((host, _)) => format!("{host}/{REDACTED}"),
+    };
     Some(match query {
         None => format!("{scheme}://{location}"),
         // The placeholder makes a custom gate depend on the node.
@@ -219,7 +224,7 @@ mod tests {
         let stored = Stored::new(&settings, 1);
         assert!(!stored.to_json().contains("hunter2"), "{stored:?}");
         let read = Published::read(&data(&stored, 1)).expect("readable").expect("published").settings;
-        assert_eq!(read.alerts.alertmanager, "https://alerts:9093/prefix");
+        assert_eq!(read.alerts.alertmanager, "https://alerts:9093/REDACTED");
         assert!(read.custom[0].is_per_node());
     }
 

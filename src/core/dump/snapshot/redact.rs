@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::api::{migration, names};
+use crate::api::{Denial, migration, names};
 use crate::facts::components::IGNORE_EXCLUSION;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
@@ -61,6 +61,13 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
             for status in entries(saved.pointer_mut(list)) {
                 remove(status.pointer_mut("/state/terminated"), "message");
                 remove(status.pointer_mut("/lastState/terminated"), "message");
+            }
+        }
+    }
+    if spec.is_same_kind(&ReplicaSet::SPEC) {
+        for condition in entries(saved.pointer_mut("/status/conditions")) {
+            if let Some(Value::String(message)) = condition.get_mut("message") {
+                *message = Denial::safe_part(message).to_owned();
             }
         }
     }

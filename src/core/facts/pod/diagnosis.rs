@@ -1,7 +1,8 @@
 //! What the kubelet reports about a pod that does not run, or that has failed before.
 //!
 //! What a container has written can hold secrets, and maint's messages reach people who may not read that pod. It is therefore
-//! read only from maint's own pods.
+//! read only from maint's own pods. The runtime's errors can quote a command line, so a message is read only for the reasons
+//! that are known to be safe.
 
 use std::fmt;
 
@@ -12,8 +13,11 @@ use crate::facts::{Fields, Malformed, Metadata};
 
 /// Waiting reasons of a container that is starting normally.
 const STARTING: &[&str] = &["", "ContainerCreating", "PodInitializing"];
-/// The waiting reason whose message quotes the command of a hook and its output.
-const FAILED_HOOK: &str = "PostStartHookError";
+/// The reasons whose messages the kubelet words from names and numbers alone, apart from those about images.
+#[rustfmt::skip]
+const SAFE_REASONS: [&str; 7] = [
+    "CreateContainerConfigError", "DeadlineExceeded", "Evicted", "NodeAffinity", "NodeShutdown", "TaintToleration", "Terminated",
+];
 
 /// Which termination messages of a pod are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +56,8 @@ pub struct Diagnosis {
     pub waiting: Option<Cause>,
     /// The latest exit of a container with a code other than 0.
     pub exit: Option<Exit>,
+    /// The init container that cannot start or keeps failing, if one does.
+    pub init_container: Option<String>,
     /// The termination message of a preflight pod that has succeeded. Empty for other pods.
     pub output: String,
 }
@@ -90,22 +96,36 @@ impl Exit {
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
     pub(in crate::facts) fn of(status: &Fields<'_>, messages: Messages) -> Result<Option<Box<Self>>, Malformed> {
-        let mut found =
-            Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
-        for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
-            let current = container.object_or_empty("state")?;
-            found.add(&current, false, messages)?;
-            if let Some(last) = container.optional_object("lastState")? {
-                found.add(&last, current.optional_object("running")?.is_some(), messages)?;
+        let ended = Some(Cause::if_safe(status, messages)?).filter(|cause| !cause.reason.is_empty());
+        let mut found = Self { ended, ..Self::default() };
+        for container in status.objects("initContainerStatuses")? {
+            found.add_container(&container, messages)?;
+            if found.init_container.is_none() && is_failing(&container)? {
+                found.init_container = container.optional_str("name")?.map(str::to_owned);
+            }
+        }
+
+        // The other containers wait for that one, and their exits are older.
+        if found.init_container.is_none() {
+            for container in status.objects("containerStatuses")? {
+                found.add_container(&container, messages)?;
             }
         }
         Ok((found != Self::default()).then(|| Box::new(found)))
     }
 
+    fn add_container(&mut self, container: &Fields<'_>, messages: Messages) -> Result<(), Malformed> {
+        let current = container.object_or_empty("state")?;
+        self.add(&current, false, messages)?;
+        match container.optional_object("lastState")? {
+            Some(last) => self.add(&last, current.optional_object("running")?.is_some(), messages),
+            None => Ok(()),
+        }
+    }
+
     fn add(&mut self, state: &Fields<'_>, has_restarted: bool, messages: Messages) -> Result<(), Malformed> {
         if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
-            let is_of_hook = waiting.optional_str("reason")? == Some(FAILED_HOOK);
-            let cause = if is_of_hook { Cause::without_message(&waiting)? } else { Cause::of(&waiting)? };
+            let cause = Cause::if_safe(&waiting, messages)?;
             self.waiting = Some(cause).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
         }
         if let Some(terminated) = state.optional_object("terminated")? {
@@ -128,6 +148,16 @@ impl Diagnosis {
     }
 }
 
+/// Whether a container cannot start, or has just exited with an error that it has caused itself.
+fn is_failing(container: &Fields<'_>) -> Result<bool, Malformed> {
+    let state = container.object_or_empty("state")?;
+    if let Some(waiting) = state.optional_object("waiting")? {
+        return Ok(!STARTING.contains(&waiting.optional_str("reason")?.unwrap_or_default()));
+    }
+    let Some(exit) = state.optional_object("terminated")? else { return Ok(false) };
+    Ok(exit.optional_i64("exitCode")?.is_some_and(|code| code != 0) && exit.optional_str("reason")? != Some("Unknown"))
+}
+
 impl Cause {
     /// Whether a container waits with this reason because the kubelet cannot get its image
     /// (`pkg/kubelet/images/types.go`, and the errors of the CRI).
@@ -146,6 +176,15 @@ impl Cause {
     fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
         let text = |key| Ok(fields.optional_str(key)?.unwrap_or_default().to_owned());
         Ok(Self { reason: text("reason")?, message: text("message")? })
+    }
+
+    fn if_safe(fields: &Fields<'_>, messages: Messages) -> Result<Self, Malformed> {
+        let reason = fields.optional_str("reason")?.unwrap_or_default();
+        // The kubelet rejects a pod with a reason such as `OutOfcpu`.
+        let is_safe = Self::is_about_image(reason) || SAFE_REASONS.contains(&reason) || reason.starts_with("OutOf");
+        // maint gives its own pods no secret and no hook, but a webhook can add one.
+        let is_own = messages != Messages::Never && reason != "PostStartHookError";
+        if is_safe || is_own { Self::of(fields) } else { Self::without_message(fields) }
     }
 
     fn without_message(fields: &Fields<'_>) -> Result<Self, Malformed> {
@@ -194,6 +233,25 @@ mod tests {
                     assert!(!pod.not_ready_reason().contains("hunter2"), "{document}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_failing_init_container_is_named_and_the_runtime_is_not_quoted() {
+        let last = json!({"terminated": {"exitCode": 1, "reason": "Error"}});
+        let rows = [
+            (json!({"reason": "CrashLoopBackOff"}), "init container copy: CrashLoopBackOff, exit code 1: Error"),
+            (
+                json!({"reason": "RunContainerError", "message": "exec: login hunter2"}),
+                "init container copy: RunContainerError",
+            ),
+        ];
+        for (waiting, expected) in rows {
+            let init = json!([{"name": "copy", "restartCount": 3, "state": {"waiting": waiting}, "lastState": last}]);
+            let status = json!({"phase": "Pending", "initContainerStatuses": init});
+            let document = json!({"metadata": {"name": "a"}, "spec": {}, "status": status});
+            let Item::Valid(pod) = Pod::item(&document) else { panic!("a valid pod") };
+            assert_eq!(pod.not_ready_reason(), expected);
         }
     }
 

@@ -142,7 +142,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         GitOpsFailing,
-        "Kustomization flux-system/apps is failing (HealthCheckFailed: timeout waiting for: [Deployment/web",
+        "Kustomization flux-system/apps is failing (HealthCheckFailed); see `kubectl -n flux-system describe kustomization apps`",
     ),
     (
         "the failure leads, not the object that waits for it",
@@ -153,7 +153,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         GitOpsFailing,
-        "HelmRelease flux-system/longhorn is failing (InstallFailed: no such chart); and 1 more",
+        "HelmRelease flux-system/longhorn is failing (InstallFailed); see `kubectl -n flux-system describe helmrelease longhorn`; and 1 more",
     ),
     (
         "a dependency that is being applied leads too",
@@ -176,7 +176,7 @@ const UNHEALTHY: &[Row] = &[
         handover,
         Block,
         GitOpsFailing,
-        "HelmRelease flux-system/longhorn is failing (UpgradeFailed: Helm upgrade failed with a page of text)",
+        "HelmRelease flux-system/longhorn is failing (UpgradeFailed); see",
     ),
     (
         "stalled, whatever Ready says",
@@ -195,7 +195,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         GitOpsReconciling,
-        "HelmRelease flux-system/longhorn is reconciling (Progressing: Running 'upgrade' action",
+        "HelmRelease flux-system/longhorn is reconciling (Progressing)",
     ),
     (
         "a generation that was not observed yet",
@@ -203,7 +203,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         GitOpsReconciling,
-        "Kustomization flux-system/apps is reconciling (ReconciliationSucceeded: Applied revision",
+        "Kustomization flux-system/apps is reconciling (ReconciliationSucceeded)",
     ),
     (
         "failing since the spec changed",

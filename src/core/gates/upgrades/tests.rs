@@ -174,7 +174,7 @@ const HEALTHY: &[Row] = &[
         start,
         Warn,
         UpgradePending,
-        "upgrade plan system-upgrade/server is not complete and may start on nodes when its window opens (spec.window is",
+        "upgrade plan system-upgrade/server is not complete and may start on nodes when its window opens (Waiting)",
     ),
 ];
 
@@ -257,7 +257,7 @@ const UNHEALTHY: &[Row] = &[
         start,
         Block,
         UpgradeApplying,
-        "is upgrading worker3 (Job system-upgrade/apply-server failed on Node worker3: DeadlineExceeded)",
+        "is upgrading worker3 (JobFailed)",
     ),
     (
         "a Job that its plan does not list",

@@ -323,6 +323,8 @@ pub(crate) struct Shortfall {
     pub is_required: bool,
     /// The software on which it fails, if it has begun to do so after the run.
     pub software: Option<Software>,
+    /// The node with that software.
+    pub node: String,
 }
 
 impl Shortfall {
@@ -349,6 +351,7 @@ impl Shortfall {
             unknown: !self.is_known,
             state: self.state.clone(),
             software: self.software.clone(),
+            node: self.node.clone(),
             remedy: None,
         }
     }
@@ -358,7 +361,7 @@ impl Shortfall {
 pub(crate) fn on_newer_software(input: &GateInput<'_>, recorded: &WorkloadStatus, pod: &Pod, node: &Node) -> Shortfall {
     let (host, cause) = (&node.metadata.name, working::describe(pod));
     let message = format!("{recorded} fails on the newer software of {host}: pod {}: {cause}", pod.metadata.name);
-    Shortfall { software: Some(node.software()), ..Shortfall::new(input, recorded, message, true) }
+    Shortfall { software: Some(node.software()), node: host.clone(), ..Shortfall::new(input, recorded, message, true) }
 }
 
 /// The workloads that a run has taken pods from and that are not back, for a run that does not settle.

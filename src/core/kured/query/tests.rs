@@ -259,7 +259,7 @@ const DENIED: &[Row] = &[
     (
         "on hold",
         |c| c.node["metadata"]["annotations"]["maint.dev/hold"] = json!(r#"{"by":"anna","reason":"disk"}"#),
-        "worker2 was put on hold by anna (self-reported name): disk",
+        "worker2 is on hold",
     ),
     (
         "a hold that cannot be read",

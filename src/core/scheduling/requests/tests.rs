@@ -59,7 +59,7 @@ fn each_trigger_requests_the_current_boot() {
             },
             None,
         ),
-        (|node| condition(node, "True"), Some("condition KernelDeadlock: hung")),
+        (|node| condition(node, "True"), Some("condition KernelDeadlock")),
         (|node| condition(node, "False"), None),
         (|node| condition(node, "Unknown"), None),
         (|node| label(node, "reboot", "1"), Some("label reboot=1")),

@@ -97,8 +97,7 @@ fn roll_back(world: &mut World, wanted: &[&str], replicas: i64) {
 
 fn exceed_quota(world: &mut World) {
     lose_one(world);
-    world.of(ReplicaSets)[0]["status"] =
-        json!({"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "quota"}]});
+    world.of(ReplicaSets)[0]["status"] = json!({"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "pods \"web\" is forbidden: exceeded quota: small"}]});
 }
 
 #[test]
@@ -147,7 +146,7 @@ fn requires_the_previous_or_desired_ready_count() {
             Some("Deployment shop/web has not recovered (2/3 Ready): pod a: ErrImagePull (not found)"),
         ),
         ("no room", unchanged, leave_one_unscheduled, Some("pod a: Unschedulable (no memory)")),
-        ("no pod can be created", unchanged, exceed_quota, Some("its pods cannot be created (quota)")),
+        ("no pod can be created", unchanged, exceed_quota, Some("exceeded quota: small")),
         ("Ready between two crashes", unchanged, crash_loop, Some("(2/3 Ready): pod a: Ready only since it crashed")),
         ("in a crash loop before", crash_loop, break_one, None),
         ("broken before", break_one, unchanged, None),
