@@ -34,6 +34,8 @@ pub struct Cluster {
     pub budget: bool,
     /// Annotation `cnpg.io/fencedInstances` names an instance, or `*`.
     pub fenced: bool,
+    /// `status.divergedInstances`: the standbys that the operator keeps fenced, from release 1.31 on.
+    pub diverged: Vec<String>,
     /// Annotation `cnpg.io/hibernation` is `on`.
     pub hibernated: bool,
     /// [`Cluster::RECONCILIATION_ANNOTATION`] is `disabled`.
@@ -128,6 +130,7 @@ impl Source for Cluster {
             fenced: annotations
                 .get("cnpg.io/fencedInstances")
                 .is_some_and(|list| !matches!(list.trim(), "" | "[]" | "null")),
+            diverged: status.map_or_else(|| Ok(Vec::new()), diverged)?,
             hibernated: annotations.get("cnpg.io/hibernation").is_some_and(|value| value == "on"),
             reconciliation_disabled: annotations
                 .get(Self::RECONCILIATION_ANNOTATION)
@@ -157,6 +160,10 @@ fn required_standbys(spec: &Fields<'_>) -> Result<i64, Malformed> {
     }
     let external = synchronous.strings("standbyNamesPre")?.len() + synchronous.strings("standbyNamesPost")?.len();
     Ok(synchronous.i64("number")?.saturating_sub(i64::try_from(external).unwrap_or(i64::MAX)).max(0))
+}
+
+fn diverged(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+    Ok(status.members("divergedInstances")?.into_iter().map(|(name, _)| name.to_owned()).collect())
 }
 
 fn plugins(spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {

@@ -1,5 +1,7 @@
 //! Longhorn's nodes and disks, instance managers and volume attachments.
 
+use jiff::Timestamp;
+
 use super::{
     Condition, Fields, Malformed, MinimalMetadata, ProcessState, Replica, Source, SourceSpec, conditions, spec,
 };
@@ -245,6 +247,8 @@ pub struct Ticket {
     pub kind: SharedString,
     /// `nodeID`
     pub node: SharedString,
+    /// Since when the volume has been attached for it, unless it serves a pod.
+    pub satisfied_at: Option<Timestamp>,
 }
 
 impl Ticket {
@@ -254,6 +258,14 @@ impl Ticket {
     }
 }
 
+/// Without a valid time, the ticket counts as new.
+fn satisfied_at(root: &Fields<'_>, id: &str) -> Option<Timestamp> {
+    let statuses = root.object("status").ok()?.members("attachmentTicketStatuses").ok()?;
+    let (_, status) = statuses.iter().find(|(name, _)| *name == id)?;
+    let conditions = Condition::list(status).ok()?;
+    conditions.iter().find(|one| one.kind == "Satisfied" && one.status == TriState::True)?.last_transition
+}
+
 impl Source for Attachment {
     const SPEC: SourceSpec = spec(SourceId::LonghornAttachments, "VolumeAttachment", "volumeattachments");
 
@@ -261,8 +273,13 @@ impl Source for Attachment {
         let spec = root.object("spec")?;
         let members = spec.members("attachmentTickets")?;
         let mut tickets = Vec::with_capacity(members.len());
-        for (_, ticket) in members {
-            tickets.push(Ticket { kind: ticket.str("type")?.into(), node: ticket.str("nodeID")?.into() });
+        for (id, ticket) in members {
+            let (kind, node) = (ticket.str("type")?.into(), ticket.str("nodeID")?.into());
+            let mut ticket = Ticket { kind, node, satisfied_at: None };
+            if !ticket.is_for_pod() {
+                ticket.satisfied_at = satisfied_at(root, id);
+            }
+            tickets.push(ticket);
         }
         Ok(Self { metadata: MinimalMetadata::of(root)?, volume: spec.str("volume")?.into(), tickets })
     }

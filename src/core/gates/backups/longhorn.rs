@@ -16,9 +16,11 @@ const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
 const SYSTEM_FINAL_STATES: &[&str] = &["Ready", "Completed", "Error", "Deleting"];
 /// The type of the attachment ticket that every unfinished backup has, whether or not it makes progress.
 const BACKUP_TICKET: &str = "backup-controller";
+/// The type of the ticket of a snapshot, which can outlast it.
+const SNAPSHOT_TICKET: &str = "snapshot-controller";
 /// Attachment ticket types that indicate an operation in progress, each with its wording.
 const OPERATION_TICKETS: &[(&str, &str)] = &[
-    ("snapshot-controller", "is taking a snapshot of"),
+    (SNAPSHOT_TICKET, "is taking a snapshot of"),
     (BACKUP_TICKET, "is backing up"),
     ("clone-controller", "is cloning"),
     ("volume-clone-controller", "is cloning"),
@@ -150,7 +152,7 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement:
     }
 }
 
-/// Whether a pod will take the volume to another node. Longhorn interrupts a backup's ticket only for that
+/// Whether a pod will take the volume to another node. Longhorn interrupts the ticket of a backup or a snapshot only for that
 /// (`shouldDoDetach` in longhorn-manager).
 fn leaves_with_pod(input: &GateInput<'_>, attachment: &Attachment, claim: Option<&str>) -> bool {
     let (namespace, claim) = claim.and_then(|claim| claim.split_once('/')).unwrap_or_default();
@@ -180,11 +182,17 @@ fn check_tickets<'a>(
                 continue;
             }
             let abandoned = abandoned_backups.get(attachment.volume.as_str()).filter(|_| *kind == BACKUP_TICKET);
-            if abandoned.is_some() && leaves_with_pod(input, attachment, claim) {
+            let is_old = !permanent && abandoned::why(ticket.satisfied_at, None, input.now).is_some();
+            let is_interruptible = [BACKUP_TICKET, SNAPSHOT_TICKET].contains(kind);
+            if (abandoned.is_some() || is_old) && is_interruptible && leaves_with_pod(input, attachment, claim) {
                 continue;
             }
 
-            let work = if abandoned.is_some() { "has an abandoned backup that holds" } else { work };
+            let work = match abandoned {
+                Some(_) => "has an abandoned backup that holds",
+                None if is_old => "has an old attachment ticket that holds",
+                None => work,
+            };
             let claim = claim.map_or_default(|claim| format!(" (claim {claim})"));
             let message = format!("Longhorn {work} volume {} on {}{claim}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
@@ -194,6 +202,12 @@ fn check_tickets<'a>(
                 Some(backup) => problem.needs(format!("Backup {} to be deleted", backup.full_name())).lasting(),
                 None if permanent => {
                     problem.needs("the standby volume to be activated, deleted or attached to another node").lasting()
+                }
+                None if is_old => {
+                    let name = attachment.metadata.full_name();
+                    let needs =
+                        format!("the ticket of type {kind} to be removed from Longhorn's VolumeAttachment {name}");
+                    problem.since(ticket.satisfied_at).needs(needs).lasting()
                 }
                 None => problem,
             });

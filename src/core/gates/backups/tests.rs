@@ -457,7 +457,7 @@ const OLD: &[Row] = &[
 
 #[test]
 fn standby_volume_does_not_resolve_by_itself() {
-    for (standby, expected) in [(true, SelfResolving::No), (false, SelfResolving::Yes)] {
+    for (standby, expected) in [(true, SelfResolving::No), (false, SelfResolving::Perhaps)] {
         let mut world = World::healthy().with_longhorn();
         world.of(LonghornAttachments).push(longhorn_attachment("pvc-c", "volume-restore-controller", "worker2"));
         let volume = world.named(LonghornVolumes, "pvc-c");
@@ -474,8 +474,8 @@ fn the_ticket_of_an_abandoned_backup_blocks_only_if_no_pod_takes_the_volume_away
         (216, Some(None), Warn, SelfResolving::No),
         (216, Some(Some("worker2")), Block, SelfResolving::No),
         (216, None, Block, SelfResolving::No),
-        (0, Some(None), Block, SelfResolving::Yes),
-        (0, None, Block, SelfResolving::Yes),
+        (0, Some(None), Block, SelfResolving::Perhaps),
+        (0, None, Block, SelfResolving::Perhaps),
     ];
     for (hours, user, status, heals) in rows {
         let mut world = World::healthy().with_longhorn();
@@ -496,6 +496,25 @@ fn the_ticket_of_an_abandoned_backup_blocks_only_if_no_pod_takes_the_volume_away
         if (status, heals) == (Block, SelfResolving::No) {
             assert!(finding.message.contains("holds volume pvc-b on worker2 (claim media/pvc-b)"), "{finding:?}");
             assert_eq!(outlook.needs, "Backup longhorn-system/b-pending to be deleted");
+        }
+    }
+}
+
+#[test]
+fn an_old_ticket_of_any_kind_does_not_end_by_itself() {
+    for kind in ["snapshot-controller", "backup-controller", "volume-clone-controller"] {
+        for (is_old, heals) in [(true, SelfResolving::No), (false, SelfResolving::Perhaps)] {
+            let mut attachment = longhorn_attachment("pvc-b", kind, "worker2");
+            let id = attachment["spec"]["attachmentTickets"].as_object().unwrap().keys().next().unwrap().clone();
+            let since = is_old.then_some("2020-01-01T00:00:00Z");
+            let satisfied = json!({"type": "Satisfied", "status": "True", "lastTransitionTime": since});
+            attachment["status"] = json!({"attachmentTicketStatuses": {id: {"conditions": [satisfied]}}});
+            let mut world = World::healthy().with_longhorn();
+            world.of(LonghornAttachments).push(attachment);
+
+            let finding = world.case().evaluate(&GATE);
+            let outlook = finding.outlook.as_ref().expect("an outlook");
+            assert_eq!((finding.status, outlook.heals), (Block, heals), "{kind}: {finding:?}");
         }
     }
 }

@@ -2,12 +2,13 @@
 
 use super::replication;
 use crate::api::{Evidence, Fix, GateId, Moment, Reason, Status, Strategy};
-use crate::command;
 use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Manager, Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
 use crate::gates::{Draft, GateInput, Problem};
+use crate::text::quoted;
+use crate::{code, command};
 
 /// The expected value in the evidence for a primary without a switchover candidate.
 const CANDIDATE: &str = "a Ready instance on another node";
@@ -96,6 +97,25 @@ impl<'a> ClusterCheck<'a> {
             self.check_primary_can_move(draft);
         }
         self.check_pinned(draft);
+        if here && !has_primary {
+            self.check_isolation(draft);
+        }
+    }
+
+    /// By default, a primary stops itself if it loses the API and any other instance (`probes/liveness.go` in the operator).
+    /// A drain removes the standby first.
+    fn check_isolation(&self, draft: &mut Draft<'_>) {
+        let GateInput { facts, scope, strategy, target, .. } = *self.input;
+        let servers: Vec<&str> =
+            facts.nodes.valid().filter(|node| node.is_control_plane()).map(|node| &*node.metadata.name).collect();
+        if strategy == Strategy::CordonOnly && scope.reboots && servers == [target] {
+            let message = format!(
+                "PostgreSQL cluster {} goes down with {target}: its primary stops when it loses both the API and a standby",
+                self.name()
+            );
+            let evidence = Evidence::new(&self.object, "standby on the only server", "stays", "evicted");
+            draft.warn(Reason::DatabaseGoesDown, message, evidence);
+        }
     }
 
     /// With a budget, the drain of the primary would hang. Nothing would replace an evicted instance, and the
@@ -192,6 +212,9 @@ impl<'a> ClusterCheck<'a> {
         } else if let Some(role) = other_role {
             let message = format!("PostgreSQL cluster {name} accepts no writes: its primary {now} has the role {role}");
             Some((message, Evidence::new(&self.object, "role of the primary", role, "primary")))
+        } else if let Some(instance) = cluster.diverged.first() {
+            draft.push(self.diverged(status, instance));
+            None
         } else if cluster.fenced {
             let field = "metadata.annotations.cnpg.io/fencedInstances";
             let message = format!("PostgreSQL cluster {name} has fenced instances");
@@ -206,6 +229,19 @@ impl<'a> ClusterCheck<'a> {
         if let Some((message, evidence)) = problem {
             self.add(draft, status, Reason::DatabaseInTransition, message, evidence);
         }
+    }
+
+    /// The operator fences such a standby again whenever a user lifts the fence.
+    fn diverged(&self, status: Status, instance: &str) -> Problem {
+        let Metadata { namespace, name, .. } = &self.cluster.metadata;
+        let destroy = code!("kubectl cnpg -n {} destroy {} {}", quoted(namespace), quoted(name), quoted(instance));
+
+        let message = format!("standby {instance} of PostgreSQL cluster {} has diverged from its primary", self.name());
+        let evidence = Evidence::new(&self.object, "status.divergedInstances", instance, "none");
+        let status = if self.is_no_worse(&evidence) { Status::Warn } else { status };
+        Problem::new(status, Reason::DatabaseStandbyDiverged, message, evidence)
+            .needs(format!("a new standby: {destroy}"))
+            .lasting()
     }
 
     /// Checks the number of ready instances. Also checks the Ready condition if all instances are required.

@@ -2,10 +2,11 @@
 //! for, a working WAL archive, and standbys that follow the primary.
 
 use crate::api::{Evidence, Moment, Reason, Status, Strategy, after};
+use crate::code;
 use crate::drain::{DownUntil, commits_wait_until, has_successor};
 use crate::facts::cnpg::Database;
 use crate::gates::{Draft, GateInput, Problem};
-use crate::text::{excerpt, list, plural};
+use crate::text::{list, plural, quoted};
 
 const SYNCHRONOUS: &str = "spec.postgresql.synchronous";
 const ARCHIVING: &str = "status.conditions[ContinuousArchiving]";
@@ -50,9 +51,11 @@ fn failing_archive(database: &Database<'_>, object: &str, switches_over: bool) -
     } else {
         (Status::Warn, "its primary could not rejoin after a switchover".to_owned())
     };
-    let cause = excerpt(if failure.message.is_empty() { &failure.reason } else { &failure.message });
-    let name = cluster.metadata.full_name();
-    let message = format!("PostgreSQL cluster {name} cannot archive its WAL ({cause}), so {effect}");
+    // The message can quote the archive's URL and credentials.
+    let (namespace, own) = (quoted(&cluster.metadata.namespace), quoted(&cluster.metadata.name));
+    let see = code!("kubectl -n {namespace} describe clusters.postgresql.cnpg.io {own}");
+    let (name, cause) = (cluster.metadata.full_name(), &failure.reason);
+    let message = format!("PostgreSQL cluster {name} cannot archive its WAL ({cause}), so {effect}; see {see}");
 
     let evidence = Evidence::new(object, ARCHIVING, "False", "True");
     Some(Problem::new(status, Reason::DatabaseArchivingFails, message, evidence).since(failure.last_transition))

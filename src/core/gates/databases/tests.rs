@@ -259,6 +259,19 @@ const UNHEALTHY: &[Row] = &[
         DatabaseGoesDown,
         "it has one instance",
     ),
+    (
+        "a standby stays on the only server",
+        |w| {
+            *w = spread(&["worker1", "worker2", "worker3"]);
+            for node in ["worker1", "worker3"] {
+                w.named(Nodes, node)["metadata"]["labels"] = json!({});
+            }
+        },
+        cordon_only,
+        Warn,
+        DatabaseGoesDown,
+        "its primary stops when it loses both the API and a standby",
+    ),
     ("one instance, cordon-only", |w| *w = spread(&["worker2"]), cordon_only, Warn, DatabaseGoesDown, "one instance"),
     (
         "a replica is being created",
@@ -326,6 +339,17 @@ const UNHEALTHY: &[Row] = &[
         Block,
         DatabaseInTransition,
         "has fenced instances",
+    ),
+    (
+        "fenced by the operator for good",
+        |w| {
+            pg(w)["metadata"]["annotations"]["cnpg.io/fencedInstances"] = json!("[\"pg-2\"]");
+            pg(w)["status"]["divergedInstances"] = json!({"pg-2": {}});
+        },
+        start,
+        Block,
+        DatabaseStandbyDiverged,
+        "standby pg-2 of PostgreSQL cluster db/pg has diverged",
     ),
     (
         "going into hibernation",

@@ -14,7 +14,8 @@ fn pin(world: &mut World) {
 }
 
 fn archive_fails(world: &mut World) {
-    let failure = json!({"type": "ContinuousArchiving", "status": "False", "message": "exit status 4"});
+    let failure =
+        json!({"type": "ContinuousArchiving", "status": "False", "reason": "Failing", "message": "exit status 4"});
     pg(world)["status"]["conditions"].as_array_mut().expect("conditions").push(failure);
 }
 
@@ -37,7 +38,7 @@ pub(super) fn table() -> Table {
         ("only preferred", |w| synchronous(w, TWO, json!({"number": 1, "dataDurability": "preferred"})), start, Pass, Passed, "can tolerate"),
         ("an external standby", |w| synchronous(w, TWO, json!({"number": 1, "standbyNamesPost": ["dr"]})), start, Pass, Passed, "can tolerate"),
         ("no standby on the node", |w| synchronous(w, &["worker1", "worker3"], json!({"number": 1})), start, Pass, Passed, "can tolerate"),
-        ("the archive fails", archive_fails, start, Block, DatabaseArchivingFails, "(exit status 4), so pg-1 could not rejoin"),
+        ("the archive fails", archive_fails, start, Block, DatabaseArchivingFails, "(Failing), so pg-1 could not rejoin"),
         ("with the primary elsewhere", |w| { *w = spread(THREE); archive_fails(w); }, start, Warn, DatabaseArchivingFails, "after a switchover"),
         ("after the run", archive_fails, settle, Warn, DatabaseArchivingFails, "cannot archive"),
         ("an earlier timeline", |w| diverged(w, 86_400), start, Warn, DatabaseStandbyDiverged, "(pg-2)"),
