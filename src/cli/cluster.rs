@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use kube::api::GetParams;
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport};
-use maint_core::api::{CRD_REMEDY, SourceId, UnknownName, names};
+use maint_core::api::{CRD_REMEDY, Phase, SourceId, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
@@ -358,15 +358,27 @@ impl Session {
         Err(Failure::usage(unknown.to_string()).into())
     }
 
-    /// Like [`Self::maintenance`], but a node's run that still waits for a workload comes before a later request.
+    /// Like [`Self::maintenance`], but a node's run that keeps other nodes waiting comes before a later request.
     pub async fn run_to_accept(&self, name: &str) -> anyhow::Result<Maintenance> {
         let run = self.maintenance(name).await?;
         if run.name() == name || run.phase().is_in_flight() || !run.unrecovered().is_empty() {
             return Ok(run);
         }
 
-        let runs = self.newest(Some(name), MAX_SEARCHED).await?.runs;
-        Ok(runs.into_iter().find(|earlier| !earlier.unrecovered().is_empty()).unwrap_or(run))
+        let mut runs = self.newest(Some(name), MAX_SEARCHED).await?.runs;
+        let position = runs.iter().position(|earlier| !earlier.unrecovered().is_empty());
+        let position = position.or_else(|| runs.iter().position(Maintenance::has_unaccepted_kernel));
+        Ok(position.map_or(run, |position| runs.swap_remove(position)))
+    }
+
+    /// The node's latest run, if that has failed and this request has followed it.
+    ///
+    /// # Errors
+    /// See [`Session::unfinished`].
+    pub async fn failed_before(&self, request: &Maintenance) -> anyhow::Result<Option<Maintenance>> {
+        let runs = self.newest(Some(&request.spec.node_name), MAX_SEARCHED).await?.runs;
+        let latest = runs.into_iter().find(|run| matches!(run.phase(), Phase::Failed | Phase::Succeeded));
+        Ok(latest.filter(|run| run.phase() == Phase::Failed))
     }
 }
 

@@ -45,7 +45,8 @@ impl Report {
             let input = observed.input(&session.settings);
             report_so_far(input.settings, input.maintenances, input.facts, input.now)
         });
-        let title = if so_far.is_some() { "this window\n" } else { "the last window\n" };
+        let is_past = so_far.is_none();
+        let title = if is_past { "the last window\n" } else { "this window\n" };
         let mut report = match so_far.map_or_else(|| self.choose(reports), Ok) {
             // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
@@ -57,10 +58,15 @@ impl Report {
         }
         let health = observed.map(|observed| observed.health(&session));
         let now = session.now();
+        let is_over = is_past && health.as_ref().is_some_and(|health| is_over(&report, health));
         let document = ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) };
         common.print(&document, |_, style| {
             let current = health.as_ref().map_or_default(|health| problems(health, style, now));
-            let title = if current.is_empty() { "" } else { title };
+            let title = match (is_over, current.is_empty()) {
+                (true, _) => "the last window, whose problems have ended\n",
+                (false, true) => "",
+                (false, false) => title,
+            };
             format!("{current}{title}{}", report_text(&report, style, now))
         })?;
         if self.accept.is_some() {
@@ -73,7 +79,7 @@ impl Report {
             return Ok(verdict.map_or(Exit::Unknown, Exit::from));
         }
         let level = match report.status.as_ref().map(|status| status.verdict.parse()) {
-            Some(Ok(WindowVerdict::Attention)) => Level::Attention,
+            Some(Ok(WindowVerdict::Attention)) if !is_over => Level::Attention,
             Some(Ok(_)) if is_sure => Level::Ok,
             // The report has no status yet, or this version does not know its verdict.
             Some(_) | None => Level::Unknown,
@@ -140,6 +146,15 @@ impl Report {
             )),
         })
     }
+}
+
+/// Whether a window needed its user only for runs that were held or have failed, and nothing does now.
+fn is_over(report: &MaintenanceReport, health: &Health) -> bool {
+    let Some(status) = &report.status else { return false };
+    status.verdict == WindowVerdict::Attention.as_str()
+        && health.level <= Level::Warning
+        && status.runs.iter().any(|run| run.was_held || run.phase == maint_core::api::Phase::Failed)
+        && status.skipped.iter().all(|request| !request.needs_action)
 }
 
 async fn accept(

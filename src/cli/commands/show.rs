@@ -1,6 +1,9 @@
 //! `maint show NAME`: prints the details and timeline of a run.
 
 use clap::Args;
+use maint_core::api::Phase;
+use maint_core::command;
+use maint_core::text::quoted;
 
 use crate::cli::cluster::Session;
 use crate::cli::output::{RunDocument, details};
@@ -19,9 +22,18 @@ impl Show {
     /// Fails if the Maintenance does not exist or cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let maintenance = session.maintenance(&self.name).await?;
+        let (mut maintenance, mut waiting) = (session.maintenance(&self.name).await?, String::new());
+        // After a bad night, the node has asked again, and its owner wants to know what went wrong.
+        if maintenance.name() != self.name
+            && maintenance.phase() == Phase::Pending
+            && let Some(failed) = session.failed_before(&maintenance).await?
+        {
+            waiting = format!("A new request is waiting: {}\n", command!("maint show {}", quoted(maintenance.name())));
+            maintenance = failed;
+        }
+
         let now = session.now();
-        common.print(&RunDocument::new(&maintenance, now), |_, style| details(&maintenance, style, now))?;
+        common.print(&RunDocument::new(&maintenance, now), |_, style| details(&maintenance, style, now) + &waiting)?;
         Ok(Exit::Success)
     }
 }

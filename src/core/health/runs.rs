@@ -1,7 +1,7 @@
 //! Runs that are held or have failed, and requests that wait too long.
 //!
 //! A failed run counts until its node has rebooted or a later run on it has started. After a day it counts only while
-//! the node still waits for maintenance.
+//! the node still waits for maintenance. Once the node may try again, one that has left nothing behind is only a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +18,9 @@ use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
 use crate::text::{about, count, list, quoted};
 use crate::{code, command};
+
+/// How long a manual run that has failed needs attention in any case.
+const MANUAL_FAILURE_SECONDS: i64 = 3_600;
 
 pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
@@ -138,9 +141,28 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
         return None;
     }
 
+    if is_over(input, latest) {
+        let status = latest.status.as_ref()?;
+        let summary = format!("{name} was not maintained in its last run: {}", status.failure());
+        let next = NextStep { required: false, ..show(latest) };
+        return Some(Problem::new(ProblemKind::RunFailed, Level::Warning, summary, next).since(entered(latest)));
+    }
+
     let pods = latest.status.as_ref()?.drain.iter().flat_map(|drain| &drain.pods);
     let undrained = pods.map(|pod| format!("Pod {}", pod.name)).collect();
     Some(Problem { undrained, ..of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest) })
+}
+
+/// Whether a failed run has left nothing down or cordoned, and no longer stops its window.
+fn is_over(input: &HealthInput<'_>, run: &Maintenance) -> bool {
+    let Some(status) = &run.status else { return false };
+    let is_schedulable = input.facts.nodes.named(&run.spec.node_name).is_some_and(|node| !node.unschedulable);
+    // A manual run has no window, so it counts for as long as its user may take to see it.
+    let may_try_again = match status.window.as_ref().and_then(|window| window.ends_at.instant()) {
+        Some(closes) => input.now >= closes,
+        None => input.is_older(entered(run), MANUAL_FAILURE_SECONDS),
+    };
+    is_schedulable && may_try_again && status.unrecovered.is_empty()
 }
 
 /// The checks that a run in flight, a run of the last day or the latest successful run went without.

@@ -219,6 +219,7 @@ fn check(rows: &[Row]) {
 #[rustfmt::skip]
 fn a_failed_run_counts_until_it_is_made_good() {
     const FAILED: &str = "attention run-failed: maint reboot worker2";
+    const OVER: &str = "warning run-failed: maint show run-0";
     check(&[
         ("no runs", |_| {}, ""),
         ("in progress", |c| c.runs(&[("Draining", 5)]), ""),
@@ -226,13 +227,15 @@ fn a_failed_run_counts_until_it_is_made_good() {
         ("a phase of a later version", |c| c.runs(&[("Resting", 5)]), "attention run-held: maint resume run-0"),
         ("failed", |c| c.runs(&[("Failed", 8)]), FAILED),
         ("after an earlier success", |c| c.runs(&[("Succeeded", HOUR), ("Failed", 8)]), FAILED),
-        ("a cancelled retry", |c| c.runs(&[("Failed", HOUR), ("Cancelled", 8)]), FAILED),
+        ("a cancelled retry", |c| c.runs(&[("Failed", HOUR - 1), ("Cancelled", 8)]), FAILED),
         ("a retry in flight", |c| c.runs(&[("Failed", HOUR), ("Draining", 8)]), ""),
         ("a later success", |c| c.runs(&[("Failed", HOUR), ("Succeeded", 8)]), ""),
         ("rebooted since", |c| c.run("Failed", "DrainDeadline", 8)["node"]["bootIdBefore"] = json!("old"), ""),
-        ("a day ago", |c| c.runs(&[("Failed", DAY)]), FAILED),
+        ("a day ago", |c| c.runs(&[("Failed", DAY)]), OVER),
+        ("its window is still open", |c| c.run("Failed", "DrainDeadline", 2 * HOUR)["window"] = json!({"endsAt": "2099-01-01T00:00:00Z"}), FAILED),
+        ("its window has closed", |c| c.run("Failed", "DrainDeadline", 8)["window"] = json!({"endsAt": "2020-01-01T00:00:00Z"}), OVER),
         ("over a day ago", |c| c.runs(&[("Failed", DAY + 1)]), ""),
-        ("and the node still waits", |c| c.runs(&[("Failed", 3 * DAY), ("Pending", 3 * DAY)]), FAILED),
+        ("and the node still waits", |c| c.runs(&[("Failed", 3 * DAY), ("Pending", 3 * DAY)]), OVER),
         ("cancelled", |c| c.runs(&[("Cancelled", 8)]), ""),
     ]);
 }

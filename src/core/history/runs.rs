@@ -114,7 +114,7 @@ impl FinishedRuns {
         let mut runs: Vec<&MaintenanceSummary> =
             self.runs().filter(blocks).filter(|run| run.ended() > Some(after(now, -DAY))).collect();
         runs.sort_by_key(|run| run.ended());
-        runs.extend(self.runs().filter(|run| !run.unrecovered.is_empty()));
+        runs.extend(self.runs().filter(|run| !run.unrecovered.is_empty() || run.suspected_kernel.is_some()));
         runs.into_iter().rev().take(MAX_CHANGING).map(|run| run.metadata.name.as_str())
     }
 
@@ -158,7 +158,7 @@ impl FinishedRuns {
             (true, (ended_series("", run), 1, ended)),
             (run.is_unattended_run(), (Series::Unattended(""), many, ended)),
             (run.is_typical(), (Series::Durations("", &run.scope), ESTIMATE_RUNS, ended)),
-            (!run.unrecovered.is_empty(), (Series::Unrecovered, many, ended)),
+            (!run.unrecovered.is_empty() || run.suspected_kernel.is_some(), (Series::Unrecovered, many, ended)),
             (run.record.as_ref().is_some_and(|record| record.has_recorded_harm()), (Series::Harmful, NEWEST, ended)),
             (failed_at.is_some(), (Series::Failures, OF_CLUSTER, newest(failed_at))),
             (breaker::is_success(run), (Series::Successes, many, ended)),

@@ -145,6 +145,9 @@ impl Failures {
         let own: Vec<&Failure> = self.open().filter(|failure| is_subject(failure)).collect();
         let first = own.first()?;
 
+        // Such a failure is no emergency of maint's making, so it can wait for the morning.
+        let severity =
+            if own.iter().all(|failure| failure.is_late) { severity.min(Severity::Warning) } else { severity };
         let mut alert = Notification::new(MessageKind::Incident, severity, first.headline());
         for failure in own.iter().take(MAX_DESCRIBED) {
             alert = alert.line(&failure.cause).lines(failure.details.clone());

@@ -261,6 +261,10 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
     if let Some(jobs) = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::interrupted_jobs) {
         parts.push(format!("interrupted {jobs}"));
     }
+    let erased: usize = status.drain.iter().flat_map(|drain| &drain.erased).map(|pod| pod.volumes.len()).sum();
+    if erased > 0 {
+        parts.push(format!("erased {}", count(erased, "emptyDir volume")));
+    }
     parts.extend(maintenance.spec.own_cause().and(maintenance.spec.requester()).map(|by| format!("requested by {by}")));
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")

@@ -5,7 +5,7 @@ use crate::api::v1alpha1::{FindingStatus, SkippedCheck};
 use crate::api::{Explanation, MessageKind, NextStep, Outcome, Phase, accept_command, next_steps};
 use crate::command::Command;
 use crate::config::Severity;
-use crate::failures::{Failures, Object};
+use crate::failures::{Failure, Failures, Object};
 use crate::matrix::WORKING_PATHS;
 use crate::messages::{Notification, blockers, host_data};
 use crate::text::{count, duration, list, lowercase_first, plural};
@@ -106,6 +106,8 @@ impl RunMessages<'_> {
         if down.len() > MAX_IN_HEADLINE {
             ended = ended.line(format!("not recovered: {}", list(down.iter().map(|one| &one.object), MAX_NAMED)));
         }
+        let erased = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::erased_volumes);
+        ended = ended.lines(erased.map(|erased| format!("erased: {erased}")));
         ended = ended.lines(ending.failing_before);
         ended = ended.lines(status.warnings.iter().map(|warning| format!("warning: {warning}")));
 
@@ -129,7 +131,32 @@ impl RunMessages<'_> {
         } else if let Some(problem) = status.regressions.first() {
             ended = ended.short(blockers::of_regression(problem, self.node()).step("Details", &self.show));
         }
-        failures.tell(ended, |failure| failure.is_of_run(self.run.name()))
+        // An earlier alert has the cause and the remedy. What is new is how the run has ended.
+        let told: Vec<String> = status
+            .outbox
+            .iter()
+            .flat_map(|entry| &entry.content)
+            .flat_map(|content| &content.short)
+            .flat_map(|short| short.failures.clone())
+            .collect();
+        let is_rolled_back =
+            ending.phase != Phase::Succeeded && status.committed_at.is_none() && status.explanation.is_some();
+        let is_news =
+            |failure: &Failure| failure.is_of_run(self.run.name()) && !(is_rolled_back && failure.is_among(&told));
+
+        let is_replaced = failures.open().any(is_news);
+        let ended = failures.tell(ended, is_news);
+        if is_replaced { self.with_reboot_state(ended) } else { ended }
+    }
+
+    /// Adds to an alert about a workload that the node has not rebooted, which its reader would otherwise assume.
+    pub(crate) fn with_reboot_state(&self, mut alert: Notification) -> Notification {
+        if !self.status.reboots || self.status.committed_at.is_some() || self.status.returned_at.is_some() {
+            return alert;
+        }
+        let verb = if self.status.phase.effective().is_terminal() { "was not" } else { "has not been" };
+        let short = alert.take_short().line(format!("{} {verb} rebooted.", self.node()));
+        alert.short(short)
     }
 
     /// The end of the headline of a run that has not succeeded: the workloads that worked before it, and do not now.

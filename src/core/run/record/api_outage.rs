@@ -5,7 +5,7 @@
 //! A replica waits for the API and changes nothing meanwhile. The run continues within seconds of the API's return, or
 //! after 30 seconds if the leader has restarted. A replica that knew of the run notifies you without the API.
 //!
-//! The leader sends a critical notification when it loses its Lease, unless the gates predicted the outage, as with a
+//! The leader sends a critical notification after two minutes without the API, unless the gates predicted that, as with a
 //! single server. Each replica sends one if the API is still away at the run's deadline, then reminders, and a last one
 //! when the API is back. If the outage was predicted, only the last leader does that. In case it has died too, another
 //! replica sends one reminder ten minutes later.
@@ -25,6 +25,8 @@ use crate::messages::alerts::{Alert, Repeat};
 use crate::messages::api_outage::{self, ApiOutage};
 use crate::mutant;
 
+/// How long the API must be away before that is worth a call. A restart of its server takes less.
+const CALL_SECONDS: i64 = 120;
 /// How long after the deadline of a predicted outage a replica that did not lead the run notifies.
 const STANDBY_SECONDS: i64 = 600;
 
@@ -133,7 +135,7 @@ impl OutageNotices {
             return;
         } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::of) {
             Alert::Known(last, Repeat::Since(since))
-        } else if outage.has_lost_lease && !self.run.expects_outage {
+        } else if outage.has_lost_lease && !self.run.expects_outage && now >= after(since, CALL_SECONDS) {
             Alert::New(away.lost(), Repeat::Never)
         } else {
             return;

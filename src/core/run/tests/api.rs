@@ -75,6 +75,7 @@ impl Scene {
                     self.evict(eviction);
                 }
             }
+            Effect::SetTolerations { name, tolerations, .. } => self.set_tolerations(name, tolerations)?,
             Effect::MoveLabel(change) => self.move_label(change, effect.as_str())?,
             Effect::CreateSentinelPod { name, path, wanted_on, .. } => {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());

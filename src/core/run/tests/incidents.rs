@@ -120,16 +120,17 @@ fn an_api_that_stays_away_is_notified_at_the_deadline_and_when_it_is_back() {
     const AGAIN: &str = "critical the Kubernetes API is not back in time (reminder)";
     const BACK: &str = "info the Kubernetes API is back";
     // Whether the outage is predicted, whether the replica was the leader, the seconds, and what is said.
-    let rows: [(bool, bool, i64, &[(i64, &str)]); 9] = [
+    let rows: [(bool, bool, i64, &[(i64, &str)]); 10] = [
         (true, true, 1100, &[]),
         (true, true, 1300, &[(1200, LATE), (1300, BACK)]),
         (true, true, 16_000, &[(1200, LATE), (15_600, AGAIN), (16_000, BACK)]),
         (true, false, 1700, &[]),
         (true, false, 30_000, &[(1800, AGAIN), (30_000, BACK)]),
         (false, false, 1300, &[(1200, LATE), (1300, BACK)]),
-        (false, true, 100, &[(20, LOST), (100, BACK)]),
-        (false, false, 100, &[]),
-        (false, true, 1300, &[(20, LOST), (1200, LATE), (1300, BACK)]),
+        (false, true, 100, &[]),
+        (false, true, 200, &[(120, LOST), (200, BACK)]),
+        (false, false, 200, &[]),
+        (false, true, 1300, &[(120, LOST), (1200, LATE), (1300, BACK)]),
     ];
     // A standby may have seen the run last before its hand-over.
     for phase in [crate::api::Phase::Cordoning, crate::api::Phase::Acting, Returning] {

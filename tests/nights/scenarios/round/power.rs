@@ -275,6 +275,8 @@ fn api_outage_is_notified_and_included_in_the_result() {
         }
         (0..3).for_each(|server| sim.cluster.cut(server, Cut::Refuse));
         sleep(MINUTE).await;
+        assert_eq!(sim.mail.kinds(), ["post-check", "started"]);
+        sleep(2 * MINUTE).await;
         assert_eq!(sim.mail.kinds(), ["post-check", "started", "incident"]);
         (0..3).for_each(|server| sim.cluster.cut(server, Cut::No));
         sim.until(|_| false).await;
