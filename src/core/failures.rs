@@ -111,6 +111,8 @@ pub(crate) struct Failure {
     pub since: Option<Timestamp>,
     /// The event after which it failed, as in `worker1 rebooted` or `the shutdown`.
     pub event: Option<String>,
+    /// Whether it began so long after its run that no reboot may be to blame.
+    pub is_late: bool,
     /// The likely cause, in sentences.
     pub cause: String,
     /// For the full text of an alert: the error that the kubelet reports, and what repairs it.

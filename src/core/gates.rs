@@ -175,6 +175,8 @@ pub struct RunContext {
     pub roll_size: Option<i64>,
     /// The gates that its user has overridden.
     pub overrides: Vec<GateId>,
+    /// When it sent its first eviction, if it has.
+    pub first_eviction_at: Option<Timestamp>,
     /// When the run was requested.
     pub requested_at: Option<Timestamp>,
     /// When the run started.

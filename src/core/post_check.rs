@@ -311,7 +311,7 @@ const EXTRA_CHECKS: &[ExtraCheck] = &[
         reads: &[SourceId::Nodes, SourceId::ConfigMaps, SourceId::Maintenances, SourceId::DnsPods],
         evaluate: pod_network::pod_network,
     },
-    // No run on a checked node is held. For a failure, see `maint explain RunHeld`.
+    // No run on a checked node is held, and no workload has failed on newer software since its run. For a failure, see `maint explain RunHeld`.
     ExtraCheck { id: "runs", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: runs::runs },
     // No node is cordoned, unless it is on hold. Longhorn does not rebuild on a cordoned node. Run
     // `kubectl uncordon NODE`, or mark the cordon as intended with `maint hold NODE --reason TEXT`.

@@ -165,8 +165,8 @@ pub struct Finding {
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
     /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments, those
-    /// with [`Property::OutlastsRun`], the blocks at `verify`, and at `start` the warnings about the target and, in a
-    /// small cluster, what may need a user. It is not stored.
+    /// with [`Property::OutlastsRun`], the blocks at `handover` and `verify`, and at `start` the warnings about the target
+    /// and, in a small cluster, what may need a user. It is not stored.
     #[serde(skip)]
     pub parts: Vec<Problem>,
 }

@@ -71,6 +71,7 @@ fn status(status: &mut MaintenanceStatus) {
         status.message_topic = message_topic(&status.message).map_or_default(Into::into);
     }
     status.deadline_extended |= was_deadline_extended(status);
+    status.was_not_back |= was_not_back(status);
     forget_service_lb(status);
     for workload in &mut status.unrecovered {
         workload.message = without_logs(&workload.message);
@@ -79,6 +80,14 @@ fn status(status: &mut MaintenanceStatus) {
         workload.unknown |=
             workload.message.ends_with("may not have recovered: its pods or controllers cannot be read");
     }
+}
+
+/// Until release 0.8.0, only the timeline kept the cause of an earlier hold.
+fn was_not_back(status: &MaintenanceStatus) -> bool {
+    status
+        .timeline
+        .iter()
+        .any(|entry| entry.phase == Phase::Held && entry.message.starts_with("the node is not Ready "))
 }
 
 /// Release 0.8.0 took k3s's ServiceLB for an address of the node, although every node answers. The warnings and the timeline

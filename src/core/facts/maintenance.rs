@@ -6,7 +6,9 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
-use crate::api::v1alpha1::{AcceptedFaults, CheckStatus, PullStatus, Software, WorkloadStatus};
+use crate::api::v1alpha1::{
+    AcceptedFaults, CheckStatus, MaintenanceStatus, PullStatus, Software, SuspectedKernel, WorkloadStatus,
+};
 use crate::api::{
     Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
     Verified, migration, names,
@@ -75,6 +77,8 @@ pub struct MaintenanceSummary {
     pub workload_namespaces: BTreeSet<String>,
     /// `status.unrecovered`
     pub unrecovered: Vec<Unrecovered>,
+    /// The kernel that a finished run gives cause to suspect, unless a user has accepted it.
+    pub suspected_kernel: Option<Box<SuspectedKernel>>,
     /// What the list of failures needs. No lasting block depends on it, so an invalid status does not make the run unreadable.
     pub record: Option<Box<RunRecord>>,
     /// `status.acceptedFaults`
@@ -186,11 +190,20 @@ fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unre
     status.objects("unrecovered")?.iter().map(read).collect()
 }
 
-/// Reads the whole status.
-fn record(root: &Fields<'_>, spec: &Fields<'_>, status: &Fields<'_>) -> Option<Box<RunRecord>> {
+/// Reads what needs the whole status: the record, and the suspected kernel.
+fn record(
+    root: &Fields<'_>,
+    spec: &Fields<'_>,
+    status: &Fields<'_>,
+) -> Option<(Box<RunRecord>, Option<SuspectedKernel>)> {
     let (metadata, node) = (root.object("metadata").ok()?, spec.str("nodeName").ok()?);
     let resume = spec.optional_object("resume").ok().flatten().and_then(|resume| resume.deserialize().ok());
-    Some(Box::new(RunRecord::of(metadata.str("name").ok()?, node, &status.deserialize().ok()?, resume.as_ref())))
+    let status: MaintenanceStatus = status.deserialize().ok()?;
+
+    let record = RunRecord::of(metadata.str("name").ok()?, node, &status, resume.as_ref());
+    let kernel = status.suspected_kernel(node, spec.str("scope").unwrap_or_default());
+    let kernel = kernel.filter(|_| record.phase.is_terminal() && record.accepted_by.is_none());
+    Some((Box::new(record), kernel))
 }
 
 /// Reads `acceptedFaults` of a status. An invalid one excuses nothing, so it does not make the run unreadable.
@@ -280,6 +293,7 @@ impl Source for MaintenanceSummary {
         // No gate reads the conditions, so invalid ones do not make the run unreadable.
         let conditions = Condition::list(&status).unwrap_or_default();
         let drained = conditions.iter().find(|condition| condition.kind == "Drained");
+        let (record, suspected_kernel) = record(root, &spec, &status).unzip();
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
@@ -313,7 +327,8 @@ impl Source for MaintenanceSummary {
                 .map(|workload| workload.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             unrecovered: unrecovered(&status, &workloads)?,
-            record: record(root, &spec, &status),
+            suspected_kernel: suspected_kernel.flatten().map(Box::new),
+            record,
             accepted_faults: accepted_faults(&status),
             data_left_at: status.optional_time("dataLeftAt")?,
             surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),

@@ -65,7 +65,7 @@ pub struct RunRecord {
     pub(crate) has_drained: bool,
     /// What its workloads worked on.
     pub(crate) software_before: Software,
-    /// The workloads that are watched, and those that are not because of a crash.
+    /// The workloads that are watched.
     pub(crate) workloads: Vec<WorkloadStatus>,
     pub(crate) harmed: Vec<Harmed>,
     /// The workloads that have left the address of the node, also if a user has accepted that.
@@ -87,7 +87,7 @@ impl RunRecord {
     pub(crate) fn of(name: &str, node: &str, status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Self {
         let phase = status.phase.effective();
         let boots = status.node.as_ref().map(|node| (&node.boot_id_before, &node.boot_id_after));
-        let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty() || workload.crashed_at.is_some();
+        let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty();
 
         let moves = status.regressions.iter().filter(|entry| entry.is_lost_address());
 
@@ -200,6 +200,13 @@ fn down_in_stalled_run(status: &MaintenanceStatus, node: &str) -> Vec<String> {
 }
 
 impl Maintenance {
+    /// Whether the run gives cause to suspect a kernel, and no user has accepted that.
+    pub fn has_unaccepted_kernel(&self) -> bool {
+        let Some(status) = &self.status else { return false };
+        status.result_acceptor(self.spec.resume.as_ref()).is_none()
+            && status.suspected_kernel(&self.spec.node_name, &self.spec.scope).is_some()
+    }
+
     /// Whether the run has recorded a workload that a user can accept.
     pub fn has_harmed_workloads(&self) -> bool {
         self.status.as_ref().is_some_and(|status| !harmed(status, &self.spec.node_name, None).is_empty())

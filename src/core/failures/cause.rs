@@ -95,7 +95,8 @@ pub(super) fn inspection(pods: &Pods<'_>, pod: Option<&Pod>, now: Timestamp) -> 
             // The name of a Deployment outlasts that of its pod.
             let is_only_pod = kind == "Deployment" && pods.live.len() == 1;
             let source = if is_only_pod { format!("deploy/{name}") } else { quoted(&pod.metadata.name) };
-            command!("kubectl -n {namespace} logs {source} --previous")
+            let container = pod.failing_init_container().map_or_default(|name| format!(" -c {}", quoted(name)));
+            command!("kubectl -n {namespace} logs {source}{container} --previous")
         }
         Some(pod) => command!("kubectl -n {namespace} describe pod {}", quoted(&pod.metadata.name)),
         None => command!("kubectl -n {namespace} get events"),

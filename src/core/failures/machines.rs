@@ -70,6 +70,7 @@ const fn machine(object: Object, state: State, cause: String, next: NextStep) ->
         next,
         accept: None,
         stops_reboots: false,
+        is_late: false,
         is_effect: false,
         record: None,
     }

@@ -1,7 +1,7 @@
 //! The watch after a run: finds the workloads that it has moved or restarted, and that begin to fail on newer software.
 //!
-//! maint is no general monitor. Only an update may be to blame, so a workload that crashed before the run, or that has got
-//! another image, is not watched. The monitor looks for the first sign, and the run then follows the workload itself.
+//! maint is no general monitor. Only an update may be to blame, so a workload that was failing at the cordon, or that has had
+//! a rollout while it worked, is not watched. The monitor looks for the first sign, and the run then follows the workload itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,29 +9,41 @@ use jiff::Timestamp;
 
 use super::Input;
 use crate::api::v1alpha1::{Software, WorkloadStatus};
-use crate::api::{WorkloadName, after};
+use crate::api::{WorkloadName, after, names};
 use crate::facts::accepted::boot_accepted_at;
 use crate::facts::{DaemonSet, Facts, Node, Pod, RunRecord};
 use crate::gates::accepted::covering;
 use crate::gates::recovery::{Key, Workload, live_pods};
 use crate::text::hash;
-use crate::working::{Crash, is_proven, is_working, readiness_changed};
+use crate::working::{is_in_crash_loop, is_proven, is_working, readiness_changed};
 
-/// How long a workload is watched in any case, and must not have crashed before its run.
+/// How long a workload is watched in any case. A failure within that time is put down to the run.
 const DAY_SECONDS: i64 = 86_400;
+/// The labels with which a controller tells the revisions of its pods apart.
+const REVISION_LABELS: [&str; 3] = [names::LABEL_TEMPLATE_HASH, names::LABEL_RELEASED, "controller-revision-hash"];
 
 /// Decides whether a workload is watched, by the pods that it has before the run takes them down.
-pub(crate) fn begin(workload: &mut WorkloadStatus, pods: &[&Pod], facts: &Facts, now: Timestamp) {
-    // An earlier drain has replaced the pod whose status showed the crash.
-    let earlier = RunRecord::all(facts).into_iter().flat_map(|run| &run.workloads);
-    let stored = earlier.filter(|one| one.key() == workload.key()).filter_map(|one| one.crashed_at.as_ref()?.instant());
-    let crashes = pods.iter().filter_map(|pod| Crash::of(pod)).map(|crash| crash.at);
-    let crashed_at = crashes.chain(stored).max().filter(|at| now < after(*at, DAY_SECONDS));
-
-    workload.crashed_at = crashed_at.map(Into::into);
-    if let Some(pod) = pods.first().filter(|_| workload.ready > 0 && crashed_at.is_none()) {
+pub(crate) fn begin(workload: &mut WorkloadStatus, pods: &[&Pod], now: Timestamp) {
+    let working = pods.iter().find(|pod| !is_in_crash_loop(pod, now));
+    if let Some(pod) = working.filter(|_| workload.ready > 0) {
         workload.images = images(pod);
+        revision(pod).clone_into(&mut workload.revision);
     }
+}
+
+fn revision(pod: &Pod) -> &str {
+    REVISION_LABELS.iter().find_map(|label| pod.metadata.labels.get(label)).map_or("", String::as_str)
+}
+
+/// Whether the workload has a pod of another version than at the cordon.
+fn was_rolled_out(workload: &WorkloadStatus, facts: &Facts) -> bool {
+    let has_other_revision = |pod: &Pod| !workload.revision.is_empty() && revision(pod) != workload.revision;
+    live_pods(workload, facts).iter().any(|pod| images(pod) != workload.images || has_other_revision(pod))
+}
+
+/// For how many seconds a workload had worked since the run, if its failure began too late to be put down to that.
+pub(crate) fn seconds_before_late_failure(run: &RunRecord, since: Option<Timestamp>) -> Option<i64> {
+    Some(since?.duration_since(run.ended?).as_secs()).filter(|seconds| *seconds > DAY_SECONDS)
 }
 
 fn images(pod: &Pod) -> String {
@@ -84,7 +96,9 @@ pub(crate) fn suspect<'a>(
     let name = WorkloadName::parse(&workload.to_string())?;
 
     let is_watched = covers(run, &node.software(), input)
-        && live_pods(workload, facts).iter().all(|pod| images(pod) == workload.images)
+        && !workload.images.is_empty()
+        // An attempt to repair it does not excuse the software.
+        && (workload.down_since.is_some() || !was_rolled_out(workload, facts))
         && covering(&name, None, facts, settings, now).is_none();
     let is_explained = node.is_down()
         || awaits_verification(node, input)

@@ -14,7 +14,7 @@ use crate::gates::bystanders::has_only_standbys;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::host_data::was_moved_by_user;
-use crate::text::few;
+use crate::text::{duration, few};
 use crate::working::{Fault, is_stable, readiness_changed};
 
 /// How long the record of a finished run counts if the pods cannot be read.
@@ -130,9 +130,20 @@ impl<'a> Cluster<'a> {
         let state = self.state(suspect, pods.as_ref())?;
         let name = pods.as_ref().map_or(&suspect.workload, |pods| &pods.name);
 
+        let is_watched = suspect.entry.is_some_and(|entry| entry.software.is_some());
+        let worked =
+            suspect.run.filter(|_| is_watched).and_then(|run| watch::seconds_before_late_failure(run, suspect.since));
+
         let (cause, next) = match (state, suspect.entry, &pods) {
             (State::AwayFromData | State::LostAddress, Some(entry), _) => {
                 (cause::sentence(&entry.message), entry.next_step())
+            }
+            (.., Some(pods)) if let Some(seconds) = worked => {
+                let cause = cause::of(pods, pod, None, kind, facts, now);
+                (
+                    format!("{cause} It had worked for {} since the last update.", duration(seconds)),
+                    cause::inspection(pods, pod, now),
+                )
             }
             (.., Some(pods)) => {
                 let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
@@ -182,7 +193,8 @@ impl<'a> Cluster<'a> {
             object: Object::Workload(name.clone()),
             state,
             since: since(suspect, pod),
-            event: event(suspect, pod),
+            event: event(suspect, pod).filter(|_| worked.is_none()),
+            is_late: worked.is_some(),
             cause,
             details: pod.map_or_default(|pod| cause::details(name, pod, suspect.run, now)),
             accept: accept.filter(|_| accepted.is_none()),

@@ -3,6 +3,7 @@
 //!
 //! Checks:
 //! - Start: no finished run has left a workload down.
+//! - Start and handover: the node would get no software that has broken another node or its workloads.
 //! - Start: a reboot does not take the last working pod of a DaemonSet that was accepted with some.
 //! - Start: a pod that is evicted or goes down with the node blocks if its claim, volume, controller or namespace is
 //!   being deleted.
@@ -11,6 +12,7 @@
 //!   can be scheduled on a node without its CSI driver. It blocks if it can be scheduled only on such nodes.
 //! - Start: a pod that cannot stay blocks or warns, by [what it would lose](crate::drain::Loss). One that can move away
 //!   from another long-running pod on its claim blocks.
+//! - Start: a Ready pod that no node could start again blocks an unattended run, and warns a manual one.
 //! - Start of a request: an image that could not be pulled in advance blocks.
 //! - Start: a pod that goes down with the node also warns if it violates its Pod Security level.
 //! - Start: a running pod that no controller would recreate blocks, unless a rule or the annotation `maint.dev/evict:
@@ -45,7 +47,8 @@
 //! `VolumeBeingDeleted.md`, `ControllerBeingDeleted.md`, `VolumeDriverMissing.md`, `ClaimShared.md`,
 //! `PodSecurityViolated.md`, `VolumeServerOnTarget.md`, `ImageMissingElsewhere.md`, `HostPathDataLeftBehind.md`,
 //! `HostDeviceLeftBehind.md`, `ImagePullFailed.md`, `EmptyDirDataLost.md`, `PodAddressChanges.md`,
-//! `SystemPathLeftBehind.md`, `TaintNotTolerated.md`, `PodAwayFromData.md`, `DaemonSetLastPodOnTarget.md`
+//! `SystemPathLeftBehind.md`, `TaintNotTolerated.md`, `PodAwayFromData.md`, `DaemonSetLastPodOnTarget.md`,
+//! `PodMatchesNoNode.md`, `KernelSuspected.md`
 
 pub(crate) mod bystanders;
 mod capacity;
@@ -110,6 +113,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::ClaimShared,
         Reason::SystemPathLeftBehind,
         Reason::TaintNotTolerated,
+        Reason::PodMatchesNoNode,
         Reason::EmptyDirDataLost,
         Reason::PodAddressChanges,
         Reason::PodSecurityViolated,
@@ -127,6 +131,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::DaemonSetPodNotReady,
         Reason::DaemonSetLastPodOnTarget,
         Reason::WorkloadNotRecovered,
+        Reason::KernelSuspected,
         Reason::PodAwayFromData,
         Reason::DeviceMissing,
         Reason::StatefulSetDegraded,
@@ -148,12 +153,13 @@ fn unused_at(moment: Moment) -> &'static [SourceId] {
 }
 
 /// Sources that only the checks at the start need.
-const AT_START_ONLY: &[SourceId] = BEFORE_ACTION.split_at(2).1;
+const AT_START_ONLY: &[SourceId] = BEFORE_ACTION.split_at(3).1;
 
-/// Sources that only the checks before the action need. The hand-over needs only the first two.
+/// Sources that only the checks before the action need. The hand-over needs only the first three.
 const BEFORE_ACTION: &[SourceId] = &[
     SourceId::PersistentVolumeClaims,
     SourceId::KuredPods,
+    SourceId::Maintenances,
     SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,
@@ -166,7 +172,6 @@ const BEFORE_ACTION: &[SourceId] = &[
     SourceId::ReplicaSets,
     SourceId::Jobs,
     SourceId::Namespaces,
-    SourceId::Maintenances,
     SourceId::DaemonPods,
 ];
 
@@ -175,8 +180,10 @@ pub const MAX_DAEMON_SETS: usize = 100;
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Workloads, input);
-    if input.moment == Moment::Start {
+    if matches!(input.moment, Moment::Start | Moment::Handover) {
         earlier_runs::check(&mut draft, input);
+    }
+    if input.moment == Moment::Start {
         last_daemon_pod::check(&mut draft, input);
     }
     match (input.moment, input.strategy) {

@@ -1,10 +1,11 @@
-//! Reports held runs. Their nodes are not verified, whatever the other checks find, and no other run starts.
+//! Reports held runs. Their nodes are not verified, whatever the other checks find, and no other run starts. Also reports
+//! the workloads that maint has seen fail on newer software.
 
 use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
-use crate::api::{Evidence, Outcome, Phase, Reason};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::api::{Evidence, Outcome, Phase, Reason, Status};
+use crate::gates::{Draft, GateInput, Problem, earlier_runs};
 use crate::text::quoted;
 use crate::{code, command};
 
@@ -14,6 +15,11 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
     let Some(runs) = maintenances(draft, request) else {
         return "no run is known to be held; the dump lacks Maintenances".to_owned().into();
     };
+    for run in &runs {
+        for entry in run.unrecovered.iter().filter(|entry| entry.software.is_some()) {
+            draft.push(earlier_runs::problem(Status::Block, run, entry));
+        }
+    }
     for run in runs.into_iter().filter(|run| run.phase.effective() == Phase::Held) {
         let (name, node, outcome) = (&run.metadata.name, &run.node_name, &run.outcome);
         if !checked.iter().any(|checked| checked.metadata.name == *node) {

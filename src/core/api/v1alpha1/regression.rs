@@ -29,6 +29,9 @@ pub struct Regression {
     /// For a workload that has failed after the run, the software of its node. Only the nodes that lack it wait.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub software: Option<Software>,
+    /// The name of that node.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub node: String,
     /// The command that resolves it, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Remedy>,
@@ -69,10 +72,6 @@ impl MaintenanceStatus {
     /// The workloads whose failure the run reports.
     pub(crate) fn watched(&self) -> impl Iterator<Item = &WorkloadStatus> {
         self.workloads.iter().chain(&self.daemon_sets)
-    }
-
-    pub(crate) fn watched_mut(&mut self) -> impl Iterator<Item = &mut WorkloadStatus> {
-        self.workloads.iter_mut().chain(&mut self.daemon_sets)
     }
 
     /// Whether a workload keeps other runs waiting, or has been seen failing and may soon do so.

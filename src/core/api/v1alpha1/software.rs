@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::MaintenanceStatus;
+use crate::api::POWER_OFF_SCOPE;
 use crate::host::{is_newer_program, newer_kernel};
 
 /// What a node runs below its pods. An empty field is unknown.
@@ -20,7 +21,33 @@ pub struct Software {
     pub runtime: String,
 }
 
+/// A kernel that may have broken a node or its workloads.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SuspectedKernel {
+    /// The node.
+    pub node: String,
+    /// The kernel's release.
+    pub kernel: String,
+    /// The workload that has failed on it, as `Kind namespace/name`. Empty if the node did not come back.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub workload: String,
+}
+
 impl MaintenanceStatus {
+    /// The kernel that the run gives cause to suspect. `node` and `scope` are those of the run.
+    pub fn suspected_kernel(&self, node: &str, scope: &str) -> Option<SuspectedKernel> {
+        if self.failed_on.is_some() || !self.was_not_back || scope == POWER_OFF_SCOPE {
+            return self.failed_on.clone();
+        }
+
+        // The user may have removed the kernel since the first report.
+        let (host, running) = (self.host.as_ref()?, &self.node.as_ref()?.kernel_after);
+        let mut installed = host.before.iter().chain(&host.after).map(|report| report.newer_kernel.as_str());
+        let kernel = installed.find(|release| newer_kernel(running, [*release]).is_some())?;
+        Some(SuspectedKernel { node: node.to_owned(), kernel: kernel.to_owned(), workload: String::new() })
+    }
+
     /// What the node ran at the start of the run. Its workloads are known to work on that.
     pub fn software_before(&self) -> Software {
         let Some(node) = &self.node else { return Software::default() };

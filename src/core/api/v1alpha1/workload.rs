@@ -41,7 +41,10 @@ pub struct WorkloadStatus {
     /// A digest of its images at the cordon. Set if it is watched after the run, for as long as it has these images.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub images: String,
-    /// When it last crashed, if that was in the day before the cordon, RFC 3339 UTC. It is then not watched.
+    /// The revision of its pods at the cordon, if its controller labels them. Another one ends the watch too.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub revision: String,
+    /// Release 0.8.0 stored its last crash before the cordon here, RFC 3339 UTC. Nothing reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crashed_at: Option<Time>,
     /// Since when its pods have been seen failing, RFC 3339 UTC. Absent while it works.

@@ -102,7 +102,8 @@ pub(crate) fn covering(
 fn relax_for_daemon_set(fault: &mut AcceptedFault, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
     let Some(set) = fault.daemon_set(facts) else { return false };
     let pods = daemon_pods(set, facts);
-    if pods.is_empty() || pods.values().any(|pod| is_infrastructure(pod, facts, settings)) {
+    let may_be_component = |pod: &&Pod| pod.has_system_priority_class() || is_infrastructure(pod, facts, settings);
+    if pods.is_empty() || pods.values().any(may_be_component) {
         return false;
     }
 

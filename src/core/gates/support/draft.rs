@@ -250,7 +250,7 @@ impl<'a> Draft<'a> {
             let is_of_target = problem.reason.extent() == Extent::Target || problem.reason.has(Property::InterruptsApi);
             let warns_of_target = problem.status == Status::Warn && is_of_target;
             self.input.moment == Moment::Settle
-                || (self.input.moment == Moment::Verify && problem.status == Status::Block)
+                || (matches!(self.input.moment, Moment::Handover | Moment::Verify) && problem.status == Status::Block)
                 || (self.input.moment == Moment::Start && warns_of_target)
                 || problem.reason.has(Property::OutlastsRun)
                 || (lists_blocks

@@ -1,9 +1,14 @@
-//! Keeps a run from starting while another has left a workload down, or away from its data.
+//! Keeps a run from starting while another has left a workload down, or away from its data. Also keeps the nodes from
+//! getting software that may have broken another node or its workloads, at the start and again at the commit.
 
-use crate::api::{Evidence, Reason, SourceId, Status, Time, accept_command, after};
+use jiff::Timestamp;
+
+use crate::api::v1alpha1::SuspectedKernel;
+use crate::api::{Evidence, Moment, Reason, SourceId, Status, Time, accept_command, after};
 use crate::facts::{MaintenanceSummary, Node, Unrecovered};
 use crate::gates::support::reading::installed;
 use crate::gates::{Draft, GateInput, Problem};
+use crate::host::newer_kernel;
 
 /// The ten minutes after which the watch calls a workload failing, and time for the leader to store that.
 const MAX_UNDECIDED_SECONDS: i64 = 900;
@@ -12,19 +17,69 @@ const MAX_UNDECIDED_SECONDS: i64 = 900;
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let runs = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances).unwrap_or_default();
     let target = input.facts.nodes.named(input.target);
+    let is_start = input.moment == Moment::Start;
+    let was_cordoned = if is_start {
+        target.is_some_and(|node| node.unschedulable)
+    } else {
+        input.run.is_some_and(|run| run.was_unschedulable)
+    };
+
     for run in runs {
         if let Some(node) = target.filter(|_| run.is_finished()) {
             check_suspects(draft, input, run, node);
+            draft.extend(suspected_kernel(input, run, node));
         }
 
         // The pods may need this node, and the user may need another run before the uncordon.
-        let continues_work = run.node_name == input.target && target.is_some_and(|node| node.unschedulable);
+        let continues_work = run.node_name == input.target && was_cordoned;
         for entry in &run.unrecovered {
-            let is_harmless = target.is_some_and(|node| !entry.stops(node));
-            let status = if continues_work || is_harmless { Status::Warn } else { Status::Block };
-            draft.push(problem(status, run, entry));
+            let is_harmless = continues_work || target.is_some_and(|node| !entry.stops(node));
+            if is_start {
+                draft.push(problem(if is_harmless { Status::Warn } else { Status::Block }, run, entry));
+            } else if !is_harmless && entry.software.is_some() && counts(input, down_since(run, &entry.object)) {
+                draft.push(problem(Status::Block, run, entry));
+            }
         }
     }
+}
+
+/// Whether a failure that began then counts. The evictions of the run itself can cause a later one.
+fn counts(input: &GateInput<'_>, since: Option<Timestamp>) -> bool {
+    let first_eviction = input.run.and_then(|run| run.first_eviction_at);
+    since.zip(first_eviction).is_none_or(|(since, evicted)| since < evicted)
+}
+
+fn down_since(run: &MaintenanceSummary, object: &str) -> Option<Timestamp> {
+    let workload = run.record.as_ref()?.workloads.iter().find(|workload| workload.to_string() == object)?;
+    workload.down_since.as_ref()?.instant()
+}
+
+/// Blocks a node that lacks a kernel from which another has gone back, until any node is verified on that or a newer one.
+fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &Node) -> Option<Problem> {
+    let SuspectedKernel { node, kernel, workload } = run.suspected_kernel.as_deref()?;
+    let lacks_it = |node: &Node| newer_kernel(&node.software().kernel, [kernel.as_str()]).is_some();
+    let has_it =
+        |node: &Node| node.software().kernel == *kernel || newer_kernel(kernel, [&*node.software().kernel]).is_some();
+
+    // The user tries a repair on the node that has gone back.
+    let origin = input.facts.nodes.named(node).filter(|origin| lacks_it(origin) && *node != input.target)?;
+    if !input.scope.reboots
+        || !lacks_it(target)
+        || input.facts.nodes.valid().any(|one| has_it(one) && one.is_verified())
+    {
+        return None;
+    }
+
+    let event = if workload.is_empty() {
+        format!("{node} did not come back in time with kernel {kernel} installed")
+    } else {
+        format!("{workload} failed on kernel {kernel} of {node}")
+    };
+    let message = format!("{event}, and {node} now runs {}", origin.software().kernel);
+    let evidence = Evidence::new(format!("Node {node}"), "kernel", origin.software().kernel, kernel);
+    let accept = accept_command(&run.metadata.name).code();
+    let needs = format!("{node} or another node to be verified on {kernel} or a newer kernel, or {accept}");
+    Some(Problem::block(Reason::KernelSuspected, message, evidence).since(run.ended()).needs(needs))
 }
 
 /// Blocks while the watch has yet to decide on a workload that is down. Otherwise the node would get the software in that time.
@@ -38,7 +93,7 @@ fn check_suspects(draft: &mut Draft<'_>, input: &GateInput<'_>, run: &Maintenanc
         let Some(since) = workload.down_since.as_ref().and_then(Time::instant) else { continue };
         let object = workload.to_string();
         let is_decided = run.unrecovered.iter().any(|entry| entry.object == object);
-        if !is_decided && input.now < after(since, MAX_UNDECIDED_SECONDS) {
+        if !is_decided && counts(input, Some(since)) && input.now < after(since, MAX_UNDECIDED_SECONDS) {
             let message = format!("since the run of {}, {object} has no working pod on newer software", run.node_name);
             let evidence = Evidence::new(&object, "recovered", "false", "true");
             let problem = Problem::block(Reason::WorkloadNotRecovered, message, evidence);

@@ -57,6 +57,7 @@ impl Run<'_> {
             action: self.action().ok(),
             roll_size: self.roll().map(|roll| roll.size),
             overrides: self.input.maintenance.spec.overrides.iter().filter_map(|one| one.gate.parse().ok()).collect(),
+            first_eviction_at: self.status.drain.as_ref().and_then(|drain| drain.first_eviction_at.as_ref()?.instant()),
             requested_at: self.input.maintenance.created(),
             started_at: self.status.started_at(),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),

@@ -64,7 +64,6 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
         all.boots.insert(node.metadata.name.clone(), node.boot_id.clone());
     }
     for fault in faults {
-        end_watch(run, &fault.object);
         if !all.covers(&fault) && all.faults.len() < MAX_NAMED {
             all.faults.push(fault);
         }
@@ -78,13 +77,6 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
             all.by = by;
         }
         run.status.accepted_faults = Some(all);
-    }
-}
-
-/// The watch after the run would ask about the workload again.
-fn end_watch(run: &mut Run<'_>, object: &str) {
-    for workload in run.status.watched_mut().filter(|workload| workload.to_string() == object) {
-        workload.images.clear();
     }
 }
 
@@ -111,9 +103,7 @@ pub fn warn_of_daemon_sets(run: &mut Run<'_>) {
             && finding.reason == Reason::DaemonSetPodNotReady
             && finding.status == Status::Warn
     });
-    let Some(excused) = excused.cloned() else { return };
-    run.warn(excused.message);
-    for evidence in excused.evidence {
-        end_watch(run, &evidence.object);
+    if let Some(message) = excused.map(|finding| finding.message.clone()) {
+        run.warn(message);
     }
 }

@@ -17,7 +17,7 @@ use jiff::Timestamp;
 
 use super::drain::new_kernel;
 use super::{acceptance, host_data, workloads};
-use crate::api::v1alpha1::{Regression, WorkloadStatus};
+use crate::api::v1alpha1::{Regression, SuspectedKernel, WorkloadStatus};
 use crate::api::{Moment, Time, after};
 use crate::facts::{Node, Pod};
 use crate::failures::watch;
@@ -162,7 +162,7 @@ fn watched(run: &mut Run<'_>) -> Vec<Shortfall> {
     };
 
     let mut all: Vec<WorkloadStatus> = run.status.watched().cloned().collect();
-    let mut failing = Vec::new();
+    let (mut failing, mut failed_on) = (Vec::new(), None);
     run.with_records(|own, input| {
         for workload in &mut all {
             match run.status.unrecovered.iter().find(|known| known.object == workload.to_string()) {
@@ -172,14 +172,31 @@ fn watched(run: &mut Run<'_>) -> Vec<Shortfall> {
                 }
                 // It has been down since the end of the run.
                 Some(known) if known.software.is_none() => {}
-                Some(_) if watch::has_recovered(workload, &current, own, input) => workload.down_since = None,
+                Some(known) if watch::has_recovered(workload, &current, own, input) => {
+                    workload.down_since = None;
+                    failed_on = kernel_of(known);
+                }
+                // Nothing can show any more whether that software is to blame.
+                Some(known) if !known.node.is_empty() && facts.nodes.named(&known.node).is_none() => {
+                    workload.down_since = None;
+                }
                 Some(known) => failing.push(Shortfall::of_entry(known)),
             }
         }
     });
     run.status.daemon_sets = all.split_off(run.status.workloads.len());
     run.status.workloads = all;
+    if failed_on.is_some() {
+        // An earlier acceptance was not about this kernel.
+        (run.status.failed_on, run.status.result_accepted_by) = (failed_on, None);
+    }
     failing
+}
+
+/// The kernel on which a workload has failed. It keeps other nodes waiting only if its node goes back to an older one.
+fn kernel_of(failure: &Regression) -> Option<SuspectedKernel> {
+    let kernel = failure.software.as_ref()?.kernel.clone();
+    Some(SuspectedKernel { node: failure.node.clone(), kernel, workload: failure.object.clone() })
 }
 
 /// Notes since when a workload has been a suspect, and returns its failure once that has lasted.

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::{Break, Continue};
 
 use super::{cordon, drain, hooks, verification};
-use crate::api::{Finding, GateId, Moment, Outcome, Phase, Reason, Status, Strategy, Time, after};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Problem, Reason, Status, Strategy, Time, after};
 use crate::facts::Node;
 use crate::mutant;
 use crate::run::actions::kured::{closing, commit};
@@ -90,6 +90,10 @@ pub fn check<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Flow<(&'a
         run.blocker = Some(finding.into());
         return back_out(Outcome::OtherNodeUnavailable, Phase::Failed, &finding.message);
     }
+    if let Some(problem) = findings.iter().find_map(suspected_software) {
+        // This run has not failed, and waiting with the node drained would gain nothing.
+        return back_out(problem.reason, Phase::Cancelled, &problem.message);
+    }
     if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
         return back_out(Outcome::WindowClosed, Phase::Failed, &finding.message);
     }
@@ -126,6 +130,15 @@ fn is_other_node_failure(finding: &Finding) -> bool {
             Reason::TooManyUnavailable | Reason::NodeNotReady | Reason::NodeLeaseStale | Reason::NodeNetworkUnavailable
         )
         && matches!(finding.gate, GateId::Exclusive | GateId::NodesReady)
+}
+
+/// The problem that keeps the node from getting newer software, if the finding has one.
+fn suspected_software(finding: &Finding) -> Option<&Problem> {
+    if finding.gate != GateId::Workloads || finding.status != Status::Block {
+        return None;
+    }
+    let mut blocking = finding.parts.iter().filter(|part| part.status == Status::Block);
+    blocking.find(|part| matches!(part.reason, Reason::WorkloadNotRecovered | Reason::KernelSuspected))
 }
 
 /// Whether the window's hard stop has passed. With clock skew the result is unknown, and the run waits.

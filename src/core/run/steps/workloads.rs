@@ -26,7 +26,7 @@ pub fn record(run: &mut Run<'_>, mut workloads: Vec<WorkloadStatus>) {
     let facts = run.input.facts;
     for workload in &mut workloads {
         let pods = recovery::live_pods(workload, facts);
-        watch::begin(workload, &pods, facts, run.input.now);
+        watch::begin(workload, &pods, run.input.now);
     }
     run.status.workloads = workloads;
     run.status.daemon_sets = watched_daemon_sets(run);
@@ -47,7 +47,7 @@ fn watched_daemon_sets(run: &Run<'_>) -> Vec<WorkloadStatus> {
 
         let pods = facts.target_pods.valid().filter(|pod| pod.is_live() && recovery::belongs_to(pod, &set, facts));
         let pods: Vec<&Pod> = pods.collect();
-        watch::begin(&mut set, &pods, facts, now);
+        watch::begin(&mut set, &pods, now);
         sets.push(set);
     }
     sets
@@ -80,7 +80,7 @@ pub fn join(run: &mut Run<'_>) {
         {
             run.measure_downtime(&workload);
             let mut workload = WorkloadStatus { ready: is_working.into(), ..workload };
-            watch::begin(&mut workload, &[pod], run.input.facts, run.input.now);
+            watch::begin(&mut workload, &[pod], run.input.now);
             run.status.workloads.push(workload);
         }
 

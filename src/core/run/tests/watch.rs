@@ -16,12 +16,12 @@ use crate::run::is_complete;
 const DAY: i64 = 86_400;
 const ALERT: &str = "web has crashed since worker2 was drained, so reboots wait";
 
-fn update(sim: &mut Simulation, node: &str) {
+pub(super) fn update(sim: &mut Simulation, node: &str) {
     sim.scene.find(node).unwrap()["status"]["nodeInfo"]["kernelVersion"] = json!("6.1.1");
 }
 
 /// A run that has moved `shop/web` to worker1 and succeeded. Only worker3 lacks the new kernel.
-fn verified_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
+pub(super) fn verified_after(setup: fn(&mut Scene)) -> (Simulation, Vec<Value>) {
     let (mut sim, mut pods) = draining_after(setup);
     pods.truncate(2);
     for pod in &mut pods {
@@ -51,13 +51,13 @@ fn crashing(sim: &Simulation, pods: &[Value]) -> Vec<Value> {
     pods
 }
 
-fn crash_for(sim: &mut Simulation, pods: &[Value], seconds: i64) {
+pub(super) fn crash_for(sim: &mut Simulation, pods: &[Value], seconds: i64) {
     let pods = crashing(sim, pods);
     set_pods(sim, &pods);
     advance_for(sim, seconds);
 }
 
-fn skip(sim: &mut Simulation, seconds: i64) {
+pub(super) fn skip(sim: &mut Simulation, seconds: i64) {
     sim.scene.now = later(sim.scene.now, seconds);
 }
 
@@ -110,39 +110,26 @@ fn a_late_crash_fails_only_if_an_update_may_have_caused_it() {
 
         skip(&mut sim, 100);
         sim.advance();
-        let alert =
-            if row == "all nodes have the kernel" { "web has crashed since worker2 was drained" } else { ALERT };
+        let alert = match row {
+            "all nodes have the kernel" => "web has crashed since worker2 was drained",
+            "after six days, while a node lacks the kernel" => "web has crashed, so reboots wait",
+            _ => ALERT,
+        };
         assert_eq!(headlines(&sim, MessageKind::Incident), Vec::from_iter(fails.then_some(alert)), "{row}");
         assert_eq!(sim.status().unrecovered.len(), usize::from(fails), "{row}");
     }
 }
 
 #[test]
-fn an_application_that_crashed_in_the_day_before_is_not_watched() {
-    fn crash_before(scene: &mut Scene, seconds: i64) {
-        let at = later(scene.now, -seconds);
+fn an_application_that_has_exited_once_before_the_run_is_watched() {
+    let (mut sim, pods) = verified_after(|scene| {
+        let at = later(scene.now, -7_200);
         let pod = &mut scene.world.of(SourceId::TargetPods)[0];
         crashed_at(pod, at);
         pod["status"]["conditions"][0]["lastTransitionTime"] = json!(at);
-    }
-    // The pod that has crashed is gone, but the record of the run that has moved it is not.
-    fn crash_before_earlier_run(scene: &mut Scene) {
-        let workload = json!({"kind": "ReplicaSet", "namespace": "shop", "name": "web", "ready": 2,
-            "crashedAt": later(scene.now, -7_200)});
-        scene.others.push(json!({"metadata": {"name": "earlier"},
-            "spec": {"nodeName": "worker3"}, "status": {"phase": "Cancelled", "workloads": [workload]}}));
-    }
-
-    let rows: [(fn(&mut Scene), bool); 3] = [
-        (|scene| crash_before(scene, DAY - 3_600), false),
-        (|scene| crash_before(scene, DAY + 3_600), true),
-        (crash_before_earlier_run, false),
-    ];
-    for (setup, fails) in rows {
-        let (mut sim, pods) = verified_after(setup);
-        crash_for(&mut sim, &pods, 700);
-        assert_eq!(sim.status().unrecovered.len(), usize::from(fails), "{}", sim.describe());
-    }
+    });
+    crash_for(&mut sim, &pods, 700);
+    assert_eq!(sim.status().unrecovered.len(), 1, "{}", sim.describe());
 }
 
 #[test]

@@ -29,6 +29,7 @@ pub(super) fn tell(run: &mut Run<'_>, before: &[String], after: &[String]) {
 
     let new: Vec<String> = after.iter().filter(|object| !before.contains(object)).cloned().collect();
     if let Some(alert) = alert(run, &new, Severity::Critical) {
+        let alert = run.messages().with_reboot_state(alert);
         run.notify(alert.following(&Calls::default().and(&run.status.outbox), run.input.now));
     }
 }
