@@ -41,6 +41,7 @@ mod surge;
 mod tenant;
 #[cfg(test)]
 mod testing;
+mod tolerations;
 mod unattended;
 mod upgrades;
 mod verification;
@@ -106,6 +107,8 @@ pub struct Rules {
     pub allow_self: bool,
     /// No drain rule turns the last-replica guard off.
     pub keeps_last_replicas: bool,
+    /// A drain rule turns surge on.
+    pub has_surge: bool,
     /// `[drain] pre_pull`
     pub pre_pulls: bool,
     /// Every kured queries maint before it reboots, and nothing else reboots a node.
@@ -147,6 +150,7 @@ impl Default for Rules {
             ignored_nodes: Vec::new(),
             allow_self: false,
             keeps_last_replicas: true,
+            has_surge: true,
             pre_pulls: false,
             kured_queries: false,
             notice: SignedDuration::ZERO,
@@ -185,6 +189,7 @@ impl Rules {
             scopes_without_drain: scopes_that(settings, |scope| scope.strategy != Strategy::Drain),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
+            has_surge: settings.drain.has_surge(),
             pre_pulls: settings.drain.pre_pull,
             keeps_last_replicas: settings.drain.rules.iter().all(|rule| rule.keep_last_replica),
             occurrences: occurrences
@@ -453,6 +458,8 @@ pub const INVARIANTS: &[Invariant] = &[
         "no run drains a node whose pods cannot reach a DNS pod, and no post-check passes after a boot that has cut a node off", canary::pod_network_respected),
     always("S73", "servers-upgrade-first",
         "no run starts on an agent that would boot a newer k3s than a server runs", upgrades::servers_upgrade_first),
+    always("S74", "stay-outlasts-absence",
+        "with surge on, a pod that stays tolerates the absence of its node for the return timeout", tolerations::stay_outlasts_absence),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
@@ -467,6 +474,7 @@ pub const INVARIANTS: &[Invariant] = &[
     at_rest("L10", "no-leftover-taint", "no node keeps the taint that steers pods", rest::no_leftover_taint),
     at_rest("L11", "night-is-one-message",
         "a chat is told of every verified node, and of a good night in one message", night::night_is_one_message),
+    at_rest("L12", "no-leftover-toleration", "no pod keeps a raised toleration", tolerations::no_leftover_toleration),
 ];
 
 /// The pod UID and time of each eviction request that reached the API server, in order.
@@ -574,6 +582,8 @@ mod tests {
         ("acceptance-is-narrow", acceptances::tests::ACCEPTANCE_IS_NARROW),
         ("database-in-order", databases::tests::DATABASE_IN_ORDER),
         ("no-leftover-release", surge::tests::NO_LEFTOVER_RELEASE),
+        ("stay-outlasts-absence", tolerations::tests::STAY_OUTLASTS_ABSENCE),
+        ("no-leftover-toleration", tolerations::tests::NO_LEFTOVER_TOLERATION),
         ("no-leftover-taint", rest::tests::NO_LEFTOVER_TAINT),
         ("night-is-one-message", night::tests::NIGHT_IS_ONE_MESSAGE),
         ("runs-finish", rest::tests::RUNS_FINISH),

@@ -29,6 +29,8 @@ pub enum HostFault {
     NeedsReboot,
     /// A kernel is installed on which [`KERNEL_SENSITIVE`] crashes. See [`bad_kernel`].
     BadKernel,
+    /// A kernel is installed with which the node does not start. Its release is in `data.release`.
+    UnbootableKernel,
     /// apt holds its lock.
     PackageLock,
     /// A disk is mounted that no pod uses, and that the user may remove.
@@ -133,6 +135,10 @@ pub(super) fn examined_by(store: &Store, pod: &Value) -> Option<(&'static str, V
     for pod in store.all("", "pods").filter(|pod| runs_without_disk(pod, node) && !has(HostFault::NoDisk)) {
         let (pod, container) = (object::uid(pod).to_owned(), "c0ffee".to_owned());
         report.missed_mounts.push(MissedMount { pod, container, mount: DATA_DISK.to_owned() });
+    }
+    if let Some(installed) = store.object(&HostFault::UnbootableKernel.key(node)) {
+        object::text(current, "/status/nodeInfo/kernelVersion").clone_into(&mut report.kernel);
+        object::text(installed, "/data/release").clone_into(&mut report.newer_kernel);
     }
     if has(HostFault::SpareDisk) {
         report.mounts.push(SPARE_DISK.to_owned());

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::surge::{evicts_abandoned_pod, releases, restores};
+use super::tolerations::changes_only_limits;
 use super::views::{self, MAX_NODE_STATE_AGE, changes, is_cordoned, is_eviction};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
@@ -105,6 +106,7 @@ fn eviction_bypass(step: &Step) -> Option<String> {
             && step.subresource != "binding"
             && !releases(change)
             && !restores(change)
+            && !changes_only_limits(change)
     });
     touched.map(|change| format!("pod {} was changed", change.key.name))
 }
@@ -234,7 +236,11 @@ pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation
         };
         for change in changes(step, "", "pods").filter(|change| !views::has_own_pods(&change.key.namespace)) {
             let node = change.before.as_ref().map_or("", |pod| object::text(pod, "/spec/nodeName"));
-            if returned(node) && !restores(change) && !evicts_abandoned_pod(objects, step) {
+            if returned(node)
+                && !restores(change)
+                && !changes_only_limits(change)
+                && !evicts_abandoned_pod(objects, step)
+            {
                 report(format!("pod {} on node {node} was changed after the node returned", change.key.name));
             }
         }

@@ -221,7 +221,8 @@ fn written_volumes(pod: &Value) -> impl Iterator<Item = &Value> {
 
 /// Whether the pod's replacement can start only on its own node, after the uncordon.
 fn is_pinned(pod: &Value) -> bool {
-    pod["spec"]["nodeSelector"]["kubernetes.io/hostname"] == node_of(pod) && pod.at("/spec/tolerations").is_none()
+    pod["spec"]["nodeSelector"]["kubernetes.io/hostname"] == node_of(pod)
+        && super::tolerations::all_of(pod).all(|one| one.get("tolerationSeconds").is_some())
 }
 
 /// `no-harm-by-surge`: no other pod writes to the volume of a released pod, and no controller adopts it while it is

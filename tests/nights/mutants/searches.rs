@@ -69,6 +69,7 @@ pub(super) const SEARCHES: &[Search] = &[
     search(Mutant::SurgesSecondWriter, Plain("surge-with-neighbors"), 1),
     search(Mutant::OverlooksAdoption, Plain("surge-with-neighbors"), 1),
     search(Mutant::EvictsPinnedFirst, Plain("surge-with-neighbors"), 1),
+    search(Mutant::KeepsTolerations, Plain("slow-reboot"), 1),
     search(Mutant::InterruptsJobs, Plain("running-backup"), 1),
     search(Mutant::EvictsPrimaryAtOnce, Sweep(Family::Rounds), 54),
     search(Mutant::EvictsOperatorEarly, Sweep(Family::Rounds), 54),

@@ -37,6 +37,14 @@ const WITHOUT_DISK: Scenario = Scenario {
     ..STAYS
 };
 const LONG_ABSENCE: Scenario = Scenario { name: "long-absence", script: |sim| Box::pin(stay_away(sim)), ..STAYS };
+const SLOW_REBOOT: Scenario = Scenario {
+    name: "slow-reboot",
+    configure: |settings| {
+        (STAYS.configure)(settings);
+        settings.drain.enable_surge();
+    },
+    ..LONG_ABSENCE
+};
 const MANUAL_MOVE: Scenario = Scenario {
     name: "pod-cannot-stay",
     prepare: |inner, now| {
@@ -80,7 +88,7 @@ pub(crate) const KURED_WOULD_ERASE: kured::Scenario = kured::Scenario {
 };
 
 #[cfg(feature = "planted")]
-pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, WITHOUT_DISK, LONG_ABSENCE, MANUAL_MOVE];
+pub(crate) const SCENARIOS: &[Scenario] = &[STAYS, UNDER_BUDGET, WITHOUT_DISK, LONG_ABSENCE, SLOW_REBOOT, MANUAL_MOVE];
 
 async fn request(sim: &Simulation) {
     Person::new(sim, "requester").request_unattended("reboot", "pod").await;
@@ -216,4 +224,10 @@ fn a_pod_that_leaves_its_data_is_notified_at_once_and_ends_the_night() {
     let sent = &result.history.truth.attempts;
     assert!(sent.iter().any(|sent| sent.headline.contains(NOTES) && sent.at <= due), "due at {due}: {sent:#?}");
     assert!(result.end.others_untouched, "{}", result.details());
+}
+
+#[test]
+fn with_surge_a_pod_outlasts_the_long_absence_of_its_node() {
+    let result = checked(&SLOW_REBOOT);
+    assert_eq!(left_at(&result), None, "{}", result.details());
 }

@@ -91,6 +91,11 @@ pub fn add_notes(inner: &mut Inner, need: Need, now: Timestamp) {
 /// Adds an application that starts on the target.
 pub fn add(inner: &mut Inner, name: &str, need: Need, now: Timestamp) {
     let mut workload = on_node(name, TARGET);
+    // The API server gives these to every pod.
+    let toleration =
+        |taint| json!({"key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300});
+    workload["spec"]["template"]["spec"]["tolerations"] =
+        json!(["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"].map(toleration));
     match need {
         Need::EmptyDir if name == HISTORY => workload["kind"] = json!("StatefulSet"),
         Need::ImportedImage => needs::import_image(&mut inner.store, name, TARGET),

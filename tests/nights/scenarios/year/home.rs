@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
+use maint_engine::request::Field;
 use serde_json::Value;
 
 pub use problems::Problem;
@@ -47,6 +48,8 @@ const FORECASTS: Duration = Duration::from_mins(17);
 const DAY: Duration = Duration::from_hours(24);
 /// The local hour at which the user reads the messages.
 const MORNING: i8 = 8;
+/// The manual run that gives the first node a new kernel.
+const FIRST_UPDATE: &str = "first-update";
 
 /// The state of the home cluster's year. It stays empty in the other clusters.
 #[derive(Debug, Default)]
@@ -81,8 +84,9 @@ struct Case {
     first_alert: Option<Timestamp>,
     /// How often the user has accepted it.
     acceptances: usize,
-    /// Whether an alert has said that a reboot would take the last pod of an accepted DaemonSet.
-    is_told_of_last_pod: bool,
+    /// Whether an alert has said that a reboot would take the last pod of an accepted DaemonSet, or that the other
+    /// nodes wait for the kernel of a revived one.
+    is_told_of_worse: bool,
     /// Whether the cluster has reached the state of the episode.
     is_in_state: bool,
     /// The boots while the problem existed.
@@ -169,9 +173,10 @@ impl Year {
                 }
             }
             // The problem of a pair comes later than the run that leads to its state.
-            let awaits_run = |case: &&mut Case| !case.has_met_run && !case.is_repaired && case.episode.state.is_none();
-            if let Some(case) = self.home.case.as_mut().filter(awaits_run) {
-                case.has_met_run = case.meet_run(&self.sim, run);
+            let awaits_run = |case: &Case| !case.has_met_run && case.episode.state.is_none();
+            if let Some(case) = self.home.unrepaired().filter(awaits_run) {
+                let has_met_run = Box::pin(case.meet_run(&self.sim, run)).await;
+                self.home.case = Some(Case { has_met_run, ..case });
             }
         }
         if self.home.has_lasting_problem() {
@@ -196,12 +201,25 @@ impl Year {
                 self.home.case.iter_mut().for_each(|case| case.is_in_state = true);
             }
             Cue::Reboot => self.reboot_first_node().await,
+            Cue::Accept => {
+                Person::new(&self.sim, "person").send_to(FIRST_UPDATE, Field::Resume, true).await;
+                self.home.truth.accept(Problem::AcceptedRelapse.application());
+                crate::clock::sleep(REACTION).await;
+            }
+            Cue::Revive => {
+                let Some(case) = self.home.unrepaired() else { return };
+                case.revive(&self.sim).await;
+                self.agenda.stay_until(self.now() + truth::PATIENCE);
+            }
             Cue::Pause => {
                 Case::pause(&self.sim).await;
                 self.agenda.stay_until(self.now() + truth::LAG);
             }
             Cue::Worsen => {
-                self.home.case.iter().for_each(|case| case.worsen(&self.sim));
+                if let Some(case) = self.home.case {
+                    self.home.truth.forget_acceptance(case.episode.problem.application());
+                    case.worsen(&self.sim);
+                }
                 self.agenda.stay_until(self.now() + REACTION);
             }
             Cue::Update => self.update(),
@@ -246,7 +264,7 @@ impl Year {
             has_met_run: false,
             first_alert: None,
             acceptances: 0,
-            is_told_of_last_pod: false,
+            is_told_of_worse: false,
             is_in_state: false,
             boots: 0,
         };
@@ -265,7 +283,7 @@ impl Year {
         case.before_reboot(&self.sim).await;
         self.sim.with(|world, _, _| *world.settings().installed_kernel.get_or_insert(0) += 1);
         self.expect_boot(case.nodes[0]);
-        Person::new(&self.sim, "person").request_reboot("first-update", case.nodes[0]).await;
+        Person::new(&self.sim, "person").request_reboot(FIRST_UPDATE, case.nodes[0]).await;
         self.agenda.stay_until(self.now() + REACTION);
     }
 

@@ -95,7 +95,9 @@ impl Year {
         let mut objects: Vec<&str> = Vec::new();
         if let Some(case) = self.home.case {
             objects.push(match case.episode.problem {
-                Problem::HungApt | Problem::RemovedDisk | Problem::LateBoot => case.nodes[0],
+                Problem::HungApt | Problem::RemovedDisk | Problem::LateBoot | Problem::UnbootableKernel => {
+                    case.nodes[0]
+                }
                 problem => problem.application(),
             });
             objects.extend(match case.episode.state {

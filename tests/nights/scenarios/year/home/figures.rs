@@ -108,8 +108,13 @@ impl Year {
                 ("alert", &[ALERTS])
             }
             // Something worse is no repetition.
-            Some(case) if case.is_about_to_lose_last_pod() && !case.is_told_of_last_pod => {
-                case.is_told_of_last_pod = true;
+            Some(case) if case.is_about_to_lose_last_pod() && !case.is_told_of_worse => {
+                case.is_told_of_worse = true;
+                ("alert", &[ALERTS])
+            }
+            // The node is back, and the others now wait for a decision about its kernel.
+            Some(case) if case.is_revived() && !case.is_told_of_worse => {
+                case.is_told_of_worse = true;
                 ("alert", &[ALERTS])
             }
             Some(case) if alert.is_reminder() && case.acceptances == 0 => ("reminder", &[REMINDERS]),
@@ -133,8 +138,13 @@ impl Year {
             Problem::BrokenDaemonSet => case.acceptances < 2 && case.boots > case.acceptances + 1,
             // Whichever node the application began on, it has met the kernel before a second node can reboot.
             Problem::BadKernel | Problem::BadKernelAfterMove => case.boots > 1,
+            Problem::CrashBeforeNextDrain | Problem::UnbootableKernel => node != case.nodes[0],
             // The other two have had the kernel since before the crash.
-            Problem::LateCrash | Problem::Relapse | Problem::SecondVictim => case.has_met_run && node == case.nodes[1],
+            Problem::LateCrash
+            | Problem::Relapse
+            | Problem::SecondVictim
+            | Problem::DailyCrash
+            | Problem::AcceptedRelapse => case.has_met_run && node == case.nodes[1],
             _ => false,
         };
         if is_into_fault && case.episode.problem.follows_reboot() {
@@ -196,6 +206,10 @@ impl Year {
 }
 
 impl Case {
+    const fn is_revived(&self) -> bool {
+        matches!(self.episode.problem, Problem::UnbootableKernel) && self.boots > 0
+    }
+
     /// Whether the user has accepted a DaemonSet that now works only on the node that has not rebooted.
     const fn is_about_to_lose_last_pod(&self) -> bool {
         matches!(self.episode.problem, Problem::BrokenDaemonSet) && self.acceptances == 1 && self.boots == 2

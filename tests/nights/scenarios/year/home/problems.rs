@@ -10,7 +10,7 @@ use super::Case;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::{HostFault, KERNEL_SENSITIVE, LARGE_IMAGE, fixture};
-use crate::invariants::views::{label, node_of};
+use crate::invariants::views::{in_flight, label, node_of, phase};
 use crate::scenarios::inject::{kernels, readiness, round};
 use crate::scenarios::{Person, Simulation, defaults};
 
@@ -67,10 +67,19 @@ pub enum Problem {
     Relapse,
     /// Another application on that node follows two hours later.
     SecondVictim,
-    /// An application crashed an hour before that reboot too.
+    /// It had exited once, an hour before that reboot.
     DailyCrash,
     /// On the day after that reboot, a version that crashes is rolled out.
     BadUpdate,
+    /// The same for a setting, with the same image.
+    BadSetting,
+    /// The user accepts the late crash. The application then works for an hour, and crashes again.
+    AcceptedRelapse,
+    /// An application crashes when its node is verified, just before the next one is drained. This and the following one
+    /// occur only alone.
+    CrashBeforeNextDrain,
+    /// The first node does not start with the new kernel, and the user boots the old one in the morning.
+    UnbootableKernel,
 }
 
 impl Problem {
@@ -93,16 +102,16 @@ impl Problem {
     ];
 
     /// Those that begin on the day after a verified reboot of the first node.
-    pub(super) const AFTER_REBOOT: [Self; 5] =
-        [Self::LateCrash, Self::Relapse, Self::SecondVictim, Self::DailyCrash, Self::BadUpdate];
+    pub(super) const AFTER_REBOOT: [Self; 6] =
+        [Self::LateCrash, Self::Relapse, Self::SecondVictim, Self::DailyCrash, Self::BadUpdate, Self::BadSetting];
 
     pub(super) fn follows_reboot(self) -> bool {
-        Self::AFTER_REBOOT.contains(&self)
+        Self::AFTER_REBOOT.contains(&self) || self == Self::AcceptedRelapse
     }
 
     /// Whether it follows a reboot that is not to blame, so that it may keep no node waiting.
     pub(super) const fn is_coincidence(self) -> bool {
-        matches!(self, Self::DailyCrash | Self::BadUpdate)
+        matches!(self, Self::BadUpdate | Self::BadSetting)
     }
 
     pub(super) const fn is_lasting(self) -> bool {
@@ -134,7 +143,11 @@ impl Problem {
 
     /// Whether it matters which nodes have rebooted when the application fails.
     pub(super) const fn needs_order(self) -> bool {
-        self.is_of_kernel() || matches!(self, Self::AbandonedApp | Self::BadRollout)
+        self.is_of_kernel()
+            || matches!(
+                self,
+                Self::AbandonedApp | Self::BadRollout | Self::CrashBeforeNextDrain | Self::UnbootableKernel
+            )
     }
 
     /// The label `app` of its objects.
@@ -173,6 +186,7 @@ impl Case {
             | Problem::RemovedDisk
             | Problem::LateBoot
             | Problem::DeadNode
+            | Problem::UnbootableKernel
             | Problem::FaultedVolume => Vec::new(),
             Problem::BrokenDaemonSet => {
                 let mut set = fixture::daemon_set(HOBBY);
@@ -191,7 +205,13 @@ impl Case {
                 "spec": {"nodeName": first, "containers": [{"name": "main", "image": HOBBY}]}})],
             Problem::RetryingChart => vec![chart_job(now)],
             Problem::BadKernel => vec![kernels::application(first)],
-            Problem::LateCrash | Problem::Relapse | Problem::DailyCrash | Problem::BadUpdate => {
+            Problem::LateCrash
+            | Problem::Relapse
+            | Problem::DailyCrash
+            | Problem::BadUpdate
+            | Problem::BadSetting
+            | Problem::AcceptedRelapse
+            | Problem::CrashBeforeNextDrain => {
                 vec![pinned(deployment, first)]
             }
             Problem::SecondVictim => vec![pinned(deployment, first), kernels::application(first)],
@@ -205,8 +225,21 @@ impl Case {
             Problem::RepairedApp | Problem::AbandonedApp | Problem::AcceptedApp | Problem::BrokenDaemonSet => {
                 set_crashing(sim, true);
             }
-            Problem::LateCrash | Problem::Relapse | Problem::SecondVictim | Problem::DailyCrash => crash_now(sim),
-            Problem::BadUpdate => roll_out_crash(sim),
+            Problem::LateCrash
+            | Problem::Relapse
+            | Problem::SecondVictim
+            | Problem::DailyCrash
+            | Problem::AcceptedRelapse => crash_now(sim),
+            Problem::UnbootableKernel => sim.with(|world, inner, now| {
+                let release = format!("6.12.{}", world.settings().installed_kernel.unwrap_or_default());
+                for node in self.nodes {
+                    let mut installed = HostFault::UnbootableKernel.object(node);
+                    installed["data"] = json!({"release": release});
+                    inner.store.seed(installed, now);
+                }
+            }),
+            Problem::BadUpdate => roll_out_crash(sim, "image", json!("hobby:2")),
+            Problem::BadSetting => roll_out_crash(sim, "args", json!(["--bad"])),
             Problem::DeletedTag => sim.with(|world, _, _| world.settings().pull = None),
             Problem::HungApt => {
                 sim.with(|_, inner, now| inner.store.seed(HostFault::PackageLock.object(self.nodes[0]), now));
@@ -246,7 +279,7 @@ impl Case {
 
     /// Brings the relapse, or the second victim.
     pub(super) fn worsen(&self, sim: &Simulation) {
-        if self.episode.problem == Problem::Relapse {
+        if matches!(self.episode.problem, Problem::Relapse | Problem::AcceptedRelapse) {
             return crash_now(sim);
         }
         // Without the ID of an earlier boot, the node runs that kernel already.
@@ -258,8 +291,12 @@ impl Case {
         });
     }
 
-    /// Does what happens while the first node is down. Returns whether the node of this run is.
-    pub(super) fn meet_run(&self, sim: &Simulation, run: &Value) -> bool {
+    /// Does what happens during the first run, mostly while its node is down. Returns whether that moment has come.
+    pub(super) async fn meet_run(&self, sim: &Simulation, run: &Value) -> bool {
+        if self.episode.problem == Problem::CrashBeforeNextDrain {
+            return crash_at_end(sim, run).await;
+        }
+
         let is_down = sim.with(|world, _, _| world.is_down(node_of(run)));
         if is_down {
             self.while_down(sim);
@@ -270,9 +307,22 @@ impl Case {
     pub(super) fn while_down(&self, sim: &Simulation) {
         match self.episode.problem {
             Problem::LateBoot => sim.with(|world, _, _| world.settings().reboot = defaults::timing().reboot),
-            Problem::BadRollout => roll_out_crash(sim),
+            Problem::BadRollout => roll_out_crash(sim, "image", json!("hobby:2")),
+            Problem::UnbootableKernel => sim.with(|world, inner, now| world.power_off(inner, self.nodes[0], now)),
             _ => {}
         }
+    }
+
+    /// Boots the first node with the kernel that it ran before.
+    pub(super) async fn revive(&self, sim: &Simulation) {
+        let installed = sim.with(|world, _, now| {
+            world.power_on(self.nodes[0], now);
+            let installed = world.settings().installed_kernel;
+            world.settings().installed_kernel = installed.map(|patch| patch - 1);
+            installed
+        });
+        sleep(LIFETIME).await;
+        sim.with(|world, _, _| world.settings().installed_kernel = installed);
     }
 
     /// Restarts what the problem restarts without maint. Returns the nodes that boot.
@@ -321,6 +371,9 @@ impl Case {
                 world.power_on(self.nodes[0], now);
             }
             inner.store.remove(&HostFault::PackageLock.key(self.nodes[0]));
+            for node in self.nodes {
+                inner.store.remove(&HostFault::UnbootableKernel.key(node));
+            }
         });
 
         if matches!(self.episode.problem, Problem::BarePod | Problem::RetryingChart) {
@@ -349,10 +402,26 @@ fn crash_now(sim: &Simulation) {
     sim.with(|world, inner, now| world.crash(inner, HOBBY, now));
 }
 
-fn roll_out_crash(sim: &Simulation) {
+/// Lets the application crash in the second in which the run ends, once it is in its last phase.
+async fn crash_at_end(sim: &Simulation, run: &Value) -> bool {
+    let is_over = |other: &Value| object::name(other) == object::name(run) && !in_flight(other);
+    for _ in 0..LATE.as_secs() {
+        if crate::scenarios::round::maintenances(sim).iter().any(|other| is_over(other)) {
+            crash_now(sim);
+            return true;
+        }
+        if phase(run) != "Settling" {
+            break;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+    false
+}
+
+fn roll_out_crash(sim: &Simulation, field: &str, value: Value) {
     set_crashing(sim, true);
     let roll_out = |deployment: &mut Value| {
-        deployment["spec"]["template"]["spec"]["containers"][0]["image"] = json!("hobby:2");
+        deployment["spec"]["template"]["spec"]["containers"][0][field] = value;
         deployment["metadata"]["generation"] = json!(2);
     };
     let key = ObjectKey::new("apps", "deployments", "default", HOBBY);

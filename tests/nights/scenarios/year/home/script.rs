@@ -63,6 +63,10 @@ pub(super) enum Cue {
     Begin(Episode),
     /// The first node reboots into a new kernel, if the problem follows that.
     Reboot,
+    /// The user accepts the application that has crashed since.
+    Accept,
+    /// The user boots the old kernel of a node that has not come back.
+    Revive,
     /// The application works for a while.
     Pause,
     /// It crashes again, or another one does.
@@ -101,6 +105,10 @@ pub(super) fn of(period: &Period, episodes: &[Episode]) -> VecDeque<(Timestamp, 
         cues.extend(episode.problem.follows_reboot().then_some((first, 11, Cue::Reboot)));
         match episode.problem {
             Problem::Relapse => cues.extend([(first + 1, 13, Cue::Pause), (first + 1, 14, Cue::Worsen)]),
+            Problem::AcceptedRelapse => {
+                cues.extend([(first + 1, 13, Cue::Accept), (first + 1, 13, Cue::Pause), (first + 1, 14, Cue::Worsen)]);
+            }
+            Problem::UnbootableKernel => cues.push((first + 1, 7, Cue::Revive)),
             Problem::SecondVictim => cues.push((first + 1, 14, Cue::Worsen)),
             _ => {}
         }

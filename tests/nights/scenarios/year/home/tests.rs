@@ -18,9 +18,13 @@ fn check(episode: Episode) {
         return;
     }
 
+    assert_passed(&run_alone(episode));
+}
+
+fn run_alone(episode: Episode) -> YearResult {
     let result = sample::block_on(simulate_episode(episode, &Plan { seed: 1, ..Plan::default() }));
     println!("{}", result.details());
-    assert_passed(&result);
+    result
 }
 
 /// A test for each problem, with the days after which all nodes must have rebooted.
@@ -50,6 +54,8 @@ episodes! {
     late_boot_is_alerted_once: LateBoot, 2;
     bad_kernel_holds_until_its_repair: BadKernel, 5;
     bad_kernel_after_a_move_holds_until_its_repair: BadKernelAfterMove, 5;
+    crash_before_the_next_drain_rolls_that_back: CrashBeforeNextDrain, 5;
+    unbootable_kernel_reaches_no_second_node: UnbootableKernel, 6;
 }
 
 /// The alerts and reminders that a seed's year may have, which are those of release 0.6.0.
@@ -75,8 +81,9 @@ fn run_pairs() -> Vec<YearResult> {
     let all = State::ALL.into_iter().flat_map(|state| Problem::of_pairs().map(move |problem| (state, problem)));
     // A pair's seed is its position, which the later ones do not change.
     let later = State::ALL.into_iter().flat_map(|state| Problem::AFTER_REBOOT.map(|problem| (state, problem)));
+    let accepted = State::ALL.map(|state| (state, Problem::AcceptedRelapse));
     let named = (1..)
-        .zip(all.chain(later))
+        .zip(all.chain(later).chain(accepted))
         .map(|(seed, (state, problem))| (seed, format!("{state:?}+{problem:?}"), state, problem));
     let selected = named.filter(|(_, name, ..)| filter.split(' ').any(|word| name.contains(word)));
 
@@ -93,7 +100,9 @@ fn run_pairs() -> Vec<YearResult> {
 #[ignore = "long"]
 fn whole_years_and_pairs_meet_the_targets() {
     let Ok(seeds) = std::env::var("MAINT_SIM_HOME_SEEDS") else { return };
-    let years = sample::map_in_parallel(seeds.split_whitespace(), |seed| run_year(seed.parse().expect("a seed")));
+    let mut years = sample::map_in_parallel(seeds.split_whitespace(), |seed| run_year(seed.parse().expect("a seed")));
+    let stories = [Problem::CrashBeforeNextDrain, Problem::UnbootableKernel].map(|problem| Episode::new(problem, 6));
+    years.extend(sample::map_in_parallel(stories.into_iter(), run_alone));
     let pairs = run_pairs();
 
     for (name, _) in FIGURES {

@@ -98,6 +98,10 @@ impl Truth {
         self.accepted.insert(application);
     }
 
+    pub(super) fn forget_acceptance(&mut self, application: &str) {
+        self.accepted.remove(application);
+    }
+
     pub(super) fn forget_acceptances(&mut self) {
         self.accepted.clear();
     }

@@ -35,7 +35,9 @@ impl Problem {
                 (Response::Accept, 0)
             }
             // The cause is hard to find, so the hold must outlast the day after which others end.
-            Self::BadKernel | Self::BadKernelAfterMove => (Response::Repair, 2),
+            Self::BadKernel | Self::BadKernelAfterMove | Self::CrashBeforeNextDrain | Self::UnbootableKernel => {
+                (Response::Repair, 2)
+            }
             Self::RepairedApp
             | Self::DeletedTag
             | Self::HungApt
@@ -48,7 +50,9 @@ impl Problem {
             | Self::Relapse
             | Self::SecondVictim
             | Self::DailyCrash
-            | Self::BadUpdate => (Response::Repair, 0),
+            | Self::AcceptedRelapse
+            | Self::BadUpdate
+            | Self::BadSetting => (Response::Repair, 0),
         }
     }
 }
@@ -76,6 +80,11 @@ impl Year {
                 self.count_command("the user repairs the cause", case.episode.problem != Problem::RetryingChart);
                 case.repair(&self.sim);
                 case.is_repaired = true;
+                if case.episode.problem == Problem::UnbootableKernel {
+                    // The repair is a newer kernel, which the revived node tries.
+                    self.sim.with(|world, _, _| *world.settings().installed_kernel.get_or_insert(0) += 1);
+                    self.request(case.nodes[0]);
+                }
             }
             Response::Accept => self.accept(&mut case, &alerts).await,
         }
