@@ -5,17 +5,18 @@ reconfigure '/^\[run\]/a return_timeout_seconds = 100'
 wait_until 240 is_clear
 
 log "off for longer than the deadline"
-paste "$(for_worker3 "--action external")" --answer "to confirm:" worker3 >"$STATE/user/screen" &
+paste "$(for_worker3 "--scope power-off --reason")" --answer "to confirm:" worker3 >"$STATE/user/screen" &
 terminal=$!
 wait_until 300 notified "worker3 .*power it off now.*This needs you now"
 power_off worker3
-! wait "$terminal" || fail "the command succeeded while the node was off"
+# The return timeout does not apply to a node that is off.
+sleep 120
+run_has worker3 '.phase == "Returning"'
+power_on worker3
+wait "$terminal"
 cat "$STATE/user/screen"
 grep "maint switches nothing off" "$STATE/user/screen"
 lacks "maint reboot" <"$STATE/user/screen"
-run_has worker3 '.phase == "Held" and .outcome == "NodeNotBack"'
-power_on worker3
-wait_for_phase worker3 Succeeded
 run_has worker3 '.outcome == "Proven"'
 wait_until 240 is_clear
 
