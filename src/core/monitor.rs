@@ -316,7 +316,7 @@ fn watch_workloads(input: &Input<'_>) -> (bool, Vec<String>) {
 
     let mut reopened = Vec::new();
     for run in &watching {
-        if run.workloads.iter().any(|one| one.down_since.is_none() && watch::suspect(one, run, &input).is_some()) {
+        if watch::unnoticed(run, &input).is_some() {
             reopened.push(run.name.clone());
         }
     }

@@ -395,6 +395,12 @@ impl Subject<'_> {
                 Some(reason @ (Reason::KuredBlockingPod | Reason::ObserveMode)) => {
                     NextStep::optional("For details, see", Command::explain(reason))
                 }
+                // The failure has its own alert, and a retry would be blocked until it ends.
+                Some(reason @ (Reason::WorkloadNotRecovered | Reason::KernelSuspected))
+                    if self.status.phase == Phase::Cancelled =>
+                {
+                    NextStep::optional("For details, see", Command::explain(reason))
+                }
                 Some(reason) => retry(&format!("Follow {}", Command::explain(reason).code())),
                 None if self.status.phase == Phase::Failed => retry("Fix the cause"),
                 None => return Vec::new(),

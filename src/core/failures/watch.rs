@@ -108,6 +108,11 @@ pub(crate) fn suspect<'a>(
     (is_watched && !is_explained && !has_other_run).then_some((pod, node))
 }
 
+/// A suspect that the run has yet to store.
+pub(crate) fn unnoticed<'r>(run: &'r RunRecord, input: &Input<'_>) -> Option<&'r WorkloadStatus> {
+    run.workloads.iter().find(|one| one.down_since.is_none() && suspect(one, run, input).is_some())
+}
+
 /// A DaemonSet runs on both versions at once, and so can show that the update is not to blame. A pod that was
 /// failing before the run shows nothing.
 fn is_daemon_set_failing_on_old_software(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'_>) -> bool {

@@ -50,6 +50,7 @@ pub(crate) fn subject(reason: Option<Reason>, object: &str, node: &str) -> Strin
         (Some(R::DaemonSetPodNotReady), "DaemonSet") => format!("{name} lacks a Ready pod"),
         (Some(R::PodAddressChanges), _) if !name.is_empty() => format!("{name} has lost its address"),
         (Some(R::WorkloadNotRecovered), _) if !name.is_empty() => format!("{name} has not recovered"),
+        (Some(R::KernelSuspected), "Node") => format!("the new kernel of {name} is suspect"),
         _ => general(reason, kind, name, node),
     }
 }

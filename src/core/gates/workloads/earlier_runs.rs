@@ -71,7 +71,7 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
     }
 
     let event = if workload.is_empty() {
-        format!("{node} did not come back in time with kernel {kernel} installed")
+        format!("{node} missed its return timeout with kernel {kernel} installed")
     } else {
         format!("{workload} failed on kernel {kernel} of {node}")
     };

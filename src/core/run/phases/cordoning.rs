@@ -6,7 +6,9 @@ use crate::gates::recovery;
 use crate::mutant;
 use crate::run::actions::kured::commit;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::run::steps::{cordon, drain, hooks, host_data, jobs, other_workloads, preconditions, preflight, workloads};
+use crate::run::steps::{
+    cordon, drain, failing, hooks, host_data, jobs, other_workloads, preconditions, preflight, workloads,
+};
 use crate::run::transition::{Next, back_out, enter};
 
 pub fn step(run: &mut Run<'_>) -> Next {
@@ -42,6 +44,10 @@ pub fn step(run: &mut Run<'_>) -> Next {
 fn prepare_drain(run: &mut Run<'_>, node: &Node) -> Next {
     hooks::prepare(run, node)?;
     jobs::let_finish(run)?;
+    if let Some(why) = failing::unnoticed_by_earlier_run(run) {
+        // The commit counts a failure only if it was stored before the first eviction.
+        return preconditions::wait_while_blocked(run, &why);
+    }
     match run.with_gate_input(Moment::Cordoned, recovery::affected) {
         Ok(workloads) => workloads::record(run, workloads),
         Err(why) => return preconditions::wait_while_blocked(run, &why),

@@ -100,6 +100,17 @@ pub(super) fn all_returned_at<'p>(run: &Run<'_>, pods: impl IntoIterator<Item = 
     Some(latest)
 }
 
+/// Describes a workload that has just begun to fail after an earlier run. The watch notices that within a minute, which
+/// is longer than a drain can take.
+pub fn unnoticed_by_earlier_run(run: &Run<'_>) -> Option<String> {
+    run.with_records(|_, input| {
+        watch::watching(input).into_iter().find_map(|earlier| {
+            let workload = watch::unnoticed(earlier, input)?;
+            Some(format!("since the run of {}, {workload} has no working pod on newer software", earlier.node))
+        })
+    })
+}
+
 /// Updates the list of a finished run.
 pub fn after_run(run: &mut Run<'_>) {
     let (maintenance, now) = (run.input.maintenance, run.input.now);

@@ -7,7 +7,7 @@ use super::simulation::Simulation;
 use super::table::manual;
 use super::watch::{crash_for, skip, verified_after};
 use super::world::later;
-use crate::api::Phase::{Cancelled, Draining, Succeeded};
+use crate::api::Phase::{Cancelled, Cordoning, Draining, Succeeded};
 use crate::api::SourceId;
 
 fn as_earlier_run(sim: &Simulation) -> Value {
@@ -52,6 +52,21 @@ fn only_a_failure_from_before_the_first_eviction_rolls_a_run_back() {
             sim.describe()
         );
     }
+}
+
+#[test]
+fn no_pod_is_evicted_until_the_watch_has_stored_a_new_failure() {
+    let (mut first, pods) = verified_after(|_| {});
+    let earlier = as_earlier_run(&first);
+    crash_for(&mut first, &pods, 10);
+
+    let mut next = Simulation::new(manual());
+    next.scene.now = first.scene.now;
+    set_kernel(&mut next, "worker1", "6.1.1");
+    set_pods(&mut next, first.scene.world.of(SourceId::WorkloadPods));
+    next.scene.others.push(earlier);
+    advance_for(&mut next, 30);
+    assert_eq!(next.phase(), Cordoning, "{}", next.describe());
 }
 
 #[test]

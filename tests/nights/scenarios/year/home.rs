@@ -126,8 +126,13 @@ impl Home {
     /// Whether a lasting problem explains why a pod is not Ready.
     pub(super) fn explains(&self, pod: &Value) -> bool {
         // A pair can keep any pod from its node or its volume.
-        let is_affected =
-            |case: Case| case.episode.state.is_some() || label(pod, "app") == Some(case.episode.problem.application());
+        let is_on_dead_node =
+            |case: Case| case.episode.problem == Problem::UnbootableKernel && node_of(pod) == case.nodes[0];
+        let is_affected = |case: Case| {
+            case.episode.state.is_some()
+                || is_on_dead_node(case)
+                || label(pod, "app") == Some(case.episode.problem.application())
+        };
         // A run that is held or waits keeps its pods. The monitor soon deletes those that have examined a host.
         let is_of_run = match object::namespace(pod) {
             ACTION_NAMESPACE => has_ended(pod) && !object::name(pod).starts_with("maint-host-"),
