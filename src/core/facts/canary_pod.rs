@@ -53,7 +53,7 @@ impl Source for CanaryPod {
         }
         // A snapshot passes every pod to this decoder.
         let metadata = Metadata::of(root)?;
-        let own_status = Some(&status).filter(|_| metadata.namespace == names::CANARY);
+        let own_status = (metadata.namespace == names::CANARY).then_some(&status);
         let mut reasons = Vec::new();
         for part in own_status.into_iter().chain(&waiting).chain(&terminated) {
             for key in ["reason", "message"] {
