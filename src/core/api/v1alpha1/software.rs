@@ -41,10 +41,12 @@ impl MaintenanceStatus {
             return self.failed_on.clone();
         }
 
-        // The user may have removed the kernel since the first report.
-        let (host, running) = (self.host.as_ref()?, &self.node.as_ref()?.kernel_after);
-        let mut installed = host.before.iter().chain(&host.after).map(|report| report.newer_kernel.as_str());
-        let kernel = installed.find(|release| newer_kernel(running, [*release]).is_some())?;
+        // A run that was cancelled while its node was down has not seen it return.
+        let (host, record) = (self.host.as_ref()?, self.node.as_ref()?);
+        let running = if record.kernel_after.is_empty() { &record.kernel_before } else { &record.kernel_after };
+        // The node has not tried a kernel that was installed after the first report.
+        let report = host.before.as_ref().or(host.after.as_ref())?;
+        let kernel = newer_kernel(running, [report.newer_kernel.as_str()]).map(|_| &report.newer_kernel)?;
         Some(SuspectedKernel { node: node.to_owned(), kernel: kernel.to_owned(), workload: String::new() })
     }
 

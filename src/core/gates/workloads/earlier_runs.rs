@@ -75,7 +75,8 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
     } else {
         format!("{workload} failed on kernel {kernel} of {node}")
     };
-    let message = format!("{event}, and {node} now runs {}", origin.software().kernel);
+    let state = if origin.is_down() { "is down".to_owned() } else { format!("now runs {}", origin.software().kernel) };
+    let message = format!("{event}, and {node} {state}");
     let evidence = Evidence::new(format!("Node {node}"), "kernel", origin.software().kernel, kernel);
     let accept = accept_command(&run.metadata.name).code();
     let needs = format!("{node} or another node to be verified on {kernel} or a newer kernel, or {accept}");

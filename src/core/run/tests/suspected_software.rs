@@ -133,9 +133,13 @@ fn a_node_that_was_revived_on_its_old_kernel_keeps_the_others_from_the_new_one()
             Some(json!({"bootID": boot, "at": next.scene.now}).to_string()),
         );
     }
-    let rows: [(&str, Value, fn(&mut Simulation), bool); 6] = [
+    let cancelled = json!({"phase": "Cancelled", "node": {"kernelBefore": "6.1.0", "kernelAfter": null}});
+    let later_kernel = json!({"before": {"newerKernel": null}, "after": {"kernel": "6.1.0", "newerKernel": "6.1.1"}});
+    let rows: [(&str, Value, fn(&mut Simulation), bool); 8] = [
         ("revived", json!({}), |_| {}, false),
         ("another node is verified on a newer one", json!({}), verify_newer, true),
+        ("cancelled while it was down", json!({"status": cancelled}), |_| {}, false),
+        ("installed after its return", json!({"status": {"host": later_kernel}}), |_| {}, true),
         ("accepted", json!({"status": {"resultAcceptedBy": "ops"}}), |_| {}, true),
         ("its own node", json!({"spec": {"nodeName": "worker2"}}), |_| {}, true),
         ("switched off on purpose", json!({"spec": {"scope": "power-off"}}), |_| {}, true),
