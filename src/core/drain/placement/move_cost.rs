@@ -140,8 +140,9 @@ fn storage_of_claim(pod: &Pod, claim: &str, facts: &Facts) -> OtherStorage {
         return OtherStorage::Files;
     };
 
-    // The local-path provisioner creates host paths with a node affinity.
-    let is_local = !volume.nodes.is_empty() && volume.is_host_path();
+    // The local-path provisioner creates host paths with a node affinity, and names them after their claim's UID. One that
+    // a user has written is more often a library.
+    let is_local = !volume.nodes.is_empty() && volume.is_host_path() && volume.name.starts_with("pvc-");
     let is_share = volume.is_file_share || (volume.is_for_many_nodes && volume.storage == Storage::Files);
     if is_share && !is_local { OtherStorage::Files } else { OtherStorage::Disk }
 }

@@ -91,7 +91,12 @@ impl Content {
             Self::Scratch
         } else if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
             Self::State
-        } else if is_named(&SCRATCH_NAMES) && !paths.iter().any(|path| is_path_of_state(path)) {
+        } else if is_named(&["config"]) && !paths.iter().all(|path| has_directory(path, &SCRATCH_WORDS)) {
+            Self::State
+        } else if is_named(&SCRATCH_NAMES)
+            && !is_named(&STATE_WORDS)
+            && !paths.iter().any(|path| is_path_of_state(path))
+        {
             Self::Scratch
         } else {
             paths.into_iter().map(Self::at).fold(Self::Scratch, Self::max)
@@ -104,7 +109,7 @@ impl Content {
         // A program without a home directory puts its caches there.
         let is_hidden_in_root = path.starts_with("/.") && Path::new(path).parent() == Some(Path::new("/"));
 
-        if has_directory(path, &SCRATCH_WORDS) || is_refilled || (is_hidden_in_root && !is_path_of_state(path)) {
+        if has_directory(path, &SCRATCH_WORDS) || ((is_refilled || is_hidden_in_root) && !is_path_of_state(path)) {
             Self::Scratch
         } else if Path::new(path).parent() == Some(Path::new("/home")) || Path::new(path) == Path::new("/home") {
             Self::Home
@@ -132,7 +137,11 @@ fn has_directory(path: &str, words: &[&str]) -> bool {
 
 /// Whether applications usually keep their state there.
 fn is_path_of_state(path: &str) -> bool {
-    Path::new(path).starts_with("/var/lib") || has_directory(path, &STATE_WORDS) || has_directory(path, &["config"])
+    let is_below_home = Path::new(path).ancestors().skip(2).any(|parent| parent == Path::new("/home"));
+    is_below_home
+        || Path::new(path).starts_with("/var/lib")
+        || has_directory(path, &STATE_WORDS)
+        || has_directory(path, &["config"])
 }
 
 /// Whether the arguments of this container of Traefik store certificates in the volume.
@@ -170,7 +179,7 @@ mod tests {
 
     #[test]
     fn the_mount_path_decides_and_else_the_name() {
-        let rows: [(&str, &[&str], Content); 25] = [
+        let rows: [(&str, &[&str], Content); 30] = [
             ("argocd-application-controller-tmp", &["/tmp"], Scratch),
             ("argocd-home", &["/home/argocd"], Home),
             ("socket-dir", &["/var/lib/csi/sockets/pluginproxy/"], Scratch),
@@ -191,6 +200,11 @@ mod tests {
             ("a", &["/docker-entrypoint.d"], Scratch),
             ("sigstore", &["/.sigstore"], Scratch),
             ("a", &["/.config"], State),
+            ("db-temp", &["/bitnami/postgresql"], State),
+            ("cache", &["/home/node/.n8n"], State),
+            ("cache", &["/home/node/.cache"], Scratch),
+            ("config", &["/.app"], State),
+            ("a", &["/config/plugins"], State),
             ("model-cache", &["/models"], Scratch),
             ("tmp", &["/config"], State),
             ("node-modules", &["/home/node/.n8n"], State),
