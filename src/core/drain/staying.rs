@@ -266,7 +266,7 @@ fn obstacle_of_restart(pod: &Pod) -> Option<CannotStay> {
     if pod.devices.iter().any(|name| !name.starts_with("hugepages-")) || pod.node_content.has_resource_claims {
         Some(CannotStay::Device)
     } else {
-        pod.placement.unreachable_seconds().filter(|limit| *limit < MIN_TOLERATION_SECONDS).map(CannotStay::Toleration)
+        pod.placement.tolerated_seconds().filter(|limit| *limit < MIN_TOLERATION_SECONDS).map(CannotStay::Toleration)
     }
 }
 

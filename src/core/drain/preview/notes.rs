@@ -20,9 +20,6 @@ use crate::drain::pod::loss::Loss;
 use crate::facts::cnpg::Database;
 use crate::facts::{Pod, cnpg};
 
-/// For how long Kubernetes lets a pod tolerate a node that is down.
-const DEFAULT_TOLERATION_SECONDS: i64 = 300;
-
 crate::api::names! {
     /// What a note is about.
     NoteKind, "drain note", {
@@ -94,7 +91,9 @@ impl NoteKind {
                 "does not surge, unless a drain rule with then = \"evict\" accepts what a move costs".to_owned()
             }
             Self::StaysBriefly => {
-                format!("is deleted if {node} is away for five minutes; with surge on, maint extends that time")
+                format!(
+                    "is deleted if {node} outlasts its toleration, by default five minutes; surge lets maint extend that"
+                )
             }
             Self::Descheduler => DESCHEDULER_RISK.to_owned(),
             Self::LeavesNode => format!("moves away from what it has on {node}"),
@@ -164,7 +163,11 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
         if let Disposition::Stays(StayReason::Kept(losses)) = &entry.disposition {
             add(NoteKind::Stays, format!("{} ({})", workload_name(entry.pod), describe_losses(losses)));
             if !view.settings.drain.has_surge()
-                && entry.pod.placement.unreachable_seconds() == Some(DEFAULT_TOLERATION_SECONDS)
+                && entry
+                    .pod
+                    .placement
+                    .tolerated_seconds()
+                    .is_some_and(|limit| limit < view.settings.run.return_timeout_seconds)
             {
                 add(NoteKind::StaysBriefly, workload_name(entry.pod));
             }

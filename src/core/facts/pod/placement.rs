@@ -125,9 +125,9 @@ impl Placement {
         })
     }
 
-    /// For how many seconds it tolerates a node that is unreachable, if that is limited.
-    pub fn unreachable_seconds(&self) -> Option<i64> {
-        self.unreachable.map(|toleration| toleration.seconds)
+    /// For how many seconds it tolerates a node that is unreachable or not Ready, if that is limited.
+    pub fn tolerated_seconds(&self) -> Option<i64> {
+        self.timed_tolerations().map(|toleration| toleration.seconds).min()
     }
 
     /// The tolerations that limit how long the pod's node may be down. One without a key is listed twice.
