@@ -4,7 +4,9 @@
 const FORBIDDEN: &str = "is forbidden: ";
 
 /// The starts of the causes that the API server's own admission plugins give for a pod.
-const SAFE_CAUSES: [&str; 8] = [
+const SAFE_CAUSES: [&str; 10] = [
+    "exceeded quota",
+    "violates PodSecurity",
     "error looking up service account",
     "no PriorityClass with name",
     "pod rejected: RuntimeClass",
@@ -14,6 +16,8 @@ const SAFE_CAUSES: [&str; 8] = [
     "unable to create new content in namespace",
     "pod node label selector conflicts",
 ];
+/// What follows the URL of a webhook whose Service has no endpoints.
+const NO_ENDPOINTS: &str = "\": no endpoints available";
 /// Stands for a message that is not known to be safe.
 const OTHER_ERROR: &str = "`kubectl describe replicaset` shows the error";
 
@@ -63,7 +67,11 @@ impl Denial {
             ("more than one PodDisruptionBudget", Self::OverlappingBudgets),
             (FORBIDDEN, Self::Forbidden),
         ];
-        kinds.into_iter().find(|(part, _)| message.contains(part)).map(|(_, kind)| kind)
+        let (quoting, others) = kinds.split_at(3);
+        let position = |(part, kind): &(&str, Self)| Some((message.find(part)?, *kind));
+
+        let first = quoting.iter().filter_map(position).min_by_key(|(at, _)| *at);
+        first.or_else(|| others.iter().find_map(position)).map(|(_, kind)| kind)
     }
 
     /// Whether the message is of this kind.
@@ -77,13 +85,17 @@ impl Denial {
         match Self::of(message) {
             Some(Self::Webhook) => up_to("denied the request"),
             Some(Self::Policy { .. }) => up_to("denied request"),
-            // The API server has worded these from names and numbers.
-            Some(Self::Quota | Self::PodSecurity | Self::WebhookFailed { lacks_endpoints: true }) => message,
+            // No webhook has answered, so the API server has worded all of it.
+            Some(Self::WebhookFailed { lacks_endpoints: true }) if message.contains(NO_ENDPOINTS) => message,
             Some(Self::WebhookFailed { .. }) => {
                 // The webhook's name ends before its response.
                 message.find("\": ").map_or(message, |at| &message[..=at])
             }
-            Some(Self::Forbidden) if SAFE_CAUSES.iter().any(|cause| Self::cause(message).starts_with(cause)) => message,
+            Some(Self::Forbidden | Self::Quota | Self::PodSecurity)
+                if SAFE_CAUSES.iter().any(|cause| Self::cause(message).starts_with(cause)) =>
+            {
+                message
+            }
             _ => OTHER_ERROR,
         }
     }
@@ -105,6 +117,9 @@ mod tests {
             ("ValidatingAdmissionPolicy 'p' with binding 'b' denied request: hunter2", "'b' denied request"),
             ("failed calling webhook \"w\": the server said hunter2", "failed calling webhook \"w\""),
             ("spec.containers[0].env[0].name: Invalid value: \"hunter2\"", "shows the error"),
+            ("ValidatingAdmissionPolicy 'p' denied request: hunter2 denied the request", "'p' denied request"),
+            ("failed calling webhook \"w\": hunter2 no endpoints available", "failed calling webhook \"w\""),
+            ("Invalid value: \"hunter2 PodSecurity\"", "shows the error"),
             ("exceeded quota: q, requested: pods=1", "requested: pods=1"),
             ("no PriorityClass with name high was found", "high was found"),
         ];
