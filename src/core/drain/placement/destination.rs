@@ -68,9 +68,7 @@ impl<'a> DrainView<'a> {
 pub fn missing_for_start(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     let (pod, facts) = (entry.pod, view.facts);
     let is_application = pod.is_ready() && pod.is_recreated() && workload_of(pod).is_some();
-    // `force` accepts the loss of the pod.
-    if !is_application || entry.treatment.force || !facts.nodes.is_complete() || facts.nodes.named(view.node).is_none()
-    {
+    if !is_application || !facts.nodes.is_complete() || facts.nodes.named(view.node).is_none() {
         return None;
     }
 

@@ -66,13 +66,17 @@ impl fmt::Display for Unpinned {
 pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
     let advise = |entry: &PodEntry<'_>| {
         let paths = if entry.is_kept() { list(data_paths(entry.pod, view.facts), 3) } else { String::new() };
-        let (needs, fix) = if paths.is_empty() {
+        let (mut needs, fix) = if paths.is_empty() {
             let needs = format!("its address through {}", address_of(view, entry)?);
             let purpose = "if clients use that address: to pin such a workload to its node, which restarts its pod";
             (needs, pin_workload(view, entry.pod).map(|fix| Fix { purpose, ..fix }))
         } else {
             (format!("host path {paths}"), pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)))
         };
+
+        if fix.is_none() && move_cost::own_state(entry.pod, view.facts, view.settings).is_some() {
+            needs.push_str(", and an emptyDir that a pin would erase");
+        }
 
         let (pod, node) = (entry.pod.metadata.full_name(), view.node.to_owned());
         Some(Unpinned { pod, node, needs, stays: entry.is_kept(), fix })

@@ -342,7 +342,10 @@ fn descheduler(world: &mut World) {
 #[test]
 fn init_names_what_no_gate_blocks() {
     let rows: [(&[Change], &[&str]); 7] = [
-        (&[empty_dir, host_port], &["its address through host port 80", "no single command pins"]),
+        (
+            &[empty_dir, host_port],
+            &["its address through host port 80, and an emptyDir that a pin would erase", "no single command pins"],
+        ),
         (&[host_port], &["its address through host port 80", "patch deployment web"]),
         (&[host_port, kured], &["its address through host port 80", "patch deployment web"]),
         (&[host_path], &["host path /srv/web", "unless all nodes share that storage"]),

@@ -6,7 +6,7 @@ pub(super) mod tests;
 use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger, reboot_command};
 use crate::drain::{
     CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, missing_for_start,
-    protection, rule_in_words,
+    own_state, protection, rule_in_words,
 };
 use crate::facts::{Observation, Pod};
 use crate::gates::support::listing::read_built_in;
@@ -96,9 +96,12 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
         return problem.advising(&advice, None);
     }
 
+    let mut remedy = obstacle.remedy();
+    if obstacle.reason() != Reason::EmptyDirDataLost && own_state(entry.pod, input.facts, input.settings).is_some() {
+        remedy.push_str("; such a change replaces the pod and erases its emptyDir, so move that data to a claim first");
+    }
     let advice = format!(
-        "{}; if the move is harmless, add {}; to accept it once, run: {}",
-        obstacle.remedy(),
+        "{remedy}; if the move is harmless, add {}; to accept it once, run: {}",
         rule_in_words(view, entry),
         reboot_command(input.target, &input.scope.name, None).with(" --override workloads=WHY")
     );
