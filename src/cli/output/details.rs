@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
-use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
+use maint_core::api::v1alpha1::{
+    DrainStatus, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry,
+};
 use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
 use maint_core::command;
 use maint_core::report::findings;
@@ -69,7 +71,10 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let has_failed = matches!(maintenance.phase(), Phase::Failed | Phase::Cancelled);
     let downtime =
         maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.reported_downtime()?.summary());
-    for part in explanation.iter().flat_map(Explanation::lines).chain(downtime) {
+    let drain = maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.drain.as_ref());
+    let erased = drain.and_then(DrainStatus::erased_volumes).map(|erased| format!("erased: {erased}"));
+
+    for part in explanation.iter().flat_map(Explanation::lines).chain(downtime).chain(erased) {
         let _ = write!(text, "\n  {}", sanitize(&part));
     }
     text

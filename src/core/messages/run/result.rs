@@ -107,7 +107,8 @@ impl RunMessages<'_> {
             ended = ended.line(format!("not recovered: {}", list(down.iter().map(|one| &one.object), MAX_NAMED)));
         }
         let erased = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::erased_volumes);
-        ended = ended.lines(erased.map(|erased| format!("erased: {erased}")));
+        let erased = erased.map(|erased| format!("erased: {erased}"));
+        ended = ended.lines(erased.clone());
         ended = ended.lines(ending.failing_before);
         ended = ended.lines(status.warnings.iter().map(|warning| format!("warning: {warning}")));
 
@@ -145,7 +146,12 @@ impl RunMessages<'_> {
             |failure: &Failure| failure.is_of_run(self.run.name()) && !(is_rolled_back && failure.is_among(&told));
 
         let is_replaced = failures.open().any(is_news);
-        let ended = failures.tell(ended, is_news);
+        let mut ended = failures.tell(ended, is_news);
+        if let Some(erased) = erased {
+            // A chat gets only the short form.
+            let short = ended.take_short().line(erased);
+            ended = ended.short(short);
+        }
         if is_replaced { self.with_reboot_state(ended) } else { ended }
     }
 
