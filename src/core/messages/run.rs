@@ -112,10 +112,12 @@ impl RunMessages<'_> {
             NextStep::required("When you have finished", command!("maint done {}", self.run.name()))
         };
 
+        // A node that is switched off on purpose may stay off for longer.
+        let late = if spec.scope == POWER_OFF_SCOPE { "the node is still up" } else { "you have not finished" };
         let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
             .line(format!("{node} is {state}, and all gates passed"))
             .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
-            .lines(until.map(|until| format!("valid until {until}; the run is held if you have not finished by then")))
+            .lines(until.map(|until| format!("valid until {until}; the run is held if {late} by then")))
             .next_step(step);
         go.content.expires_at = deadline;
         go

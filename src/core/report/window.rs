@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportStatus, ReportedRun, WindowSpan};
-use crate::api::{Phase, SourceId, Time, Trigger};
+use crate::api::{POWER_OFF_SCOPE, Phase, SourceId, Time, Trigger};
 use crate::config::Settings;
 use crate::facts::{Facts, RunRecord};
 use crate::failures::{self, Failures, WORKLOAD_SOURCES};
@@ -72,12 +72,13 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Whether the report can be created: no run that started in the window is still in progress. Held runs do not count,
-/// because they can stay held for days.
+/// Whether the report can be created: no run that started in the window is still in progress. Held runs and nodes
+/// that are switched off do not count, because they can stay so for days.
 pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
     !input.maintenances.iter().any(|maintenance| {
         let phase = maintenance.phase();
-        phase.is_in_flight() && phase != Phase::Held && belongs_to(input.span, maintenance)
+        let is_switched_off = phase == Phase::Returning && maintenance.spec.scope == POWER_OFF_SCOPE;
+        phase.is_in_flight() && phase != Phase::Held && !is_switched_off && belongs_to(input.span, maintenance)
     })
 }
 
