@@ -265,7 +265,8 @@ fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: 
     let others = if is_held {
         Some("No other node reboots until this is resolved")
     } else {
-        (status.window.is_some() && status.phase == Phase::Failed).then_some("No unattended run starts in this window")
+        (status.window.is_some() && status.phase == Phase::Failed)
+            .then_some("This failure ends the unattended runs of its window")
     };
     let all = [state.as_str()].into_iter().chain(others).chain(circumstances.effects.iter().map(String::as_str));
     all.collect::<Vec<_>>().join(". ")

@@ -184,7 +184,13 @@ impl Cause {
         let is_safe = Self::is_about_image(reason) || SAFE_REASONS.contains(&reason) || reason.starts_with("OutOf");
         // maint gives its own pods no secret and no hook, but a webhook can add one.
         let is_own = messages != Messages::Never && reason != "PostStartHookError";
-        if is_safe || is_own { Self::of(fields) } else { Self::without_message(fields) }
+        if !is_safe && !is_own {
+            return Self::without_message(fields);
+        }
+
+        // A registry can redirect to a signed URL.
+        let cause = Self::of(fields)?;
+        Ok(Self { message: crate::text::redact_urls(&cause.message), ..cause })
     }
 
     fn without_message(fields: &Fields<'_>) -> Result<Self, Malformed> {
