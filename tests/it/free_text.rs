@@ -67,7 +67,9 @@ fn fixtures() -> Vec<(String, Value)> {
             Some("yaml") => serde_saphyr::from_multiple(&text).unwrap_or_default(),
             _ => Vec::new(),
         };
-        documents.iter().for_each(|document| collect(document, "", &mut objects));
+        for document in &documents {
+            collect(document, "", &mut objects);
+        }
     }
     objects
 }
@@ -106,7 +108,7 @@ fn a_marker_in_free_text_is_neither_decoded_nor_saved() {
         match kind.as_str() {
             "Pod" => {
                 (object["status"]["containerStatuses"], object["status"]["initContainerStatuses"]) =
-                    (waiting.clone(), waiting.clone())
+                    (waiting.clone(), waiting.clone());
             }
             "ReplicaSet" => object["status"]["conditions"] = json!([failure]),
             _ => {}

@@ -84,14 +84,14 @@ impl Content {
         }
 
         let is_named = |words: &[&str]| volume.split(['-', '_']).any(|word| words.contains(&word));
+        let is_lasting_config = is_named(&["config"]) && !paths.iter().all(|path| has_directory(path, &SCRATCH_WORDS));
+        let has_name_of_state = (is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS)) || is_lasting_config;
         Ok(if paths.is_empty() && !is_filled {
             if is_named(&SCRATCH_WORDS) { Self::Scratch } else { Self::State }
         } else if !has_writer {
             // An init container or Traefik fills it, and does so again in the replacement.
             Self::Scratch
-        } else if is_named(&STATE_WORDS) && !is_named(&SCRATCH_WORDS) {
-            Self::State
-        } else if is_named(&["config"]) && !paths.iter().all(|path| has_directory(path, &SCRATCH_WORDS)) {
+        } else if has_name_of_state {
             Self::State
         } else if is_named(&SCRATCH_NAMES)
             && !is_named(&STATE_WORDS)

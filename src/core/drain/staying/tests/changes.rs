@@ -40,7 +40,7 @@ pub(super) fn claim(world: &mut World, mut source: Value) {
         &mut source,
         json!({"accessModes": ["ReadWriteOnce"], "claimRef": {"namespace": "shop", "name": "data-web-0"}}),
     );
-    world.set(PersistentVolumes, &[json!({"metadata": {"name": "pv"}, "spec": source})]);
+    world.set(PersistentVolumes, &[json!({"metadata": {"name": "pvc-1"}, "spec": source})]);
 }
 
 pub(super) fn host_path(world: &mut World) {
