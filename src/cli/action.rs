@@ -30,6 +30,9 @@ pub async fn choose_action(
 ) -> anyhow::Result<ActionChoice> {
     // The leader performs the action with its own settings, whatever a local file contains.
     let published = session.installation.published.as_ref().map(|published| &published.settings);
+    if named.is_some() && named == action_of_scope(&scope.name) {
+        return Ok(ActionChoice { action: named, reason: "you switch the node off and on yourself".to_owned() });
+    }
     if named == Some(Action::External) || (named == Some(Action::Pod) && published.is_none()) {
         return Ok(ActionChoice { action: named, reason: "set by --action".to_owned() });
     }

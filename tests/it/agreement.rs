@@ -56,7 +56,12 @@ fn of_status(report: &Value, node: &str) -> Cause {
 }
 
 fn of_show(maint: &impl Fn(&[&str]) -> Run, node: &str) -> Cause {
-    let status = json(&maint(&["show", node, "-o", "json"]))["status"].take();
+    // After a failed run, the node's name stands for that run, whose last line names the request.
+    let text = maint(&["show", node]).stdout;
+    let waiting = text.lines().find(|line| line.starts_with("A new request is waiting"));
+    let name = waiting.and_then(|line| line.split(' ').next_back()).unwrap_or(node);
+
+    let status = json(&maint(&["show", name, "-o", "json"]))["status"].take();
     list(&status["findings"]).find(|finding| status["phase"] == "Pending" && is_lasting_block(finding))?;
     named_in(status["message"].as_str()?)
 }
