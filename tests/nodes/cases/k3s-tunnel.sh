@@ -7,7 +7,7 @@ printed_restart() { (as_user "$1" || true) | tee -a "$RECORDING/screens" | grep 
 begin_k3s_case k3s-tunnel
 start=$EPOCHSECONDS
 on worker2 sh -c "iptables -I $rule && echo 'iptables -D $rule' >/run/node/before-restart"
-wait_until 120 expect 1 "502" as_user "maint matrix"
+wait_until 120 expect 3 "502" as_user "maint matrix"
 
 restart=$(printed_restart "maint matrix")
 lacks --override <<<"$restart"
