@@ -394,7 +394,7 @@ fn the_commands_of_init_end_the_block() {
         (&[attached, |w| neighbor(w, "worker"), follows_worker, pinned], &["deployment worker"]),
         (&[host_path, graceful], &["deployment web"]),
         (&[imported, member, graceful], &["statefulset web"]),
-        (&[host_volume, member, graceful, |w| scale(w, 3, 3)], &["persistentvolume pv"]),
+        (&[host_volume, member, graceful, |w| scale(w, 3, 3)], &["persistentvolume pvc-1"]),
         (&[attached, |w| neighbor(w, "worker"), |w| neighbor(w, "zip")], &["deployment worker", "deployment zip"]),
         (&[attached, |w| neighbor(w, "worker"), pinned], &["deployment worker"]),
     ];
