@@ -567,7 +567,7 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &[],
         &["spec.evictionStrategy", "status.migrationState", "status.migrationState.targetNode"],
     ),
-    // The pod has no imported image, host path or attached volume, or its node lacks that image or the taint.
+    // The pod has no imported image, host path, emptyDir or attached volume, or its node lacks that image or the taint.
     (
         GateId::Workloads,
         TargetPods,
@@ -575,7 +575,12 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["spec.containers.0.image", "spec.containers.0.imagePullPolicy"],
     ),
     (GateId::Workloads, TargetPods, &["a host path"], &["spec.containers*"]),
-    (GateId::Workloads, TargetPods, &["a host path", "a later taint", "a shared claim"], &["spec.volumes*"]),
+    (
+        GateId::Workloads,
+        TargetPods,
+        &["a host path", "a later taint", "a shared claim", "only an emptyDir"],
+        &["spec.volumes*"],
+    ),
     (
         GateId::Workloads,
         Nodes,
@@ -583,7 +588,6 @@ pub(super) const OPTIONAL: &[Optional] = &[
         &["status.images.0.names", "status.images.0.names.0 deleted"],
     ),
     (GateId::Workloads, Nodes, &["a later taint"], &["spec.taints", "spec.taints.0 deleted"]),
-    (GateId::Workloads, Nodes, &["a later taint"], &["metadata.labels", "metadata.labels.disk deleted"]),
     // The object that is being deleted is not the pod's.
     (
         GateId::Workloads,
