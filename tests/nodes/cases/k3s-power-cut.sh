@@ -18,8 +18,9 @@ judge_fault() {
   if as_user "maint status"; then MISSED+=("maint status has exited with 0 despite /$1/"); fi
 }
 
+# A container that was killed soon after its start must run for twice as long, and for at most ten minutes.
 judge_repair() {
-  wait_until 420 post_check_has_ended
+  wait_until 720 post_check_has_ended
   tail -n "+$((shown + 1))" "$RECORDING/post-check"
   assert_equal "$(<"$RECORDING/post-check.status")" 0
   lacks "built-in defaults" <"$RECORDING/post-check"
