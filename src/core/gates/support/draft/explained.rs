@@ -4,10 +4,11 @@
 
 use crate::api::Reason::{
     self, BackupRunning, ControlLoopDown, CoreDNSNotFound, CoreDNSReplicasColocated, CoreDNSReplicasInsufficient,
-    DatabaseOperatorNotReady, DisruptionBudgetPermanent, KuredLockHeld, KuredLockHeldByMaint, KuredWishUnconfirmed,
-    LonghornCannotRebuild, LonghornDrainRefused, LonghornInstanceManagerNotRunning, LonghornLastReplicaOnTarget,
-    LonghornManuallyAttached, LonghornVolumeDegraded, LonghornVolumeRebuilding, OwnPodCannotRestart,
-    VolumeAttachmentStale, WebhookOnlyOnTarget, WebhookUnavailable,
+    DaemonSetLastPodOnTarget, DatabaseOperatorNotReady, DisruptionBudgetPermanent, KuredLockHeld, KuredLockHeldByMaint,
+    KuredWishUnconfirmed, LonghornCannotRebuild, LonghornDrainRefused, LonghornInstanceManagerNotRunning,
+    LonghornLastReplicaOnTarget, LonghornManuallyAttached, LonghornVolumeDegraded, LonghornVolumeRebuilding,
+    OwnPodCannotRestart, PodsRemaining, StatefulSetDegraded, VolumeAttachmentStale, WebhookOnlyOnTarget,
+    WebhookUnavailable,
 };
 use crate::api::{GateId, Moment, SourceId};
 
@@ -49,6 +50,10 @@ const EXPLANATIONS: &[(GateId, SourceId, &[Reason], &[Moment])] = &[
     (GateId::LonghornVolumes, SourceId::StatefulSets, ONLY_COPY, Moment::ALL),
     (GateId::LonghornVolumes, SourceId::TargetPods, ONLY_COPY, Moment::ALL),
     (GateId::LonghornVolumes, SourceId::VolumeAttachments, ONLY_COPY, Moment::ALL),
+    // A budget protects the majority, the pod has returned since the cordon, or the DaemonSet works on another node.
+    (GateId::Workloads, SourceId::PodDisruptionBudgets, &[StatefulSetDegraded], Moment::ALL),
+    (GateId::Workloads, SourceId::Nodes, &[StatefulSetDegraded, PodsRemaining], Moment::ALL),
+    (GateId::Workloads, SourceId::DaemonPods, &[DaemonSetLastPodOnTarget], Moment::ALL),
     // The webhook keeps a backend, or has it outside the cluster.
     (GateId::Replacements, SourceId::Nodes, WEBHOOKS, Moment::ALL),
     (GateId::Replacements, SourceId::PodDisruptionBudgets, WEBHOOKS, Moment::ALL),
