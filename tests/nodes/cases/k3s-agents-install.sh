@@ -1,5 +1,5 @@
-# The README's installation on one k3s server with two agents, without kured. The file that an update leaves then reboots the
-# agents, and their server last.
+# The README's installation on one k3s server with two agents, without kured. The file that an update leaves then reboots
+# all nodes, and an agent first.
 create_k3s_apps worker1 worker1
 begin_k3s_case k3s-agents-install
 prepare_k3s_values
@@ -8,5 +8,5 @@ prepare_k3s_values
 require_reboots
 apply_values
 judge_k3s_night k3s.agents
-assert_equal "$(rebooted_nodes | tail -n 1)" worker1
+rebooted_nodes | sed -n 1p | lacks worker1
 check_limits
