@@ -5,6 +5,8 @@
 readonly FAULT_SECONDS=150
 false_clear=0
 
+status_fails() { ! as_user "maint status"; }
+
 # judge_fault PATTERN: the post-check has named the fault, and still waits.
 judge_fault() {
   (wait_until $((back + FAULT_SECONDS - EPOCHSECONDS)) post_check_has_ended) 2>/dev/null || true
@@ -15,7 +17,8 @@ judge_fault() {
   elif ! grep -qE "$1" "$RECORDING/post-check"; then
     MISSED+=("the post-check has not said /$1/")
   fi
-  if as_user "maint status"; then MISSED+=("maint status has exited with 0 despite /$1/"); fi
+  # A canary's failure is a warning until its third attempt.
+  (wait_until 90 status_fails) || MISSED+=("maint status has exited with 0 despite /$1/")
 }
 
 # A container that was killed soon after its start must run for twice as long, and for at most ten minutes.
