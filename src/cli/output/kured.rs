@@ -22,7 +22,7 @@ pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>
             QueryOrigin::Kured => "",
             QueryOrigin::Elsewhere => ", from an address that is not kured's",
         };
-        row("query", format!("{}, response `{}`{elsewhere}", event(&Time::from(query.at)), query.response));
+        row("query", format!("{}, response \"{}\"{elsewhere}", event(&Time::from(query.at)), query.response));
     }
     let Some((status, kured)) = kured_status(maintenance) else { return rows };
     if kured.period_seconds > 0 {

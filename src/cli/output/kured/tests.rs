@@ -123,7 +123,7 @@ fn details_show_query_grant_lock_and_next_step() {
         (
             "granted",
             queried,
-            "  query   2026-11-30T01:20:58Z, response `no: granted to nobody yet`
+            "  query   2026-11-30T01:20:58Z, response \"no: granted to nobody yet\"
   period  1m
   grant   since 2026-11-30T01:21:00Z, valid until 2026-11-30T01:21:30Z
   next    granted, kured reboots at its next check (0s at most)",
