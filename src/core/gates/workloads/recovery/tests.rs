@@ -97,7 +97,9 @@ fn roll_back(world: &mut World, wanted: &[&str], replicas: i64) {
 
 fn exceed_quota(world: &mut World) {
     lose_one(world);
-    world.of(ReplicaSets)[0]["status"] = json!({"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "pods \"web\" is forbidden: exceeded quota: small"}]});
+    let message = "pods \"web\" is forbidden: exceeded quota: small";
+    world.of(ReplicaSets)[0]["status"] =
+        json!({"conditions": [{"type": "ReplicaFailure", "status": "True", "message": message}]});
 }
 
 #[test]
