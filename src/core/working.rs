@@ -8,7 +8,7 @@ pub(crate) mod tests;
 use jiff::Timestamp;
 
 use crate::api::after;
-use crate::facts::Pod;
+use crate::facts::{Exit, Pod};
 
 pub(crate) use fault::Fault;
 
@@ -52,6 +52,11 @@ pub(crate) struct Crash {
 impl Crash {
     pub(crate) fn of(pod: &Pod) -> Option<Self> {
         let exit = pod.diagnosis.as_ref()?.exit.as_ref().filter(|exit| !exit.is_by_node())?;
+        // Without such a probe, only a user stops a container, as after a disk was mounted late.
+        if exit.is_on_request() && !pod.has_restarting_probe {
+            return None;
+        }
+
         let at = exit.at?;
         // A container that could not be started has the epoch as its start time.
         let started = exit.started.filter(|started| *started > Timestamp::UNIX_EPOCH).unwrap_or(at);
@@ -142,9 +147,16 @@ pub(crate) fn has_worked(pod: &Pod, started: Option<Timestamp>, now: Timestamp) 
     (pod.is_ready() || (pod.is_live() && was_ready)) && !is_in_crash_loop(pod, now)
 }
 
+/// Whether a pod is Ready again after it was stopped. A user may have done that, so it is no proof of a fault.
+pub(crate) fn is_back_from_stop(pod: &Pod) -> bool {
+    let exit = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref());
+    pod.is_ready() && exit.is_some_and(Exit::is_on_request)
+}
+
 /// Describes why a pod is not stable.
 pub(crate) fn describe(pod: &Pod) -> String {
     match pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.exit.as_ref()) {
+        _ if is_back_from_stop(pod) => "Ready only since a user or a failed probe stopped it".to_owned(),
         Some(exit) if pod.is_ready() => format!("Ready only since it crashed with exit code {}", exit.code),
         _ => pod.not_ready_reason(),
     }

@@ -113,6 +113,8 @@ pub struct Pod {
     pub has_pre_stop: bool,
     /// Whether a readiness or startup probe keeps it from being Ready before it serves.
     pub has_probe: bool,
+    /// Whether it has a liveness or startup probe, for whose failure the kubelet stops a container.
+    pub has_restarting_probe: bool,
     /// The ports of the node on which it listens.
     pub host_ports: Box<[i64]>,
     /// The pod's effective requests. `None` if they cannot be parsed.
@@ -417,6 +419,7 @@ impl Source for Pod {
                 container.object_or_empty("lifecycle")?.has_any_object(&["preStop"])
             })?,
             has_probe: all_servers(&spec, |container| container.has_any_object(&["readinessProbe", "startupProbe"]))?,
+            has_restarting_probe: has_restarting_probe(&spec)?,
             host_ports: super::volume_server::host_ports(&spec)?,
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
@@ -458,6 +461,15 @@ fn all_servers(spec: &Fields<'_>, test: fn(&Fields<'_>) -> Result<bool, Malforme
         }
     }
     Ok(found)
+}
+
+fn has_restarting_probe(spec: &Fields<'_>) -> Result<bool, Malformed> {
+    for container in spec.objects("initContainers")?.iter().chain(&spec.objects("containers")?) {
+        if container.has_any_object(&["livenessProbe", "startupProbe"])? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn restarts(status: &Fields<'_>) -> Result<i64, Malformed> {

@@ -36,7 +36,8 @@ pub(crate) fn broken_workloads(
 
     let down = worked.iter().filter(|(_, workload)| workload.count(|pod| is_working(pod, now)) == 0);
     let describe = |(object, workload): &(String, recovery::Workload<'_>)| {
-        let pod = workload.pods.iter().find(|pod| pod.is_live() && Fault::own(pod, now, || returned).is_some())?;
+        let mut suspects = workload.pods.iter().filter(|pod| pod.is_live() && !working::is_back_from_stop(pod));
+        let pod = suspects.find(|pod| Fault::own(pod, now, || returned).is_some())?;
         Some((object.clone(), format!("pod {}: {}", pod.metadata.name, working::describe(pod))))
     };
     down.filter_map(describe).collect()

@@ -18,6 +18,20 @@ pub(crate) fn crashed(restarts: i64, lasted: i64, ready: i64) -> Value {
 }
 
 #[test]
+fn a_container_that_only_a_user_can_have_stopped_has_not_crashed() {
+    for (probe, is_trusted) in [("readinessProbe", true), ("livenessProbe", false), ("startupProbe", false)] {
+        let mut status = crashed(3, 180, 5);
+        status["containerStatuses"][0]["lastState"]["terminated"]["exitCode"] = json!(143);
+        let spec = json!({"containers": [{"name": "a", probe: {"tcpSocket": {"port": 80}}}]});
+        let pods = known::<Pod>(&[json!({"metadata": {"name": "a"}, "spec": spec, "status": status})]);
+        let pod = pods.valid().next().expect("a pod");
+
+        assert_eq!((is_stable(pod, now()), is_working(pod, now())), (is_trusted, is_trusted), "{probe}");
+        assert_eq!(describe(pod), "Ready only since a user or a failed probe stopped it");
+    }
+}
+
+#[test]
 fn a_pod_is_stable_once_it_has_outlasted_its_crash() {
     let after_a_boot = || {
         let mut status = crashed(9, 100, 5);

@@ -21,14 +21,14 @@ judge_fault() {
   (wait_until 90 status_fails) || MISSED+=("maint status has exited with 0 despite /$1/")
 }
 
-# A container that was killed soon after its start must run for twice as long, and for at most ten minutes.
 judge_repair() {
-  wait_until 720 post_check_has_ended
+  wait_until 420 post_check_has_ended
   tail -n "+$((shown + 1))" "$RECORDING/post-check"
   assert_equal "$(<"$RECORDING/post-check.status")" 0
   lacks "built-in defaults" <"$RECORDING/post-check"
   wait_until 60 k3s_apps_work
   wait_until 300 notified "post-check passed"
+  notified . | lacks "has crashed"
 }
 
 begin_k3s_case k3s-power-cut

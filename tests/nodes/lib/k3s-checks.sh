@@ -108,7 +108,7 @@ power_on_under_post_check() {
   rm -f "$RECORDING"/post-check*
   {
     status=0
-    in_hub timeout 1260 maint post-check --timeout 20m >"$RECORDING/post-check" 2>&1 || status=$?
+    in_hub timeout 900 maint post-check --timeout 12m >"$RECORDING/post-check" 2>&1 || status=$?
     echo "$status" >"$RECORDING/post-check.status"
   } </dev/null 9>&- &
   sleep 3

@@ -91,6 +91,11 @@ impl Exit {
     pub fn is_by_node(&self) -> bool {
         self.cause.reason == "Unknown"
     }
+
+    /// Whether the container has ended on SIGTERM, with which a user or the kubelet stops it.
+    pub const fn is_on_request(&self) -> bool {
+        self.code == 128 + 15
+    }
 }
 
 impl Diagnosis {
