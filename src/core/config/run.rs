@@ -46,7 +46,7 @@ impl Default for RunSettings {
             verify_timeout_seconds: 900,
             settle_timeout_seconds: 1800,
             sweeps: 3,
-            sweep_interval_seconds: 30,
+            sweep_interval_seconds: 25,
             settle_for_seconds: 60,
             parallel_evictions: 128,
             go_seconds: 30,
