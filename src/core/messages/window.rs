@@ -137,6 +137,13 @@ pub(crate) fn night(
 
     // Calling the user is left to the alerts and the window's report, which all receivers get.
     let has_problem = message.severity != Severity::Info || message.content.needs_action;
+    if failures.open().any(|failure| failure.stops_reboots) {
+        // An alert has the cause, and says that the other nodes wait. Only the results are new.
+        message = Notification::new(MessageKind::Night, Severity::Info, String::new())
+            .lines(results.last_runs().into_iter().take(MAX_NOTIFIED).map(run_line))
+            .downtime(results.downtime().as_ref())
+            .command(command!("maint report {name}"));
+    }
     (message.kind, message.severity) = (MessageKind::Night, Severity::Info);
     (message.content.headline, message.content.needs_action) = (night_headline(&results.runs), false);
 

@@ -39,6 +39,9 @@ pub(super) fn mark(
         announce_next(content, input);
         let served = served_this_week(input, earlier).into_iter();
         content.omitted_for = served.filter(|name| is_empty || content.known_to.contains(name)).collect();
+    } else if !content.known_to.is_empty() {
+        // A chat would get only the problem again. The night's message has the results.
+        content.omitted_for = content.known_to.clone();
     } else if report.severity == Severity::Info && !content.needs_action {
         content.omitted_for = night::informed_receivers(results, earlier);
     }
