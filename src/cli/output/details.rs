@@ -53,7 +53,7 @@ impl RunDocument {
             verdict: line(maintenance, None, now),
             phase: maintenance.phase().into(),
             explanation: maintenance.explain(),
-            next_steps: next_steps(maintenance),
+            next_steps: next_steps(maintenance, now),
             metadata,
             spec: maintenance.spec.clone(),
             status: maintenance.status.clone(),
@@ -72,7 +72,7 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let downtime =
         maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.reported_downtime()?.summary());
     let drain = maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.drain.as_ref());
-    let erased = drain.and_then(DrainStatus::erased_volumes).map(|erased| format!("erased: {erased}"));
+    let erased = drain.and_then(DrainStatus::erased_line);
 
     for part in explanation.iter().flat_map(Explanation::lines).chain(downtime).chain(erased) {
         let _ = write!(text, "\n  {}", sanitize(&part));
@@ -138,7 +138,7 @@ pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
         spec.node_name, spec.scope, spec.action, spec.trigger
     );
     let _ = write!(text, "\n  {}\n", style.dim(&sanitize(&context)));
-    push_next_steps(&mut text, maintenance);
+    push_next_steps(&mut text, maintenance, now);
     node(&mut text, status);
     section(&mut text, "kured", &kured::rows(maintenance, now));
     timeline(&mut text, maintenance, status);
@@ -159,8 +159,8 @@ fn section(text: &mut String, title: &str, rows: &[Vec<String>]) {
     }
 }
 
-fn push_next_steps(text: &mut String, maintenance: &Maintenance) {
-    let steps = next_steps(maintenance);
+fn push_next_steps(text: &mut String, maintenance: &Maintenance, now: Timestamp) {
+    let steps = next_steps(maintenance, now);
     let is_required = steps.iter().any(|step| step.required);
     text.push_str(if is_required { "\naction required\n" } else { "\naction required: none\n" });
     for step in &steps {
@@ -168,8 +168,15 @@ fn push_next_steps(text: &mut String, maintenance: &Maintenance) {
     }
 }
 
-fn next_steps(maintenance: &Maintenance) -> Vec<NextStep> {
+fn next_steps(maintenance: &Maintenance, now: Timestamp) -> Vec<NextStep> {
     let mut steps = maintenance.next_steps();
+    if maintenance.is_past_failure(now) {
+        // The cause may be gone, which only `maint status` can tell.
+        for step in &mut steps {
+            step.required = false;
+        }
+        steps.insert(0, NextStep::optional("For the present state", command!("maint status")));
+    }
     if is_down_again(maintenance) {
         steps.insert(0, NextStep::required("Check the node's power and network; see", command!("maint status")));
     }

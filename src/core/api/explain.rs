@@ -4,6 +4,9 @@
 #[cfg(test)]
 mod tests;
 
+use jiff::Timestamp;
+
+use super::Time;
 use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
 use super::{
     Evidence, Finding, GateId, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps,
@@ -107,6 +110,20 @@ impl Maintenance {
             explanation.effect = format!("{}. Latest status: {}", explanation.effect, status.message);
         }
         Some(explanation.bounded())
+    }
+
+    /// Whether the run has failed without leaving a workload down, and its node may try again.
+    pub fn is_past_failure(&self, now: Timestamp) -> bool {
+        /// A manual run has no window, so it counts for as long as its user may take to see it.
+        const MANUAL_SECONDS: i64 = 3_600;
+
+        let Some(status) = self.status.as_ref().filter(|_| self.phase() == Phase::Failed) else { return false };
+        let ended = status.step_started_at.as_ref().and_then(Time::instant);
+        let may_try_again = match status.window.as_ref().and_then(|window| window.ends_at.instant()) {
+            Some(closes) => now >= closes,
+            None => ended.is_some_and(|ended| now.duration_since(ended).as_secs() > MANUAL_SECONDS),
+        };
+        may_try_again && status.unrecovered.is_empty()
     }
 }
 

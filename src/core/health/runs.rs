@@ -19,9 +19,6 @@ use crate::scheduling::fleet;
 use crate::text::{about, count, list, quoted};
 use crate::{code, command};
 
-/// How long a manual run that has failed needs attention in any case.
-const MANUAL_FAILURE_SECONDS: i64 = 3_600;
-
 pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
     for maintenance in input.maintenances {
@@ -155,14 +152,8 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
 
 /// Whether a failed run has left nothing down or cordoned, and no longer stops its window.
 fn is_over(input: &HealthInput<'_>, run: &Maintenance) -> bool {
-    let Some(status) = &run.status else { return false };
     let is_schedulable = input.facts.nodes.named(&run.spec.node_name).is_some_and(|node| !node.unschedulable);
-    // A manual run has no window, so it counts for as long as its user may take to see it.
-    let may_try_again = match status.window.as_ref().and_then(|window| window.ends_at.instant()) {
-        Some(closes) => input.now >= closes,
-        None => input.is_older(entered(run), MANUAL_FAILURE_SECONDS),
-    };
-    is_schedulable && may_try_again && status.unrecovered.is_empty()
+    is_schedulable && run.is_past_failure(input.now)
 }
 
 /// The checks that a run in flight, a run of the last day or the latest successful run went without.

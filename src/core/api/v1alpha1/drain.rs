@@ -182,6 +182,11 @@ impl DrainStatus {
         (!jobs.is_empty()).then(|| format!("{kind} {}", list(jobs, MAX_NAMED)))
     }
 
+    /// The line of a result that names the erased volumes.
+    pub fn erased_line(&self) -> Option<String> {
+        self.erased_volumes().map(|erased| format!("erased: {erased}"))
+    }
+
     /// `emptyDir config of media/sonarr`, for each workload whose volumes the drain has erased.
     pub fn erased_volumes(&self) -> Option<String> {
         let described = self.erased.iter().map(|pod| format!("{} of {}", pod.volumes.join(" and "), pod.workload));

@@ -106,8 +106,7 @@ impl RunMessages<'_> {
         if down.len() > MAX_IN_HEADLINE {
             ended = ended.line(format!("not recovered: {}", list(down.iter().map(|one| &one.object), MAX_NAMED)));
         }
-        let erased = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::erased_volumes);
-        let erased = erased.map(|erased| format!("erased: {erased}"));
+        let erased = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::erased_line);
         ended = ended.lines(erased.clone());
         ended = ended.lines(ending.failing_before);
         ended = ended.lines(status.warnings.iter().map(|warning| format!("warning: {warning}")));
