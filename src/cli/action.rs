@@ -1,7 +1,7 @@
 //! Chooses the action for `maint reboot`: the one that the user named, otherwise the first that can succeed.
 
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Action, SourceId, action_of_scope, reboot_command};
+use maint_core::api::{Action, SourceId, WHY_ACTION_OF_SCOPE, action_of_scope, reboot_command};
 use maint_core::code;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, FailureKind, Node, Observation};
@@ -31,7 +31,7 @@ pub async fn choose_action(
     // The leader performs the action with its own settings, whatever a local file contains.
     let published = session.installation.published.as_ref().map(|published| &published.settings);
     if named.is_some() && named == action_of_scope(&scope.name) {
-        return Ok(ActionChoice { action: named, reason: "you switch the node off and on yourself".to_owned() });
+        return Ok(ActionChoice { action: named, reason: WHY_ACTION_OF_SCOPE.to_owned() });
     }
     if named == Some(Action::External) || (named == Some(Action::Pod) && published.is_none()) {
         return Ok(ActionChoice { action: named, reason: "set by --action".to_owned() });

@@ -46,8 +46,8 @@ pub use gate_table::{GateId, Protection};
 pub use hosts::{FileOrigin, HostRecord, HostRecords, RebootFile};
 pub use lenient::Lenient;
 pub use next_step::{
-    NextStep, POWER_OFF_SCOPE, accept_command, action_of_scope, approve_command, check_command, next_steps,
-    reboot_command,
+    NextStep, POWER_OFF_SCOPE, WHY_ACTION_OF_SCOPE, accept_command, action_of_scope, approve_command, check_command,
+    next_steps, reboot_command,
 };
 pub use owner::{
     Document, Halt, Hold, LastQuery, Owner, QueryOrigin, Unhalt, UnreadableDocument, VerifiedBoot, is_expired,

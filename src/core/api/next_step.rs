@@ -141,6 +141,9 @@ pub fn action_of_scope(scope: &str) -> Option<Action> {
     (scope == POWER_OFF_SCOPE).then_some(Action::External)
 }
 
+/// Why a scope has that action, for a plan.
+pub const WHY_ACTION_OF_SCOPE: &str = "you switch the node off and on yourself";
+
 /// The `maint reboot` that requests a run in this scope. `nodes` are shell words. It names `action` unless that is
 /// kured, which is the first choice anyway.
 pub fn reboot_command(nodes: &str, scope: &str, action: Option<Action>) -> Command {

@@ -89,6 +89,7 @@ fn a_pod_that_a_move_would_harm_stays() {
             &[member, empty_dir, nas],
             &[empty_dir, host_path, pinned],
             &[empty_dir, host_volume],
+            &[empty_dir, local_path, |w| w.of(PersistentVolumes)[0]["metadata"]["name"] = json!("media")],
             &[member, empty_dir, second_replica, |w| scale(w, 3, 3)],
             &[|w| device(w, "/etc/ssl/step-ca")],
             &[|w| device(w, "/var/log/web")],

@@ -256,6 +256,10 @@ mod tests {
                 json!({"reason": "RunContainerError", "message": "exec: login hunter2"}),
                 "init container copy: RunContainerError",
             ),
+            (
+                json!({"reason": "ErrImagePull", "message": "https://store/blob?signature=hunter2"}),
+                "init container copy: ErrImagePull (https://store/blob?REDACTED)",
+            ),
         ];
         for (waiting, expected) in rows {
             let init = json!([{"name": "copy", "restartCount": 3, "state": {"waiting": waiting}, "lastState": last}]);

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::triggers::triggers_of;
-use crate::api::{Action, Phase, Trigger, action_of_scope, names};
+use crate::api::{Action, Phase, Trigger, WHY_ACTION_OF_SCOPE, action_of_scope, names};
 use crate::command::Command;
 use crate::config::{Scope, Settings};
 use crate::drain::{Disposition, DrainInput, DrainView, PodEntry, StayInput, StayReason};
@@ -241,7 +241,7 @@ pub(crate) fn choose_action(run: NextRun<'_>, facts: &Facts, settings: &Settings
         return chosen(Action::External, format!("this scope does not reboot; use {command}"));
     }
     if let Some(action) = action_of_scope(&scope.name) {
-        return chosen(action, "you switch the node off and on yourself".to_owned());
+        return chosen(action, WHY_ACTION_OF_SCOPE.to_owned());
     }
 
     let (requested, cause) = if trigger == Trigger::Manual {

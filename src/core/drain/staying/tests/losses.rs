@@ -57,3 +57,21 @@ fn a_pod_that_no_node_could_start_again_blocks_only_an_unattended_run() {
         }
     }
 }
+
+#[test]
+fn a_short_toleration_of_either_kind_keeps_a_pod_from_staying() {
+    for taint in ["node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready"] {
+        let mut world = cluster(&[host_path]);
+        spec(&mut world)["tolerations"] = json!([{"key": taint, "effect": "NoExecute", "tolerationSeconds": 30}]);
+        assert_eq!(outcome(&world.case()), "leaves, block HostPathDataLeftBehind", "{taint}");
+    }
+}
+
+#[test]
+fn the_advice_to_pin_says_that_it_erases_an_empty_dir() {
+    let rows: [(&[Change], bool); 2] = [(&[host_path, graceful], false), (&[host_path, empty_dir, graceful], true)];
+    for (changes, warns) in rows {
+        let message = finding(&cluster(changes).case(), GateId::Workloads).message;
+        assert_eq!(message.contains("erases its emptyDir"), warns, "{message}");
+    }
+}
