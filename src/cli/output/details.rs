@@ -431,7 +431,7 @@ mod tests {
     #[test]
     fn suggests_next_steps() {
         let commands = |run: &Maintenance| -> Vec<String> {
-            next_steps(run).into_iter().map(|step| step.command.line().to_owned()).collect()
+            next_steps(run, Timestamp::UNIX_EPOCH).into_iter().map(|step| step.command.line().to_owned()).collect()
         };
         let mut external = maintenance("Returning", |s| s.reboots = true);
         external.spec.action = "external".into();

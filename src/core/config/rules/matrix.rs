@@ -51,6 +51,7 @@ mod tests {
         for (probe, start, verify, violations) in rows {
             let mut settings = Settings::default();
             settings.matrix.probe = probe;
+            settings.run.sweep_interval_seconds = 30;
             (settings.run.start_timeout_seconds, settings.run.verify_timeout_seconds) = (start, verify);
             assert_eq!(deadlines(&settings).len(), violations, "{probe} {start} {verify}");
         }

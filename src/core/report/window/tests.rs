@@ -414,7 +414,7 @@ fn a_held_run_with_its_own_reminders_hides_no_other_problem() {
         }
         vec![held, waiting]
     };
-    assert_eq!(nights(5, 0, &Facts::default(), runs), "mm--C");
+    assert_eq!(nights(5, 0, &Facts::default(), runs), "-m--C");
 }
 
 #[test]
