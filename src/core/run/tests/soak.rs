@@ -37,28 +37,28 @@ fn lose_path(sim: &mut Simulation, seconds: i64) {
 fn each_wait_counts_from_its_own_gates() {
     // What happens from the node's return, and about when the run then uncordons and ends.
     let rows: [(&str, fn(&mut Simulation), i64, i64); 7] = [
-        ("nothing", |_| {}, 60, 78),
-        ("a DaemonSet is late", |sim| lose_daemon_pod(sim, 26), 60, 87),
-        ("it is later than the sweeps", |sim| lose_daemon_pod(sim, 80), 110, 141),
+        ("nothing", |_| {}, 50, 68),
+        ("a DaemonSet is late", |sim| lose_daemon_pod(sim, 26), 51, 87),
+        ("it is later than the sweeps", |sim| lose_daemon_pod(sim, 80), 105, 141),
         (
             "it fails before the last sweep",
             |sim| {
                 advance_for(sim, 40);
                 lose_daemon_pod(sim, 20);
             },
-            91,
+            86,
             122,
         ),
-        ("a workload is late", |sim| lose_workload(sim, 28), 60, 90),
-        ("a path is late", |sim| lose_path(sim, 20), 80, 98),
+        ("a workload is late", |sim| lose_workload(sim, 28), 50, 90),
+        ("a path is late", |sim| lose_path(sim, 20), 70, 88),
         (
             "a change of leader delays one step",
             |sim| {
                 advance_for(sim, 20);
                 sim.scene.term += 1;
             },
-            64,
-            82,
+            54,
+            72,
         ),
     ];
     for (row, event, uncordons, ends) in rows {
