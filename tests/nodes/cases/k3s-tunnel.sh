@@ -2,7 +2,7 @@
 # command, which needs no override, and repairs that without stopping a container.
 rule="OUTPUT -p tcp -d $(address_of worker1) --dport 6443 -j REJECT --reject-with tcp-reset"
 # printed_restart COMMAND: the restart that this command of maint advises.
-printed_restart() { (as_user "$1" || true) | tee -a "$RECORDING/screens" | grep -m1 -oE 'maint run worker2 .* systemctl restart k3s'; }
+printed_restart() { (as_user "$1" || true) | tee -a "$RECORDING/screens" | grep -oE 'maint run worker2 .* systemctl restart k3s' | sed -n 1p; }
 
 begin_k3s_case k3s-tunnel
 start=$EPOCHSECONDS
