@@ -182,12 +182,12 @@ fn a_change_of_leader_restarts_no_wait() {
         sim.cluster.lock().faults.stop(REPLICAS[0]);
     }
     let with_crash = Scenario { script: |sim| Box::pin(lose_leader(sim)), ..DEFAULT_WAITS };
-    for (scenario, has_new_leader, limit) in [(DEFAULT_WAITS, false, 82), (with_crash, true, 95)] {
+    for (scenario, has_new_leader, limit) in [(DEFAULT_WAITS, false, 72), (with_crash, true, 85)] {
         let result = checked(&scenario);
         let (ended, run) = entry(&result.history, "Succeeded").expect("an end");
         assert_eq!(run["status"]["timeline"].to_string().contains("a new leader"), has_new_leader);
         let seconds = ended.duration_since(entered(&result.history, "Verifying")).as_secs();
-        assert!((75..=limit).contains(&seconds), "{seconds}s\n{}", result.details());
+        assert!((65..=limit).contains(&seconds), "{seconds}s\n{}", result.details());
     }
 }
 

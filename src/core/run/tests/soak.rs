@@ -57,8 +57,8 @@ fn each_wait_counts_from_its_own_gates() {
                 advance_for(sim, 20);
                 sim.scene.term += 1;
             },
-            54,
-            72,
+            59,
+            77,
         ),
     ];
     for (row, event, uncordons, ends) in rows {
