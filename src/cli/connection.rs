@@ -63,7 +63,7 @@ impl Connection {
             options = options.with_own_file(settings);
         }
         let access = Access::load(&options).await.map_err(ConnectError::from)?;
-        let cache = Cache::of(&access);
+        let cache = Cache::for_access(&access);
         let remembered = cache.as_ref().and_then(Cache::read).unwrap_or_default();
         let earlier = cache::distinct(options.api_servers.iter().chain(known).chain(&remembered.servers).cloned());
         let others = if options.server.is_some() { &[][..] } else { earlier.as_slice() };

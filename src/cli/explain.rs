@@ -59,7 +59,7 @@ impl Explain {
                 Some(Subject::Gate(gate)) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Some(Subject::Reason(reason)) => {
                     let gates = gates_of(reason);
-                    let runbook = runbooks::of(reason, &gates);
+                    let runbook = runbooks::for_reason(reason, &gates);
                     let text = terminal::refill(&without_links(&format_reason(reason, &runbook)));
                     (text, json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbook}))
                 }

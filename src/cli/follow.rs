@@ -106,7 +106,7 @@ impl<'a> Watcher<'a> {
             Ok(Some(maintenance)) => Box::new(maintenance),
             Ok(None) => return Ok(PollResult::Deleted),
             Err(error) => {
-                let run = self.last.as_deref().and_then(RunInFlight::of);
+                let run = self.last.as_deref().and_then(RunInFlight::from_run);
                 if let Some(line) = self.failed_reads.on_error(&error, run.as_ref(), self.session.now()) {
                     self.screen.line(&line)?;
                 }

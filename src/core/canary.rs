@@ -69,7 +69,7 @@ pub(crate) enum Ended {
 
 impl Ended {
     /// `None` while the pod may still get a result.
-    pub(crate) fn of(pod: &CanaryPod, max_lost: u16) -> Option<Self> {
+    pub(crate) fn from_pod(pod: &CanaryPod, max_lost: u16) -> Option<Self> {
         if let Some(cause) = pod.refusal() {
             return Some(Self::Refused(one_line(&cause.to_string())));
         }

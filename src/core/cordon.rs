@@ -61,8 +61,8 @@ pub struct Cordon<'a> {
 
 impl<'a> Cordon<'a> {
     /// Classifies the cordon of a node. `None` if it has none.
-    pub fn of(node: &'a Node, facts: &'a Facts, locks: &NodeLocks, now: Timestamp) -> Option<Self> {
-        let (owner, name) = (CordonOwner::of(node, facts)?, &node.metadata.name);
+    pub fn on_node(node: &'a Node, facts: &'a Facts, locks: &NodeLocks, now: Timestamp) -> Option<Self> {
+        let (owner, name) = (CordonOwner::on_node(node, facts)?, &node.metadata.name);
         let active = facts.maintenances.valid().find(|run| run.in_flight() && run.node_name == *name);
         let remedy = match (&owner, active, locks.of_node(name)) {
             (&CordonOwner::Run(run), ..) | (_, Some(run), _) => CordonRemedy::FollowRun(run),
@@ -83,7 +83,7 @@ impl<'a> Cordon<'a> {
 
 impl<'a> CordonOwner<'a> {
     /// The owner of the node's cordon. `None` if it has none.
-    pub fn of(node: &'a Node, facts: &'a Facts) -> Option<Self> {
+    pub fn on_node(node: &'a Node, facts: &'a Facts) -> Option<Self> {
         if !node.unschedulable {
             return node.is_cordoned().then_some(Self::Taint);
         }

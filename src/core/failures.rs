@@ -219,7 +219,7 @@ impl std::fmt::Display for Object {
 pub(crate) struct Failures(Vec<Failure>);
 
 impl Failures {
-    pub(crate) fn of(input: &Input<'_>) -> Self {
+    pub(crate) fn collect(input: &Input<'_>) -> Self {
         // Until pods start again, the user has stopped them, and may switch the nodes off.
         if input.facts.are_applications_stopped(input.settings) {
             return Self::default();
@@ -249,7 +249,7 @@ impl Failures {
         self.iter().all(Failure::is_accepted_by_user)
             && settings.mode != Mode::Observe
             && facts.halt(settings, now).is_ok_and(|halt| !halt.is_set())
-            && Breaker::of(facts, settings, now).is_ok_and(|breaker| !breaker.is_open())
+            && Breaker::from_facts(facts, settings, now).is_ok_and(|breaker| !breaker.is_open())
     }
 }
 

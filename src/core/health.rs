@@ -257,7 +257,7 @@ pub struct Health {
 
 impl Health {
     /// The verdict for problems that are sorted, worst first.
-    fn of(problems: Vec<Problem>) -> Self {
+    fn from_problems(problems: Vec<Problem>) -> Self {
         Self { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
     }
 
@@ -345,7 +345,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
         let is_down = down.iter().any(|one| one.summary == problem.summary);
         (std::cmp::Reverse(problem.level), !is_down, !(problem.is_cause && of_effects.is_some()), problem.kind)
     });
-    Health::of(problems)
+    Health::from_problems(problems)
 }
 
 fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {

@@ -40,9 +40,9 @@ pub(crate) struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     /// `pods` are the live pods of the workload.
-    pub fn of(workload: WorkloadName, places: &[Place<'a>], pods: &[&'a Pod]) -> Self {
+    pub fn compare(workload: WorkloadName, places: &[Place<'a>], pods: &[&'a Pod]) -> Self {
         let Occupancy { vacant, mut others } =
-            Occupancy::of(places.iter().copied(), pods.iter().copied(), |pod, place| {
+            Occupancy::count(places.iter().copied(), pods.iter().copied(), |pod, place| {
                 pod.node_name.as_deref() == Some(place.node) && workload.may_replace(place.pod, &pod.metadata.name)
             });
         others.sort_by_key(|pod| pod.metadata.created);
@@ -91,11 +91,11 @@ impl<'a> Comparison<'a> {
 /// or the loss of that node, is none.
 pub(crate) fn was_moved_by_user(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
     let is_pinned_elsewhere = match facts.nodes.named(former) {
-        Some(node) => !Constraints::of(pod, facts).select(node),
+        Some(node) => !Constraints::for_pod(pod, facts).select(node),
         None => !pod.placement.pinned_to.is_empty() || pod.placement.node_selector.get(HOST_NAME).is_some(),
     };
     is_pinned_elsewhere
-        || Treatment::of(pod, &settings.drain).accepts_move
+        || Treatment::for_pod(pod, &settings.drain).accepts_move
         || DeletionCheck::new(facts, settings).names_its_node(pod)
 }
 
@@ -128,7 +128,7 @@ impl AwayFromData {
     pub fn remedy(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> NextStep {
         let name = &self.data_node;
         let node = facts.nodes.named(name).filter(|node| node.is_ready());
-        let cordon = node.and_then(|node| Cordon::of(node, facts, &NodeLocks::of(facts, now), now));
+        let cordon = node.and_then(|node| Cordon::on_node(node, facts, &NodeLocks::from_facts(facts, now), now));
         let uncordons = cordon.as_ref().is_some_and(|cordon| cordon.remedy == CordonRemedy::Uncordon);
         let waits = node.is_none() || (cordon.is_some() && !uncordons);
 

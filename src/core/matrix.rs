@@ -162,7 +162,7 @@ impl PathResult {
 
     /// Whether the path fails for this cause.
     pub fn fails_with(&self, cause: classify::DialFailure) -> bool {
-        self.verdict != PathVerdict::Reachable && classify::DialFailure::of(&self.detail) == cause
+        self.verdict != PathVerdict::Reachable && classify::DialFailure::classify(&self.detail) == cause
     }
 }
 

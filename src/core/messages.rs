@@ -63,7 +63,7 @@ impl Notification {
     }
 
     /// Restores a queued notification without the marks of a reminder.
-    pub(crate) fn of(entry: &OutboxEntry) -> Option<Self> {
+    pub(crate) fn from_entry(entry: &OutboxEntry) -> Option<Self> {
         let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, "");
         let content = entry.content.clone()?;
         restored.content = Content { resolves: Vec::new(), reminder: false, known_to: Vec::new(), ..content };
@@ -73,7 +73,7 @@ impl Notification {
             lines.drain(..lines.len().min(1));
         }
 
-        let derived = ShortForm::of(&restored.content).bounded();
+        let derived = ShortForm::from_content(&restored.content).bounded();
         restored.content.short.take_if(|short| **short == derived);
         Some(restored)
     }
@@ -157,8 +157,8 @@ impl Notification {
         let mut content = self.content;
         let is_alert = content.needs_action || self.severity == Severity::Critical;
         let short = content.short.take().filter(|_| is_alert);
-        content.short =
-            is_alert.then(|| Box::new(short.map_or_else(|| ShortForm::of(&content), |short| *short).bounded()));
+        content.short = is_alert
+            .then(|| Box::new(short.map_or_else(|| ShortForm::from_content(&content), |short| *short).bounded()));
 
         if content.lines.len() > MAX_LINES {
             // The last line can lead to the command.

@@ -216,7 +216,7 @@ impl MonitorState {
 
         next.kured_locks.observe(input);
         let causes = causes::find(input, &mut next.outages, &next.kured_locks);
-        let mut accepted = Accepted::of(input.facts, input.settings, input.now);
+        let mut accepted = Accepted::from_facts(input.facts, input.settings, input.now);
         let checked = post_check::step(input, &causes, &mut next.settling, &mut accepted);
         let accepted_record = accepted::update(&mut accepted, input);
         next.follows_accepted = accepted.workloads().next().is_some() && is_small_cluster(input.facts, input.settings);
@@ -379,7 +379,7 @@ impl<'a> Input<'a> {
     /// What is wrong now, as far as this poll has read it.
     fn failures(&self) -> Failures {
         let Self { facts, settings, reports, now, .. } = *self;
-        Failures::of(&failures::Input { facts, settings, runs: &RunRecord::all(facts), reports, now })
+        Failures::collect(&failures::Input { facts, settings, runs: &RunRecord::all(facts), reports, now })
     }
 
     fn node_count(&self) -> i64 {

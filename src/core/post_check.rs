@@ -412,7 +412,7 @@ pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
     // The sort is stable, so equal results stay in table order.
     let depth = |line: &CheckEntry| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
     lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
-    PostCheck { verdict, lines, skipped: skipped_sources(request), damage: Damage::of(&input) }
+    PostCheck { verdict, lines, skipped: skipped_sources(request), damage: Damage::assess(&input) }
 }
 
 /// The workloads at one time, for a later post-check.

@@ -258,7 +258,7 @@ fn build(input: &Input<'_>, name: &str, intended: Intended<'_>, held_back: Optio
     }
 
     let active = active_maintenances(input, name);
-    finish(input, name, intended, findings, &active, &FindingTimes::of(facts, settings), held_back)
+    finish(input, name, intended, findings, &active, &FindingTimes::from_facts(facts, settings), held_back)
 }
 
 fn gate_input<'a>(
@@ -285,7 +285,7 @@ fn finish(
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides, .. } = intended;
     let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
     let is_approved = active.iter().any(|maintenance| maintenance.approved);
-    let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::of);
+    let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::from_run);
     let query = GateInput { action: acts.action, ..gate_input(input, name, &scope, strategy, trigger) };
     since.fill(&mut findings);
     for request in active {
@@ -296,13 +296,13 @@ fn finish(
     for finding in findings.iter_mut().filter(|finding| finding.blocks() && is_overridden(finding)) {
         finding.status = Status::Warn;
     }
-    let (view, evicts) = (DrainView::of(input.facts, &gates::drain_input(&query)), strategy == Strategy::Drain);
+    let (view, evicts) = (DrainView::build(input.facts, &gates::drain_input(&query)), strategy == Strategy::Drain);
     let downtime = view.as_ref().ok().map(|view| drain::expected_downtime(view, evicts, scope.reboots));
     let drain = evicts.then(|| match view {
-        Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
+        Ok(view) => Drain::Planned(Box::new(DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds))),
         Err(unknown) => Drain::Unknown { unknown },
     });
-    let readiness = Readiness::of(input, name, &acts, trigger, active);
+    let readiness = Readiness::assess(input, name, &acts, trigger, active);
     let stopped = if in_flight.is_some() || readiness.blocks { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
     let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
@@ -313,7 +313,7 @@ fn finish(
 
     Preview {
         node: name.to_owned(),
-        verdict: Verdict::of(&findings).max(drains).max(stopped),
+        verdict: Verdict::from_findings(&findings).max(drains).max(stopped),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
         begins: begins.following(follows.as_deref()),
         held_back,

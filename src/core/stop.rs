@@ -73,7 +73,7 @@ impl StopEffect {
 
 impl Stop {
     /// The command that set a hold.
-    pub const fn of(hold: &Hold) -> Self {
+    pub const fn from_hold(hold: &Hold) -> Self {
         if hold.skip { Self::Skip } else { Self::Hold }
     }
 
@@ -86,7 +86,7 @@ impl Stop {
     /// The hold that leaves the node's cordon to the user. A skip does not.
     pub fn hold_of_cordon(node: &Node, now: Timestamp) -> Restriction<Hold> {
         match node.hold(now) {
-            Restriction::Active(hold) if Self::of(&hold).rolls_back() => Restriction::None,
+            Restriction::Active(hold) if Self::from_hold(&hold).rolls_back() => Restriction::None,
             hold => hold,
         }
     }
@@ -144,12 +144,12 @@ pub fn ending(run: &Maintenance, hold: Option<&Hold>) -> Option<(Stop, Author)> 
         return Some((Stop::Cancel, cancel.author()));
     }
     if let Some(hold) = hold {
-        return Some((Stop::of(hold), hold.author()));
+        return Some((Stop::from_hold(hold), hold.author()));
     }
     mutant!(ForgetsStop => return None);
     Some(match Hold::parse(run.annotation(ANNOTATION_STOPPED)?) {
         // No admission policy verifies the name in the copy.
-        Ok(copy) => (Stop::of(&copy), Author::new(&copy.by, None)),
+        Ok(copy) => (Stop::from_hold(&copy), Author::new(&copy.by, None)),
         Err(_) => (Stop::Hold, Author::new("a user", None)),
     })
 }

@@ -121,7 +121,7 @@ pub fn lock_namespaces(facts: &Facts) -> Option<BTreeSet<String>> {
 
 /// The namespace and name of the DaemonSet on which this one keeps its lock, if it runs kured.
 fn lock_of(set: &DaemonSet) -> Option<(String, String)> {
-    let flags = Flags::of(container_of(&set.containers)?, None);
+    let flags = Flags::from_container(container_of(&set.containers)?, None);
     flags.text(Flag::DsNamespace).ok().zip(flags.text(Flag::DsName).ok())
 }
 

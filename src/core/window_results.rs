@@ -80,7 +80,7 @@ pub(crate) enum NodeResult {
 }
 
 impl NodeResult {
-    pub(crate) fn of(run: &ReportedRun) -> Self {
+    pub(crate) fn from_run(run: &ReportedRun) -> Self {
         let phase = run.phase.effective();
         mutant!(ReportsAllVerified if phase.is_terminal() => return Self::Verified);
         match phase {
@@ -136,7 +136,7 @@ impl<'a> Results<'a> {
     }
 
     pub(crate) fn verdict(&self, mode: Mode) -> WindowVerdict {
-        match self.last_runs().iter().map(|run| NodeResult::of(&run.reported)).min() {
+        match self.last_runs().iter().map(|run| NodeResult::from_run(&run.reported)).min() {
             Some(NodeResult::Held | NodeResult::Failed | NodeResult::Unverified) => WindowVerdict::Attention,
             _ if self.is_shut_down || self.is_starting => WindowVerdict::Attention,
             _ if mode == Mode::Observe => WindowVerdict::Observed,

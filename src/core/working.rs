@@ -50,7 +50,7 @@ pub(crate) struct Crash {
 }
 
 impl Crash {
-    pub(crate) fn of(pod: &Pod) -> Option<Self> {
+    pub(crate) fn latest_in(pod: &Pod) -> Option<Self> {
         let exit = pod.diagnosis.as_ref()?.exit.as_ref().filter(|exit| !exit.is_by_node())?;
         // Without such a probe, only a user stops a container, as after a disk was mounted late.
         if exit.is_on_request() && !pod.has_restarting_probe {
@@ -103,7 +103,7 @@ pub(crate) fn is_stable(pod: &Pod, now: Timestamp) -> bool {
         let ready_since = readiness_changed(pod).map_or(crash.at, |changed| changed.max(crash.at));
         ready_since <= after(crash.at, CRASH_SECONDS) && is_within(ready_since, crash.proof_seconds(), now)
     };
-    pod.is_ready() && !Crash::of(pod).is_some_and(may_repeat)
+    pod.is_ready() && !Crash::latest_in(pod).is_some_and(may_repeat)
 }
 
 /// Whether a pod has crashed repeatedly and recently. It is broken, even while it is Ready.
@@ -112,7 +112,7 @@ pub(crate) fn is_in_crash_loop(pod: &Pod, now: Timestamp) -> bool {
 }
 
 fn keeps_crashing(pod: &Pod, now: Timestamp, patience: Patience) -> bool {
-    let Some(crash) = Crash::of(pod).filter(|_| pod.restarts > patience.restarts) else { return false };
+    let Some(crash) = Crash::latest_in(pod).filter(|_| pod.restarts > patience.restarts) else { return false };
 
     let is_recent = crash.is_early() && (pod.is_ready() || now < after(crash.at, CRASH_SECONDS));
     let still_counts = (crash.at..after(crash.at, patience.counts_for_seconds)).contains(&now);

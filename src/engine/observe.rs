@@ -193,7 +193,7 @@ impl Observer {
         let permits = &Semaphore::new(CONCURRENT_SOURCES);
         let may_omit = filter.this_node_only || sharing.is_some_and(Sharing::has_started);
         let mut reads: Vec<BoxFuture<'_, ()>> = Vec::new();
-        for Slot { spec, new, list } in slots::of(facts, LiveRead::Direct, &|id| sources.contains(&id)) {
+        for Slot { spec, new, list } in slots::for_facts(facts, LiveRead::Direct, &|id| sources.contains(&id)) {
             reads.push(Box::pin(async move {
                 // The semaphore is never closed. The source would be read even without a permit.
                 let _permit = permits.acquire().await.ok();
@@ -218,7 +218,7 @@ impl Observer {
             unread.retain(|id| !selections.contains_key(id));
 
             let mut reads: Vec<BoxFuture<'_, ()>> = Vec::new();
-            let slots = slots::of(facts, LiveRead::FollowUp, &|id| selections.contains_key(&id));
+            let slots = slots::for_facts(facts, LiveRead::FollowUp, &|id| selections.contains_key(&id));
             for Slot { spec, new, list } in slots {
                 let selected = selections.remove(&spec.id).unwrap_or_default();
                 reads.push(Box::pin(async move {
@@ -378,7 +378,7 @@ impl Observer {
         }
         // List CloudNativePG pods only if a CloudNativePG cluster exists.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
-            facts.cnpg_pods = typed(self.list(ListRequest::of::<Pod>(&Pod::CNPG, filter), sharing).await);
+            facts.cnpg_pods = typed(self.list(ListRequest::for_source::<Pod>(&Pod::CNPG, filter), sharing).await);
         }
         Box::pin(self.follow_up(&sources, sharing, &mut facts)).await;
         facts
@@ -396,7 +396,7 @@ impl Observe for Observer {
         // The target's cordon, boot ID and resourceVersion must be from this step.
         if let Some(node) = wanted.target.as_deref().filter(|_| sharing.has_reused(SourceId::Nodes)) {
             let filter = NodeFilter { target: Some(node), this_node_only: true };
-            let nodes = typed(self.list(ListRequest::of::<Node>(&Node::SPEC, filter), None).await);
+            let nodes = typed(self.list(ListRequest::for_source::<Node>(&Node::SPEC, filter), None).await);
             facts.overlay(Facts { nodes, ..Facts::default() }, node);
         }
         facts

@@ -25,15 +25,15 @@ pub struct Env {
 impl Env {
     /// Uses the real clock and a seed from the operating system. Dropping the returned owner ends all tasks.
     pub fn production() -> (Self, TaskOwner) {
-        Self::of(Clock::real(), Rng::from_os())
+        Self::from_parts(Clock::real(), Rng::from_os())
     }
 
     /// Uses a fixed seed and a simulated clock that starts at `start` and follows tokio's paused time.
     pub fn simulated(start: jiff::Timestamp, seed: u64) -> (Self, TaskOwner) {
-        Self::of(Clock::simulated(start), Rng::seeded(seed))
+        Self::from_parts(Clock::simulated(start), Rng::seeded(seed))
     }
 
-    fn of(clock: Clock, rng: Rng) -> (Self, TaskOwner) {
+    fn from_parts(clock: Clock, rng: Rng) -> (Self, TaskOwner) {
         let owner = TaskOwner::new();
         (Self { clock, rng, tasks: owner.tasks() }, owner)
     }

@@ -200,7 +200,7 @@ impl<'a> Demo<'a> {
         let mut narration = narration.into_inner();
         narration.poll(&self.sim)?;
         let steps = self.sim.base.cluster.lock().trace.take();
-        let end = KuredEnd::of(&self.sim, &steps);
+        let end = KuredEnd::from_history(&self.sim, &steps);
         let mut differences = self.scenario.simulation.differences(&end, at_rest);
         differences.extend(self.scenario.missing_output(&narration.printed));
         let report = end.reports.first().cloned();

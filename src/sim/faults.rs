@@ -81,13 +81,13 @@ pub struct Chances(BTreeMap<FaultKind, u32>);
 
 impl Chances {
     /// Enables the given faults. A probability of 0 leaves a fault disabled.
-    pub fn of(chances: impl IntoIterator<Item = (FaultKind, u32)>) -> Self {
+    pub fn from_weights(chances: impl IntoIterator<Item = (FaultKind, u32)>) -> Self {
         Self(chances.into_iter().filter(|(_, chance)| *chance > 0).collect())
     }
 
     /// Draws a probability for each fault of ordinary requests. Conflicts are multiplied by `conflicts`, hangs halved.
     pub fn drawn(conflicts: u32, mut draw: impl FnMut() -> u32) -> Self {
-        Self::of(ON_REQUESTS.map(|(kind, _)| match kind {
+        Self::from_weights(ON_REQUESTS.map(|(kind, _)| match kind {
             FaultKind::Conflict => (kind, draw() * conflicts),
             FaultKind::HangBefore | FaultKind::HangAfter => (kind, draw() / 2),
             _ => (kind, draw()),
@@ -96,7 +96,7 @@ impl Chances {
 
     /// Draws a probability for each eviction fault.
     pub fn drawn_for_evictions(mut draw: impl FnMut(FaultKind) -> u32) -> Self {
-        Self::of(ON_EVICTIONS.map(|(kind, _)| (kind, draw(kind))))
+        Self::from_weights(ON_EVICTIONS.map(|(kind, _)| (kind, draw(kind))))
     }
 
     /// Keeps only the selected faults.
@@ -347,8 +347,11 @@ mod tests {
     #[test]
     fn random_faults_follow_the_seed_and_stop_after_heal() {
         let draw = |seed| {
-            let chances =
-                Chances::of([(FaultKind::Conflict, 100), (FaultKind::LostAnswer, 100), (FaultKind::Delay, 100)]);
+            let chances = Chances::from_weights([
+                (FaultKind::Conflict, 100),
+                (FaultKind::LostAnswer, 100),
+                (FaultKind::Delay, 100),
+            ]);
             let mut faults = Faults::seeded(seed, chances, &["a"]);
             let drawn: Vec<_> = (0..100).map(|_| faults.next("a", true)).collect();
             faults.heal();

@@ -45,7 +45,7 @@ pub struct Step {
 
 impl Step {
     /// A step for a request that has no response yet.
-    pub fn of(request: &Request, client: &str, at: Timestamp) -> Self {
+    pub fn from_request(request: &Request, client: &str, at: Timestamp) -> Self {
         let mut step = Self::act(client, at);
         step.verb = request.verb();
         step.path.clone_from(&request.path);

@@ -135,7 +135,7 @@ impl Source {
                 crate::sample::block_on(scenarios::simulate(Transport::Typed, named(name), &plan)).violations
             }
             Self::Slow(name) => {
-                let chances = Chances::of([(FaultKind::Delay, 300)]);
+                let chances = Chances::from_weights([(FaultKind::Delay, 300)]);
                 let plan = Plan { chances, chaos: Duration::from_secs(900), ..plain };
                 crate::sample::block_on(scenarios::simulate(Transport::Typed, named(name), &plan)).violations
             }

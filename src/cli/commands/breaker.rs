@@ -40,7 +40,7 @@ async fn read(session: &Session) -> Result<Facts, Failure> {
 
 async fn status(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
-    let state = State::of(&read(&session).await?, &session.settings, session.now());
+    let state = State::from_facts(&read(&session).await?, &session.settings, session.now());
     let limit = session.settings.breaker.max_failed_runs;
     let (word, status, exit) = classify(&state, limit);
     let runs = state.as_ref().map_or_default(|state| state.failed_runs.as_slice());
@@ -76,7 +76,7 @@ async fn reset(given: Option<&str>, common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open_for_writes(common).await?;
     let author = session.author(given).await;
     let (facts, settings, now) = (read(&session).await?, &session.settings, session.now());
-    let (was, ..) = classify(&State::of(&facts, settings, now), settings.breaker.max_failed_runs);
+    let (was, ..) = classify(&State::from_facts(&facts, settings, now), settings.breaker.max_failed_runs);
     let reset = json!(Reset::new(&facts, settings, author, now));
     let written = session.requests.set_control(names::CONTROL_BREAKER_RESET_KEY, Some(&reset)).await;
     written.map_err(|error| explain(error, Permission::HALT))?;

@@ -67,7 +67,7 @@ pub fn evaluate(
     trigger: Trigger,
 ) -> CheckReport {
     let Gathered { facts, now, origin } = gathered;
-    let since = FindingTimes::of(facts, settings);
+    let since = FindingTimes::from_facts(facts, settings);
     let survey = BatchEvaluation { settings, scope, moment, trigger, now: *now };
     let findings = survey.findings(facts, &nodes);
     let mut results: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();

@@ -96,7 +96,7 @@ impl Doctor {
 /// Makes the dry runs of a shutdown: one new pod for each workload that it would stop.
 async fn try_replacements(common: &Common, facts: &Facts) -> anyhow::Result<Replacements> {
     let session = Session::open(common).await?;
-    let (shutdowns, plan) = (session.shutdowns(), Plan::of(facts, &session.settings, None));
+    let (shutdowns, plan) = (session.shutdowns(), Plan::build(facts, &session.settings, None));
     Ok(shutdowns.try_replacements(&plan, TRIAL_TIMEOUT).await)
 }
 

@@ -69,7 +69,7 @@ impl Init {
         };
         let proposal = values.as_ref().map_or_else(|| init::propose(&input), |values| values.config.clone());
         let settings = &proposal.settings;
-        let surge = SurgeOffer::of(&input, settings, installed);
+        let surge = SurgeOffer::from_input(&input, settings, installed);
         let unwritten = UnwrittenSentinel::find(facts, installed.unwrap_or(settings));
 
         // The chart adds the rule for the surge. An installation keeps its own values.

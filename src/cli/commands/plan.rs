@@ -91,8 +91,9 @@ impl Plan {
 
     fn plan_order(&self, common: &Common, mut gathered: Gathered, options: Options<'_>) -> anyhow::Result<Exit> {
         let candidates = preview::candidates(&options.with(&gathered.facts), &targets(&gathered.facts, None)?);
-        let (forecast, entries) = preview::forecast_with(&mut gathered.facts, options, &candidates, PlanOrderEntry::of)
-            .map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
+        let (forecast, entries) =
+            preview::forecast_with(&mut gathered.facts, options, &candidates, PlanOrderEntry::from_preview)
+                .map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
         let leader = options.leader.map(str::to_owned);
         let limit = options.settings.max_nodes_per_window;
         let mut arguments = String::new();

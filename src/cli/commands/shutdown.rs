@@ -147,7 +147,7 @@ impl Shutdown {
         let settings = self.input.settings(common).await?;
         let gathered = self.input.gather(common, &settings, SOURCES.into(), None).await?;
         let own_pod = own_pod().filter(|_| self.input.is_live());
-        let plan = Plan::of(&gathered.facts, &settings, own_pod.as_deref());
+        let plan = Plan::build(&gathered.facts, &settings, own_pod.as_deref());
         let seconds = self.deadline.as_secs();
         let mut report =
             ShutdownPlanReport::new(&plan, &gathered.facts, &settings, seconds, gathered.origin, gathered.now);

@@ -33,7 +33,7 @@ pub(super) struct Cache {
 
 impl Cache {
     /// Returns `None` without a cache directory, or if the kubeconfig has no CA.
-    pub fn of(access: &Access) -> Option<Self> {
+    pub fn for_access(access: &Access) -> Option<Self> {
         let folder = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let root = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")))?;
         let path = root.join("maint").join(format!("{}.json", access.authority_digest()?));

@@ -23,7 +23,7 @@ macro_rules! runbooks {
 maint_core::reason_table!(runbooks);
 
 /// The runbook of a reason that these gates report. The gate table supplies the sections that its page leaves out.
-pub(super) fn of(reason: Reason, gates: &[GateId]) -> String {
+pub(super) fn for_reason(reason: Reason, gates: &[GateId]) -> String {
     let page = page_of(reason);
     if gates.is_empty() {
         return page.to_owned();

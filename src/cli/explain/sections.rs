@@ -27,10 +27,10 @@ impl Section {
 
 /// The sections of all guides, in order.
 pub(super) fn all() -> Vec<Section> {
-    GUIDES.iter().flat_map(|&(path, text)| of(path, text)).collect()
+    GUIDES.iter().flat_map(|&(path, text)| split(path, text)).collect()
 }
 
-fn of(path: &'static str, text: &'static str) -> Vec<Section> {
+fn split(path: &'static str, text: &'static str) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     let (mut in_code, mut table_header) = (false, None);
 
@@ -86,7 +86,7 @@ mod tests {
     fn a_table_becomes_a_list_and_code_stays() {
         let text =
             "# A\n```sh\n# no heading\n```\n## B\n| You see | Do |\n|---|---|\n| smoke | [run](../reasons/R.md) |\n";
-        let sections = super::of("a.md", text);
+        let sections = super::split("a.md", text);
         let found: Vec<_> = sections.iter().map(|section| (section.heading, section.body.as_str())).collect();
         assert_eq!(
             found,

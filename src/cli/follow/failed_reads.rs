@@ -67,7 +67,7 @@ mod tests {
             "spec": {"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual"},
             "status": {"phase": phase, "limits": {"drainSeconds": 1, "handoverSeconds": 1, "returnSeconds": 6,
                 "verifySeconds": 1, "settleSeconds": 1}}});
-        let mut run = RunInFlight::of(&serde_json::from_value(maintenance).expect("a run")).expect("in flight");
+        let mut run = RunInFlight::from_run(&serde_json::from_value(maintenance).expect("a run")).expect("in flight");
         run.expects_outage = expects_outage;
         let mut failed = FailedReads::default();
         let printed = (0..).zip(reads.chars()).filter_map(|(second, read)| {

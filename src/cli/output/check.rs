@@ -154,7 +154,7 @@ impl CheckReport {
     ) -> Self {
         let nodes: Vec<NodeReport> = results
             .into_iter()
-            .map(|(name, findings)| NodeReport { name, verdict: Verdict::of(&findings), findings })
+            .map(|(name, findings)| NodeReport { name, verdict: Verdict::from_findings(&findings), findings })
             .collect();
         // Without any node, the verdict is unknown.
         let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Unknown);
@@ -166,14 +166,14 @@ impl CheckReport {
             question,
             verdict,
             nodes,
-            not_queried: not_queried.iter().filter_map(|source| SkippedSource::of(*source, moment)).collect(),
+            not_queried: not_queried.iter().filter_map(|source| SkippedSource::for_source(*source, moment)).collect(),
         }
     }
 }
 
 impl SkippedSource {
     /// The entry for a source, or `None` if no gate of the moment reads it.
-    pub(super) fn of(source: SourceId, moment: Moment) -> Option<Self> {
+    pub(super) fn for_source(source: SourceId, moment: Moment) -> Option<Self> {
         let what = match source {
             SourceId::ApiServers => "/readyz of each API server, at its own address",
             SourceId::Alerts => "firing alerts from Alertmanager or Prometheus",

@@ -69,14 +69,18 @@ impl History {
         let left_out = expected.len().saturating_sub(limit);
         Self {
             header: Header::new("History", now),
-            items: expected.into_iter().take(limit).map(|maintenance| HistoryEntry::of(maintenance, now)).collect(),
+            items: expected
+                .into_iter()
+                .take(limit)
+                .map(|maintenance| HistoryEntry::from_run(maintenance, now))
+                .collect(),
             left_out,
         }
     }
 }
 
 impl HistoryEntry {
-    fn of(maintenance: &Maintenance, now: Timestamp) -> Self {
+    fn from_run(maintenance: &Maintenance, now: Timestamp) -> Self {
         let phase = maintenance.phase();
         let status = maintenance.status.as_ref();
         // The run ended when it entered its terminal phase.

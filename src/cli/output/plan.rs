@@ -69,7 +69,10 @@ impl PlanHeader {
             now,
             at,
             source,
-            not_queried: not_queried.iter().filter_map(|source| SkippedSource::of(*source, Moment::Start)).collect(),
+            not_queried: not_queried
+                .iter()
+                .filter_map(|source| SkippedSource::for_source(*source, Moment::Start))
+                .collect(),
         }
     }
 }
@@ -171,7 +174,7 @@ pub struct GatesReport {
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
     let describe = |part: &api::Problem| match &part.outlook.needs {
         // The general remedy of a reason adds nothing to its message.
-        needs if *needs == Remediation::of(part.reason).needs => part.message.clone(),
+        needs if *needs == Remediation::default_for(part.reason).needs => part.message.clone(),
         needs => format!("{}; needs {needs}", part.message),
     };
     findings.iter().flat_map(Finding::lasting_effects).map(describe).collect()
@@ -206,7 +209,7 @@ impl PlanReport {
         findings.sort_by_key(|finding| finding.standing().precedence());
         let warnings = findings.iter().filter(|finding| finding.status == Status::Warn).count();
         let gates = GatesReport {
-            verdict: Verdict::of(&findings),
+            verdict: Verdict::from_findings(&findings),
             fine: findings.iter().filter(|finding| !finding.blocks()).count() - warnings,
             not_applicable: findings.iter().filter(|finding| finding.status == Status::NotApplicable).count(),
             warnings,
@@ -374,7 +377,7 @@ impl PlanOrderReport {
 
 impl PlanOrderEntry {
     /// Summarizes a preview. [`PlanOrderReport::new`] adds the request.
-    pub fn of(preview: Preview) -> Self {
+    pub fn from_preview(preview: Preview) -> Self {
         let (_, message) = headline(&preview);
         let headline = text_headline(&preview);
         let drain = preview.drain.as_ref().map(|drain| match drain {

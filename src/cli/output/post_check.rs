@@ -85,7 +85,7 @@ impl PostCheckReport {
             unclean_stop: damage.describe(usize::MAX),
             not_queried: not_queried
                 .into_iter()
-                .filter_map(|source| SkippedSource::of(source, Moment::Settle))
+                .filter_map(|source| SkippedSource::for_source(source, Moment::Settle))
                 .collect(),
         }
     }

@@ -169,7 +169,7 @@ impl StatusReport {
         } else if has_no_leader && forecast.nodes.iter().any(|node| node.expected == Expectation::Starts) {
             forecast = without_starts(forecast, "no run starts without a leader");
         }
-        let (boots, health) = (Boots::of(facts), health.with_forecast(&forecast));
+        let (boots, health) = (Boots::collect(facts), health.with_forecast(&forecast));
         Self {
             ways_out: tonight::ways_out(&input.cluster, &forecast),
             last_window: tonight::last_window(&input.cluster),
@@ -213,7 +213,7 @@ fn node_row(node: &Node, facts: &Facts, boots: &Boots<'_>, now: Timestamp) -> No
 }
 
 fn cordoned_by(node: &Node, facts: &Facts) -> Option<String> {
-    Some(match CordonOwner::of(node, facts)? {
+    Some(match CordonOwner::on_node(node, facts)? {
         CordonOwner::Run(run) => run.metadata.name.clone(),
         CordonOwner::EndedRun(run) => format!("maint, for a finished run ({})", run.metadata.uid),
         CordonOwner::DeletedRun(uid) => format!("maint, for a finished run ({uid})"),

@@ -38,7 +38,7 @@ fn grid(nodes: &[String], verdict: PathVerdict, detail: &str) -> Option<Grid> {
     };
     let paths = servers.iter().flat_map(|server| nodes.iter().map(move |node| (server, node))).map(path).collect();
     let (nodes, swept_at) = (nodes.to_vec(), at("02:00:00"));
-    Grid::of(&Matrix { servers, nodes, paths, around: None, swept_at, probe: Probe::NodeProxy })
+    Grid::from_matrix(&Matrix { servers, nodes, paths, around: None, swept_at, probe: Probe::NodeProxy })
 }
 
 /// A cluster in which everything is wrong with every node, and every string contains `text`.

@@ -135,7 +135,7 @@ impl View {
     pub fn new(snapshot: Result<&Snapshot, &str>, settings: &Settings, now: Timestamp) -> Self {
         let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
         let now = snapshot.map_or(now, Snapshot::now);
-        let mut overview = snapshot.ok().map(|read| Overview::of(&read.status, MAX_ITEMS));
+        let mut overview = snapshot.ok().map(|read| Overview::from_report(&read.status, MAX_ITEMS));
         let explained = overview.as_mut().map_or_default(|overview| std::mem::take(&mut overview.explained));
         let (verdict, problems) = match snapshot {
             Ok(read) => verdict(&read.status, &explained),

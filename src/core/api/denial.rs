@@ -52,7 +52,7 @@ pub enum Denial {
 
 impl Denial {
     /// Classifies a message. Webhooks and policies come first, because their own text can contain anything.
-    pub fn of(message: &str) -> Option<Self> {
+    pub fn classify(message: &str) -> Option<Self> {
         let kinds = [
             ("denied the request", Self::Webhook),
             ("ValidatingAdmissionPolicy '", Self::Policy { lacks_parameter: message.contains("no params found") }),
@@ -76,13 +76,13 @@ impl Denial {
 
     /// Whether the message is of this kind.
     pub fn matches(self, message: &str) -> bool {
-        Self::of(message) == Some(self)
+        Self::classify(message) == Some(self)
     }
 
     /// The part of a message that cannot quote the refused object. It has the same kind, and is its own safe part.
     pub fn safe_part(message: &str) -> &str {
         let up_to = |end: &str| message.find(end).map_or(OTHER_ERROR, |at| &message[..at + end.len()]);
-        match Self::of(message) {
+        match Self::classify(message) {
             Some(Self::Webhook) => up_to("denied the request"),
             Some(Self::Policy { .. }) => up_to("denied request"),
             // No webhook has answered, so the API server has worded all of it.
@@ -145,8 +145,8 @@ mod tests {
         ];
         for (cause, kind) in rows {
             let message = format!("pods \"a\" is forbidden: {cause}");
-            assert_eq!((Denial::of(&message), Denial::cause(&message)), (Some(kind), cause));
+            assert_eq!((Denial::classify(&message), Denial::cause(&message)), (Some(kind), cause));
         }
-        assert_eq!(Denial::of("etcdserver: request timed out"), None);
+        assert_eq!(Denial::classify("etcdserver: request timed out"), None);
     }
 }

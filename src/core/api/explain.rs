@@ -61,7 +61,7 @@ fn general(
         Status::Unknown => "maint cannot tell whether it is safe, so a run cannot start or continue",
         Status::Block => "a run cannot start or continue",
     };
-    let outlook = outlook.or_else(|| reason.map(Remediation::of));
+    let outlook = outlook.or_else(|| reason.map(Remediation::default_for));
     let heals = outlook.as_ref().is_some_and(|outlook| outlook.heals == SelfResolving::Yes);
     Explanation {
         headline: reason.map_or_default(Reason::headline),

@@ -197,7 +197,7 @@ impl Finding {
 
         let whole = Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
             .since(self.since)
-            .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::of(self.reason)));
+            .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::default_for(self.reason)));
         Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
     }
 

@@ -31,7 +31,7 @@ pub struct Problem {
 impl Problem {
     /// A problem with one or several pieces of evidence.
     pub fn new(status: Status, reason: Reason, message: impl Into<String>, evidence: impl Into<Vec<Evidence>>) -> Self {
-        let (message, evidence, outlook) = (message.into(), evidence.into(), Remediation::of(reason));
+        let (message, evidence, outlook) = (message.into(), evidence.into(), Remediation::default_for(reason));
         Self { status, reason, message, since: None, evidence, outlook, explanation: None, fix: None, advice: None }
     }
 

@@ -38,7 +38,7 @@ pub struct Remediation {
 
 impl Remediation {
     /// Returns the default remediation for a reason.
-    pub fn of(reason: Reason) -> Self {
+    pub fn default_for(reason: Reason) -> Self {
         let (heals, needs) = default_remediation(reason);
         Self { needs: needs.to_owned(), heals, wait_ends: None }
     }
@@ -112,7 +112,8 @@ mod tests {
             (GateId::Window, Some(0), None, SelfResolving::Yes),
         ];
         for (gate, since, end, expected) in rows {
-            let fresh = Remediation::of(Reason::BackupRunning).with_resolution(SelfResolving::Yes, end.map(hour));
+            let fresh =
+                Remediation::default_for(Reason::BackupRunning).with_resolution(SelfResolving::Yes, end.map(hour));
             assert_eq!(fresh.aged(gate, since.map(hour), hour(100)).heals, expected, "{gate} {since:?} {end:?}");
         }
     }

@@ -110,7 +110,7 @@ mod tests {
     fn blocking(reason: Reason) -> Standing {
         let is_of_window_gate = reason == Reason::OutsideWindow;
         Standing {
-            heals: Remediation::of(reason).heals,
+            heals: Remediation::default_for(reason).heals,
             status: Status::Block,
             reason: Some(reason),
             is_of_window_gate,

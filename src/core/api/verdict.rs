@@ -16,7 +16,7 @@ crate::api::names! {
 
 impl Verdict {
     /// Combines findings into a verdict. A block takes precedence over an unknown.
-    pub fn of(findings: &[Finding]) -> Self {
+    pub fn from_findings(findings: &[Finding]) -> Self {
         if findings.iter().any(|finding| finding.status == Status::Block) {
             Self::Blocked
         } else if findings.iter().any(|finding| finding.status == Status::Unknown) {

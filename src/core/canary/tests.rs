@@ -39,7 +39,7 @@ fn counts_that_pass_need_the_exit_code_too() {
         let pod = json!({"metadata": {"name": "a", "namespace": "maint-canary"},
             "status": {"containerStatuses": [{"name": "maint-canary", "restartCount": 0, "state": state}]}});
         let pods = valid::<CanaryPod>(&[pod]);
-        let ended = Ended::of(pods.valid().next().unwrap(), 2);
+        let ended = Ended::from_pod(pods.valid().next().unwrap(), 2);
         assert_eq!(matches!(ended, Some(Ended::Counted(_))), is_counted, "{code}: {ended:?}");
     }
 }

@@ -57,7 +57,7 @@ crate::api::names! {
 
 impl Weekday {
     /// The day of the week of a date.
-    pub fn of(date: civil::Date) -> Self {
+    pub fn from_date(date: civil::Date) -> Self {
         date.weekday().into()
     }
 }

@@ -36,13 +36,13 @@ fn is_created_by_maint(pod: &Pod, settings: &Settings) -> bool {
 impl<'a> DrainView<'a> {
     /// Classifies a node's pods, except those that maint has created.
     /// Fails if the pods could not be read, or one of them is malformed.
-    pub fn of(facts: &'a Facts, input: &DrainInput<'a, '_>) -> Result<Self, String> {
+    pub fn build(facts: &'a Facts, input: &DrainInput<'a, '_>) -> Result<Self, String> {
         let now = input.now;
         let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)
             .map_err(|why| format!("cannot read the node's pods: {why}"))?;
-        let budgets = Budgets::of(facts, now);
-        let daemon_sets = DaemonSets::of(&facts.daemon_sets);
-        let workloads = Workloads::of(facts, now);
+        let budgets = Budgets::from_facts(facts, now);
+        let daemon_sets = DaemonSets::from_list(&facts.daemon_sets);
+        let workloads = Workloads::from_facts(facts, now);
         let kured_grace = crate::kured::drain_grace_seconds(facts, input.node);
         let mut entries = Vec::new();
         for item in items {
@@ -53,7 +53,7 @@ impl<'a> DrainView<'a> {
             if pod.node_name.as_deref() != Some(input.node) || is_created_by_maint(pod, input.settings) {
                 continue;
             }
-            let mut treatment = Treatment::of(pod, &input.settings.drain);
+            let mut treatment = Treatment::for_pod(pod, &input.settings.drain);
             if treatment.grace_seconds.is_none() && !pod.is_controlled_by("DaemonSet") {
                 // kured's own drain would give the pod this long. A shorter period than the pod's is not applied.
                 treatment.grace_seconds = kured_grace.filter(|seconds| *seconds > pod.grace_seconds);
@@ -67,7 +67,7 @@ impl<'a> DrainView<'a> {
                 other => other,
             };
             let controller = workloads.controller(pod);
-            let obstacle = Obstacle::of(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
+            let obstacle = Obstacle::find(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
             let disposition = match &obstacle {
                 Some(obstacle) if obstacle.destroys_data() && !matches!(disposition, Disposition::Stays(_)) => {
                     Disposition::Unevictable(UnevictableReason::DestroysData(obstacle.clone()))
@@ -82,7 +82,7 @@ impl<'a> DrainView<'a> {
             let is_bound = controller.map_or_else(of_job, |set| set.node_name) == Some(input.node);
             let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
             let returns =
-                ReturnCause::of(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
+                ReturnCause::for_pod(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
             let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
             let dns = guarded::is_dns(pod, &treatment, input.settings);
             let scalable = is_replaced
@@ -149,7 +149,7 @@ struct Budgets<'a> {
 }
 
 impl<'a> Budgets<'a> {
-    fn of(facts: &'a Facts, now: Timestamp) -> Self {
+    fn from_facts(facts: &'a Facts, now: Timestamp) -> Self {
         let listed = &facts.pod_disruption_budgets;
         let mut budgets = Self { valid: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
         match current(listed, now, PodDisruptionBudget::SPEC.max_age_seconds) {

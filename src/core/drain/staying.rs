@@ -109,7 +109,7 @@ pub enum StateAtPowerOff {
 pub fn state_at_power_off(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<StateAtPowerOff> {
     let node = pod.node_name.as_deref().filter(|_| pod.would_move())?;
     let state = move_cost::own_state(pod, facts, settings)?;
-    if Treatment::of(pod, &settings.drain).accepts_move
+    if Treatment::for_pod(pod, &settings.drain).accepts_move
         || Operator::of_pod(pod).is_some()
         || obstacle_of_restart(pod).is_some()
         || has_graceful_shutdown(node, None, facts, settings)
@@ -136,7 +136,7 @@ fn decision<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, input: &DrainInput<'
         return Decision::Moves;
     }
 
-    let mut losses = move_cost::of(view, entry);
+    let mut losses = move_cost::losses(view, entry);
     if let Some(decisions) = input.stay.decisions {
         match decisions.get(&key(entry.pod)) {
             Some(true) => return Decision::Stays(losses),
@@ -194,7 +194,7 @@ pub fn loss_by_replacement(
 pub(super) fn address_of(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<NodeAddress> {
     let losses = match &entry.disposition {
         Disposition::Stays(StayReason::Kept(losses)) => losses.clone(),
-        _ if entry.is_protected() => move_cost::of(view, entry),
+        _ if entry.is_protected() => move_cost::losses(view, entry),
         _ => return None,
     };
     losses.into_iter().find_map(|loss| if let Loss::Address(address) = loss { Some(address) } else { None })
@@ -214,7 +214,7 @@ impl DrainView<'_> {
             entry.cannot_stay.is_some()
                 || move_cost::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
                 || !pod.node_content.system_data_paths.is_empty()
-                || !NodeDependencies::of(pod, self.facts).is_empty()
+                || !NodeDependencies::for_pod(pod, self.facts).is_empty()
         };
         let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
         moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
@@ -334,7 +334,7 @@ fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, losses: &[L
         return Some(CannotStay::NeededByRun);
     }
 
-    let waits = |other: &&PodEntry<'a>| other.pinned || !move_cost::of(view, other).is_empty();
+    let waits = |other: &&PodEntry<'a>| other.pinned || !move_cost::losses(view, other).is_empty();
     let together: Vec<_> = view.to_evict().filter(|other| other.queue == entry.queue).filter(waits).collect();
     let limit = exceeded_limit(view, entry.budgets.first()?, &together)?;
     if limit == 0 {

@@ -158,5 +158,5 @@ pub(super) fn with_kured_view<T>(
 fn view<'a>(facts: &'a Facts, settings: &'a Settings, at: Timestamp, action: Action) -> DrainView<'a> {
     let input =
         DrainInput { action: Some(action), cutoff: Some(after(now(), -1)), ..DrainInput::new(NODE, settings, at) };
-    DrainView::of(facts, &input).unwrap_or_else(|why| panic!("{why}"))
+    DrainView::build(facts, &input).unwrap_or_else(|why| panic!("{why}"))
 }

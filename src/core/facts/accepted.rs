@@ -30,7 +30,7 @@ impl Accepted {
     }
 
     /// The record, and the acceptances of runs that it does not have yet.
-    pub(crate) fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Self {
+    pub(crate) fn from_facts(facts: &Facts, settings: &Settings, now: Timestamp) -> Self {
         // Without the monitor, nothing would notice a recovery.
         let mut all = if settings.monitor.is_enabled() { Self::stored(facts, settings) } else { Self::default() };
 

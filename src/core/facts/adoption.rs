@@ -15,9 +15,9 @@ pub struct Adoption(Option<Box<LabelSelector>>);
 
 impl Adoption {
     /// Reads `selector` of a workload's `spec`.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let Some(selector) = spec.optional_object("selector")? else { return Ok(Self::default()) };
-        LabelSelector::of(&selector).map(Self::new)
+        LabelSelector::decode(&selector).map(Self::new)
     }
 
     /// The API server refuses a controller with an empty selector, so a dump has lost its content.
@@ -62,6 +62,6 @@ impl Source for ReplicationController {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let match_labels = root.object("spec")?.string_map("selector")?.into();
         let adoption = Adoption::new(LabelSelector { match_labels, expressions: Vec::new() });
-        Ok(Self { metadata: Metadata::of(root)?, adoption })
+        Ok(Self { metadata: Metadata::decode(root)?, adoption })
     }
 }

@@ -16,7 +16,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    fn of(root: &Fields<'_>, phase: &str, started: &str) -> Result<Self, Malformed> {
+    fn read(root: &Fields<'_>, phase: &str, started: &str) -> Result<Self, Malformed> {
         let status = root.object_or_empty("status")?;
         let created = root.object("metadata")?.optional_time("creationTimestamp")?;
         let started = status.optional_time(started)?;
@@ -55,9 +55,9 @@ macro_rules! kinds {
                 };
 
                 fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-                    let metadata = Metadata::of(root)?;
+                    let metadata = Metadata::decode(root)?;
                     let subject = $subject(root, &metadata)?;
-                    Ok(Self { progress: Progress::of(root, $phase, $begun)?, metadata, subject })
+                    Ok(Self { progress: Progress::read(root, $phase, $begun)?, metadata, subject })
                 }
             }
         )*

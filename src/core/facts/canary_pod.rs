@@ -52,7 +52,7 @@ impl Source for CanaryPod {
             }
         }
         // A snapshot passes every pod to this decoder.
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         let own_status = (metadata.namespace == names::CANARY).then_some(&status);
         let mut reasons = Vec::new();
         for part in own_status.into_iter().chain(&waiting).chain(&terminated) {
@@ -69,7 +69,7 @@ impl Source for CanaryPod {
             exit_code,
             reasons,
             // A pod that pulls has an application's image.
-            diagnosis: Diagnosis::of(&status, Messages::Never)?,
+            diagnosis: Diagnosis::decode(&status, Messages::Never)?,
         })
     }
 }

@@ -29,6 +29,6 @@ impl Source for CiliumNode {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let ipam = root.object("spec")?.object("ipam")?;
-        Ok(Self { metadata: Metadata::of(root)?, pod_cidrs: ipam.strings("podCIDRs")? })
+        Ok(Self { metadata: Metadata::decode(root)?, pod_cidrs: ipam.strings("podCIDRs")? })
     }
 }

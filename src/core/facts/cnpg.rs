@@ -105,7 +105,7 @@ impl Source for Cluster {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         if metadata.namespace.is_empty() {
             return Err(root.malformed("metadata.namespace", "is missing"));
         }
@@ -124,7 +124,7 @@ impl Source for Cluster {
         let time = |key: &str| status.and_then(|status| status.optional_time(key).ok()?);
         let smart_shutdown = spec.optional_i64("smartShutdownTimeout").ok().flatten();
         Ok(Self {
-            manager: Manager::of(root)?,
+            manager: Manager::decode(root)?,
             instances,
             budget: spec.optional_bool("enablePDB")?.unwrap_or(true) && !(window && instances == 1),
             fenced: annotations

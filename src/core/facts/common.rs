@@ -45,7 +45,7 @@ impl Metadata {
 
     /// Reads `metadata` of a document.
     /// Fails if the name is missing or a field has the wrong type.
-    pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
+    pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
         let is_retained = |name: &str| Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
         // Collect into a new map, because a filtered map would keep its memory.
@@ -86,9 +86,9 @@ pub struct MinimalMetadata {
 }
 
 impl MinimalMetadata {
-    /// Reads `metadata` of a document, as strictly as [`Metadata::of`].
-    pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::of(root)?;
+    /// Reads `metadata` of a document, as strictly as [`Metadata::decode`].
+    pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::decode(root)?;
         let exemption = annotations.get(ANNOTATION_EXEMPT).map(|reason| reason.as_str().into());
         Ok(Self { name, namespace: namespace.into(), deletion_timestamp: deletion_timestamp.map(Box::new), exemption })
     }
@@ -254,7 +254,7 @@ fn has_safe_message(kind: &str, reason: &str) -> bool {
 impl LabelSelector {
     /// Reads a selector object.
     /// Fails if a field has the wrong type or an operator is none of In, NotIn, Exists, DoesNotExist.
-    pub fn of(selector: &Fields<'_>) -> Result<Self, Malformed> {
+    pub fn decode(selector: &Fields<'_>) -> Result<Self, Malformed> {
         Self::read(selector, &[])
     }
 

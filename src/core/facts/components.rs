@@ -59,7 +59,8 @@ pub fn only_announcing_node<'a>(set: &DaemonSet, facts: &'a Facts) -> Option<&'a
 
 /// Whether the pod attaches or provisions the volumes of a CSI driver.
 pub fn is_storage_controller(pod: &Pod) -> bool {
-    let is_sidecar = |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::of(image).repository.ends_with(name));
+    let is_sidecar =
+        |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::parse(image).repository.ends_with(name));
     pod.node_content.all_images().any(is_sidecar)
 }
 
@@ -93,14 +94,14 @@ pub fn is_gitops_controller(pod: &Pod) -> bool {
 
 /// Whether the pod runs Alertmanager, which stores only its silences and which notifications it has sent.
 pub fn is_alertmanager(pod: &Pod) -> bool {
-    pod.node_content.all_images().any(|image| ImageName::of(image).repository.ends_with("alertmanager"))
+    pod.node_content.all_images().any(|image| ImageName::parse(image).repository.ends_with("alertmanager"))
 }
 
 /// Whether the pod is an ingress controller or a gateway, which rebuilds its configuration from the API.
 pub fn is_ingress_controller(pod: &Pod) -> bool {
     let labels = &pod.metadata.labels;
     let is_ingress_image =
-        |image: &String| INGRESS_IMAGES.iter().any(|name| ImageName::of(image).repository.ends_with(name));
+        |image: &String| INGRESS_IMAGES.iter().any(|name| ImageName::parse(image).repository.ends_with(name));
 
     labels.get("app.kubernetes.io/name").is_some_and(|name| INGRESS_NAMES.contains(&name.as_str()))
         || GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
@@ -117,7 +118,7 @@ pub fn serves_ingresses(pod: &Pod) -> bool {
         && !GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
         && !has_label("app.kubernetes.io/component", "default-backend")
         && !has_label("app.kubernetes.io/name", "contour")
-        && !pod.node_content.all_images().any(|image| ImageName::of(image).repository.ends_with("contour"))
+        && !pod.node_content.all_images().any(|image| ImageName::parse(image).repository.ends_with("contour"))
 }
 
 /// Whether evicted pods could not start, or maint could not write or notify, while this pod is down.

@@ -42,7 +42,7 @@ impl Source for ConfigMap {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let data = root.string_map("data")?;
-        Ok(Self { metadata: Metadata::of(root)?, ended_runs: EndedRuns::of(&data), data })
+        Ok(Self { metadata: Metadata::decode(root)?, ended_runs: EndedRuns::from_data(&data), data })
     }
 }
 
@@ -68,7 +68,7 @@ impl Source for CiliumConfig {
     const SPEC: SourceSpec = SourceSpec { id: SourceId::CiliumConfig, namespaces: Namespaces::All, ..ConfigMap::SPEC };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let Metadata { name, namespace, .. } = Metadata::of(root)?;
+        let Metadata { name, namespace, .. } = Metadata::decode(root)?;
         let mut data = if name == Self::NAME { root.string_map("data")? } else { BTreeMap::new() };
         let has_l2_announcements = data.get(Self::L2_ANNOUNCEMENTS).is_some_and(|value| value == "true");
         Ok(Self { namespace, ipam: data.remove("ipam"), has_l2_announcements })

@@ -43,7 +43,7 @@ pub struct AnyObject {
 impl AnyObject {
     /// `Kind namespace/name`
     pub fn name(&self, kind: &str) -> String {
-        ObjectName::of(kind, &self.value).to_string()
+        ObjectName::from_object(kind, &self.value).to_string()
     }
 }
 
@@ -66,7 +66,7 @@ impl Source for AnyObject {
         if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.remove("managedFields");
         }
-        Ok(Self { metadata: Metadata::of(root)?, value })
+        Ok(Self { metadata: Metadata::decode(root)?, value })
     }
 }
 

@@ -108,10 +108,10 @@ impl Container {
     /// Reads `containers` of a pod's or template's `spec`.
     /// Fails if a field has the wrong type.
     pub fn list(spec: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
-        spec.objects("containers")?.iter().map(|container| Self::of(container, spec)).collect()
+        spec.objects("containers")?.iter().map(|container| Self::decode(container, spec)).collect()
     }
 
-    fn of(container: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(container: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
         let (mut env, mut node_name_env) = (Vec::new(), Vec::new());
         for variable in container.objects("env")? {
             let name = variable.str("name")?;
@@ -164,7 +164,7 @@ impl Source for DaemonSet {
         let selector = root.object("spec")?.optional_object("selector")?;
         let strategy = root.object("spec")?.optional_object("updateStrategy")?;
         let strategy = strategy.map_or(Ok(None), |strategy| strategy.optional_str("type"))?;
-        let mut metadata = Metadata::of(root)?;
+        let mut metadata = Metadata::decode(root)?;
         // Retain all annotations. The lock's key is configurable, and a dropped lock would appear free.
         metadata.annotations = root.object("metadata")?.string_map("annotations")?;
         metadata.annotations.remove(Self::LAST_APPLIED);
@@ -176,7 +176,7 @@ impl Source for DaemonSet {
             observed_generation: status.optional_i64("observedGeneration")?.unwrap_or_default(),
             on_delete: strategy == Some("OnDelete"),
             selector: selector.map_or_else(|| Ok(BTreeMap::new()), |selector| selector.string_map("matchLabels"))?,
-            adoption: Adoption::of(&root.object("spec")?)?,
+            adoption: Adoption::decode(&root.object("spec")?)?,
             containers: Container::list(&template)?,
             annotation_managers: annotation_managers(&root.object("metadata")?)?,
         })

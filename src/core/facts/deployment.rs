@@ -65,7 +65,7 @@ pub enum Rollout {
 
 impl Rollout {
     /// The defaults are `RollingUpdate` and 25%. `maxSurge` is rounded up, and `maxUnavailable` down (apps/v1).
-    fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let Some(strategy) = spec.optional_object("strategy")? else { return Ok(Self::WaitsForNewPod) };
         if !matches!(strategy.optional_str("type")?, None | Some("RollingUpdate")) {
             return Ok(Self::OnePod);
@@ -116,7 +116,7 @@ impl Source for Deployment {
         let status = root.object("status")?;
         let containers = template.object("spec")?.objects("containers")?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             replicas: spec.optional_i64("replicas")?.unwrap_or(1),
             pod_labels: labels.map_or_else(|| Ok(BTreeMap::new()), |metadata| metadata.string_map("labels"))?.into(),
             images: containers
@@ -131,7 +131,7 @@ impl Source for Deployment {
                 .into_iter()
                 .find(|condition| condition.kind == "Available" && condition.status == TriState::False)
                 .and_then(|condition| condition.last_transition),
-            rollout: Rollout::of(&spec)?,
+            rollout: Rollout::decode(&spec)?,
             network_identity: NetworkIdentity::of_template(&template)?,
             is_paused: spec.optional_bool("paused")?.unwrap_or(false),
             min_ready_seconds: spec.optional_i64("minReadySeconds")?.unwrap_or(0),

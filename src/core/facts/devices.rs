@@ -31,7 +31,7 @@ pub struct Devices(Box<[Device]>);
 
 impl Devices {
     /// Reads a node's `status`. Every node lists all sizes of huge pages, so those without capacity are left out.
-    pub(super) fn of(status: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(status: &Fields<'_>) -> Result<Self, Malformed> {
         let (capacity, allocatable) = (amounts(status, "capacity")?, amounts(status, "allocatable")?);
         let names: BTreeSet<&str> = capacity.keys().chain(allocatable.keys()).copied().collect();
         let device = |name: &str| {

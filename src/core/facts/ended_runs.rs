@@ -34,7 +34,7 @@ impl PartialEq for EndedRuns {
 impl Eq for EndedRuns {}
 
 impl EndedRuns {
-    pub(super) fn of(data: &BTreeMap<String, String>) -> Self {
+    pub(super) fn from_data(data: &BTreeMap<String, String>) -> Self {
         let uids = data.keys().filter_map(|key| key.strip_prefix(names::STATE_RUN_PREFIX));
         Self(uids.map(|uid| (uid.to_owned(), OnceLock::new())).collect())
     }

@@ -79,7 +79,7 @@ impl Source for EndpointSlice {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             address_type: root.optional_str("addressType")?.unwrap_or_default().to_owned(),
             endpoints: root.objects("endpoints")?.iter().map(endpoint).collect::<Result<_, _>>()?,
         })

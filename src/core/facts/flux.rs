@@ -33,7 +33,7 @@ pub enum FluxState<'a> {
 }
 
 impl FluxObject {
-    fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
         let mut ready_generation = None;
         for condition in status.as_ref().map_or_else(|| Ok(Vec::new()), |status| status.objects("conditions"))? {
@@ -43,7 +43,7 @@ impl FluxObject {
         }
         Ok(Self {
             ready_generation,
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             observed_generation: status
                 .as_ref()
@@ -100,7 +100,7 @@ impl Source for Kustomization {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        FluxObject::of(root).map(Self)
+        FluxObject::decode(root).map(Self)
     }
 }
 
@@ -122,6 +122,6 @@ impl Source for HelmRelease {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        FluxObject::of(root).map(Self)
+        FluxObject::decode(root).map(Self)
     }
 }

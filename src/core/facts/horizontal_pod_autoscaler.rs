@@ -44,7 +44,7 @@ impl Source for HorizontalPodAutoscaler {
         let status = root.optional_object("status")?;
         let status = status.as_ref();
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             target: (target.str("kind")?.to_owned(), target.str("name")?.to_owned()),
             min_replicas: spec.optional_i64("minReplicas")?.unwrap_or(1),
             max_replicas: spec.i64("maxReplicas")?,

@@ -19,7 +19,7 @@ impl Facts {
         let share_on = |node: &Node| records.of(node)?.status.latest_report()?.share_of(path);
         let own = pod.node_name.as_deref().and_then(|name| self.nodes.named(name)).and_then(share_on);
 
-        let constraints = Constraints::of(pod, self);
+        let constraints = Constraints::for_pod(pod, self);
         let mut admitting = self.nodes.valid().filter(|node| constraints.allow(node, Taints::Lasting));
         own.is_some() && self.nodes.is_complete() && admitting.all(|node| share_on(node) == own)
     }

@@ -18,7 +18,7 @@ pub struct ImageName<'a> {
 
 impl<'a> ImageName<'a> {
     /// Splits a name without validating it.
-    pub fn of(name: &'a str) -> Self {
+    pub fn parse(name: &'a str) -> Self {
         let (name, digest) = name.split_once('@').map_or((name, None), |(name, digest)| (name, Some(digest)));
         let tagged = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
         let (repository, tag) = tagged.map_or((name, None), |(repository, tag)| (repository, Some(tag)));
@@ -34,7 +34,7 @@ impl<'a> ImageName<'a> {
     /// Whether a container runtime finds this image under a name that its node lists. containerd completes a short name
     /// with `docker.io/library`, and CRI-O also with `localhost`.
     pub fn is_listed_as(&self, listed: &str) -> bool {
-        let listed = ImageName::of(listed);
+        let listed = ImageName::parse(listed);
         let is_version = match self.digest {
             Some(_) => listed.digest == self.digest,
             None => listed.tag == self.tag.or(Some("latest")),
@@ -65,7 +65,7 @@ pub struct LocalImages {
 
 impl LocalImages {
     /// `None` if the list is missing. An invalid one names no image, and proves nothing about any.
-    pub(super) fn of(status: &Fields<'_>) -> Option<Shared<Self>> {
+    pub(super) fn decode(status: &Fields<'_>) -> Option<Shared<Self>> {
         let invalid = || Some(Self { names: Box::default(), cut_at: Some(i64::MAX) });
         Self::read(status).unwrap_or_else(|_| invalid()).map(Shared::from)
     }
@@ -123,7 +123,7 @@ mod tests {
             ("invalid/maint:a", false, false),
             ("registry.example/maint.invalid/maint", false, true),
         ] {
-            let image = ImageName::of(name);
+            let image = ImageName::parse(name);
             assert_eq!((image.is_local(), image.is_latest()), (is_local, is_latest), "{name}");
         }
     }
@@ -148,8 +148,12 @@ mod tests {
             (json!([{"names": 1}]), "maint.invalid/maint:a", Some(false)),
         ] {
             let status = json!({"images": images});
-            let listed = LocalImages::of(&Fields::root("Node", &status).expect("an object"));
-            assert_eq!(listed.map(|listed| listed.omits(&ImageName::of(name), None)), expected, "{name} in {status}");
+            let listed = LocalImages::decode(&Fields::root("Node", &status).expect("an object"));
+            assert_eq!(
+                listed.map(|listed| listed.omits(&ImageName::parse(name), None)),
+                expected,
+                "{name} in {status}"
+            );
         }
     }
 }

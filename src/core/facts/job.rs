@@ -42,7 +42,7 @@ pub struct ChartRelease {
 
 impl ChartRelease {
     /// The value of no other variable is read, because a snapshot keeps what is read.
-    fn of(spec: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
+    fn decode(spec: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
         let containers = spec.object_or_empty("template")?.object_or_empty("spec")?.objects("containers")?;
         let Some(container) = containers.first() else { return Ok(None) };
 
@@ -110,16 +110,16 @@ impl Source for Job {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         Ok(Self {
-            release: if metadata.labels.contains_key(Self::LABEL_CHART) { ChartRelease::of(&spec)? } else { None },
+            release: if metadata.labels.contains_key(Self::LABEL_CHART) { ChartRelease::decode(&spec)? } else { None },
             metadata,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
             active: status.optional_i64("active")?.unwrap_or(0),
             failed: status.optional_i64("failed")?.unwrap_or(0),
             started: status.optional_time("startTime")?,
             node_name: super::replica_set::template_node_name(root)?,
-            adoption: Adoption::of(&spec)?,
+            adoption: Adoption::decode(&spec)?,
             conditions: Condition::list(&status)?,
         })
     }

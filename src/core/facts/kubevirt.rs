@@ -87,7 +87,7 @@ fn text(from: &Fields<'_>, key: &str) -> Result<String, Malformed> {
 }
 
 fn namespaced(root: &Fields<'_>) -> Result<Metadata, Malformed> {
-    let metadata = Metadata::of(root)?;
+    let metadata = Metadata::decode(root)?;
     if metadata.namespace.is_empty() {
         return Err(root.malformed("metadata.namespace", "is missing"));
     }

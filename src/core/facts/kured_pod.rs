@@ -47,7 +47,7 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let mut aliases = Vec::new();
         for alias in spec.objects("hostAliases")? {
             aliases.extend(alias.strings("hostnames")?);
@@ -92,7 +92,7 @@ impl Source for KuredPod {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let mut restarts = Vec::new();
         for container in status.objects("containerStatuses")? {
@@ -117,7 +117,7 @@ impl Source for KuredPod {
             ip: status.optional_str("podIP")?.map(str::to_owned),
             restarts,
             daemon_set,
-            resolver: Resolver::of(&spec)?,
+            resolver: Resolver::decode(&spec)?,
         })
     }
 }

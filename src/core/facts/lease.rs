@@ -84,7 +84,7 @@ impl Source for Lease {
         let writes = root.object("metadata")?.objects("managedFields").unwrap_or_default();
         Ok(Self {
             written: writes.iter().filter_map(|write| write.optional_time("time").ok().flatten()).max(),
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             holder: spec.optional_str("holderIdentity")?.unwrap_or_default().to_owned(),
             renew_time: spec.optional_time("renewTime")?,
             duration_seconds: spec.optional_i64("leaseDurationSeconds")?,

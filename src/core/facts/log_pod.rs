@@ -20,7 +20,7 @@ impl Source for LogPod {
     const SPEC: SourceSpec = SourceSpec { id: SourceId::Matrix, ..Pod::OTHERS };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         let mut container = None;
         for status in root.object("status")?.objects("containerStatuses")? {
             if container.is_none() && status.object("state")?.optional_object("running")?.is_some() {

@@ -125,7 +125,7 @@ impl Source for Volume {
         let kubernetes = status.optional_object("kubernetesStatus")?;
         let kubernetes = kubernetes.as_ref();
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
             size: bytes(&spec, "size")?.ok_or_else(|| spec.malformed("size", "is missing"))?,
             access_mode: spec.shared_str("accessMode")?,
@@ -207,7 +207,7 @@ impl Source for BackingImage {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             node_selector: spec.strings("nodeSelector")?,
             disk_selector: spec.strings("diskSelector")?,
         })
@@ -231,7 +231,7 @@ impl Source for EngineImage {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let state = root.optional_object("status")?.map(|status| status.shared_str("state")).transpose()?;
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             image: root.object("spec")?.shared_str("image")?,
             state: state.unwrap_or_default(),
         })
@@ -337,7 +337,7 @@ impl Source for Replica {
         let spec = root.object("spec")?;
         let status = root.optional_object("status")?;
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             volume: spec.str("volumeName")?.into(),
             node: spec.str("nodeID")?.into(),
             was_healthy: required_time(&spec, "healthyAt")?.is_some(),
@@ -435,7 +435,7 @@ impl Source for Engine {
         let (modes, mut addresses) = (status.string_map("replicaModeMap")?, addresses(&status)?);
         addresses.retain(|replica, _| !rebuilds.is_empty() || !modes.contains_key(replica));
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             volume: root.object("spec")?.str("volumeName")?.into(),
             replica_modes: modes.into(),
             replica_addresses: addresses.into(),
@@ -477,6 +477,6 @@ impl Source for Setting {
     const SPEC: SourceSpec = spec(SourceId::LonghornSettings, "Setting", "settings");
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Ok(Self { metadata: MinimalMetadata::of(root)?, value: root.str("value")?.to_owned() })
+        Ok(Self { metadata: MinimalMetadata::decode(root)?, value: root.str("value")?.to_owned() })
     }
 }

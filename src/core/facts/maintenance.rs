@@ -200,7 +200,7 @@ fn record(
     let resume = spec.optional_object("resume").ok().flatten().and_then(|resume| resume.deserialize().ok());
     let status: MaintenanceStatus = status.deserialize().ok()?;
 
-    let record = RunRecord::of(metadata.str("name").ok()?, node, &status, resume.as_ref());
+    let record = RunRecord::from_status(metadata.str("name").ok()?, node, &status, resume.as_ref());
     let kernel = status.suspected_kernel(node, spec.str("scope").unwrap_or_default());
     let kernel = kernel.filter(|_| record.phase.is_terminal() && record.accepted_by.is_none());
     Some((Box::new(record), kernel))
@@ -295,12 +295,12 @@ impl Source for MaintenanceSummary {
         let drained = conditions.iter().find(|condition| condition.kind == "Drained");
         let (record, suspected_kernel) = record(root, &spec, &status).unzip();
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
-            request: Request::of(&spec, &status)?,
-            reboot: Reboot::of(&status)?,
+            request: Request::decode(&spec, &status)?,
+            reboot: Reboot::decode(&status)?,
             scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
             action: spec.optional_str("action")?.unwrap_or_default().into(),
             strategy: spec.optional_str("strategy")?.map(Lenient::from),
@@ -418,7 +418,7 @@ impl Source for MaintenanceReport {
             Some(finding.str("message").ok()?.to_owned())
         };
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             created: created.ok_or_else(|| metadata.malformed("creationTimestamp", "is missing"))?,
             kind: spec.str("kind")?.to_owned(),
             verdict: status.optional_str("verdict")?.map(str::to_owned),

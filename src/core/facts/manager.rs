@@ -37,7 +37,7 @@ impl Manager {
     }
 
     /// Reads it from a document.
-    pub(super) fn of(root: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
+    pub(super) fn decode(root: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
         let metadata = root.object("metadata")?;
         let (labels, annotations) = (metadata.string_map("labels")?, metadata.string_map("annotations")?);
         Ok(Self::find(|key| labels.get(key).cloned(), |key| annotations.get(key).cloned()).map(Box::new))

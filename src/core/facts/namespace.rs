@@ -47,7 +47,7 @@ impl Source for Namespace {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let mut metadata = Metadata::of(root)?;
+        let mut metadata = Metadata::decode(root)?;
         let labels = metadata.labels.entries().map(|(key, value)| (key.as_str(), value));
         metadata.labels = labels.chain([(Self::NAME_LABEL, &metadata.name)]).collect();
         // Admission treats an invalid level as `restricted`, and an invalid version as `latest`.

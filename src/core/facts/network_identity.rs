@@ -47,7 +47,7 @@ impl NetworkIdentity {
     }
 
     /// Reads a pod's `metadata` and `spec`.
-    pub(super) fn of(metadata: &Fields<'_>, spec: &Fields<'_>) -> Result<Option<Self>, Malformed> {
+    pub(super) fn decode(metadata: &Fields<'_>, spec: &Fields<'_>) -> Result<Option<Self>, Malformed> {
         let networks = annotations(metadata, &NETWORKS)?;
         Ok(if !annotations(metadata, &ADDRESSES)?.is_empty() || networks.iter().copied().any(requests_address) {
             Some(Self::Address)

@@ -281,7 +281,7 @@ impl Listed<Node> {
     pub fn shared_addresses(&self, node: &Node) -> Vec<String> {
         let others = self.valid().filter(|other| other.metadata.name != node.metadata.name);
         let taken: Vec<String> = others.flat_map(Node::addresses).collect();
-        node.addresses().into_iter().filter(|address| super::Host::of(address).is_among(&taken)).collect()
+        node.addresses().into_iter().filter(|address| super::Host::from_name(address).is_among(&taken)).collect()
     }
 }
 
@@ -302,7 +302,7 @@ impl Source for Node {
         let spec = root.object("spec")?;
         let status = root.object("status")?;
         let info = status.object("nodeInfo")?;
-        let metadata = Metadata::of(root)?;
+        let metadata = Metadata::decode(root)?;
         let annotations = root.object("metadata")?.string_map("annotations")?;
         Ok(Self {
             metadata,
@@ -316,18 +316,18 @@ impl Source for Node {
             os_image: info.optional_str("osImage")?.unwrap_or_default().into(),
             csi_drivers: csi_drivers(&annotations).into(),
             distribution: distribution(&info)?,
-            data_directory: DataDirectory::of(&annotations).map(Box::new),
+            data_directory: DataDirectory::from_annotations(&annotations).map(Box::new),
             internal_ips: addresses(&status, "InternalIP")?,
             external_ips: addresses(&status, "ExternalIP")?,
             dns_names: ["Hostname", "InternalDNS", "ExternalDNS"]
                 .map(|kind| addresses(&status, kind).unwrap_or_default())
                 .concat(),
             pod_cidrs: spec.strings("podCIDRs")?,
-            allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
+            allocatable: status.object("allocatable").and_then(|all| Resources::decode(&all)).ok(),
             max_pods: status.object("allocatable").ok().and_then(|all| super::resources::pod_limit(&all)),
-            devices: Devices::of(&status).unwrap_or_default(),
+            devices: Devices::decode(&status).unwrap_or_default(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
-            local_images: LocalImages::of(&status),
+            local_images: LocalImages::decode(&status),
         })
     }
 }

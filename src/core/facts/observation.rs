@@ -174,7 +174,7 @@ impl ObjectName {
     }
 
     /// The object in a document.
-    pub fn of(kind: &str, document: &Value) -> Self {
+    pub fn from_object(kind: &str, document: &Value) -> Self {
         let part = |key: &str| document.get("metadata")?.get(key)?.as_str();
         Self::new(kind, part("namespace"), part("name"))
     }

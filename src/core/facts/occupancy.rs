@@ -13,7 +13,7 @@ pub struct Occupancy<'p, P> {
 
 impl<'p, P> Occupancy<'p, P> {
     /// Assigns each pod to at most one place that it `occupies`. Of two candidates, the newer one has come from elsewhere.
-    pub(crate) fn of(
+    pub(crate) fn count(
         places: impl IntoIterator<Item = P>,
         pods: impl IntoIterator<Item = &'p Pod>,
         occupies: impl Fn(&Pod, &P) -> bool,

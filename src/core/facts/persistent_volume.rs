@@ -102,7 +102,7 @@ impl Source for PersistentVolume {
         let is_file_share =
             spec.has_any_object(&["hostPath", "nfs"])? || words.any(|word| matches!(word, "nfs" | "smb"));
         // The kubelet takes `readOnly` from the pod's claim, not from here.
-        let (storage, _) = Storage::of(&spec)?;
+        let (storage, _) = Storage::decode(&spec)?;
         let metadata = root.object("metadata")?;
         let is_being_deleted = metadata.optional_time("deletionTimestamp")?.is_some();
         Ok(Self {

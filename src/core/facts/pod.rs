@@ -392,7 +392,7 @@ impl Source for Pod {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (metadata, spec, status) = (root.object("metadata")?, root.object("spec")?, root.object("status")?);
         let limited = |seconds: i64| seconds.min(MAX_GRACE_SECONDS);
-        let own = Metadata::of(root)?;
+        let own = Metadata::decode(root)?;
         Ok(Self {
             node_name: spec.optional_str("nodeName")?.map(str::to_owned),
             phase: status.optional_str("phase")?.unwrap_or_default().into(),
@@ -409,12 +409,12 @@ impl Source for Pod {
             priority_class: spec.optional_str("priorityClassName")?.map(str::to_owned),
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.map_or(DEFAULT_GRACE_SECONDS, limited),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?.map(limited),
-            placement: Placement::of(&spec, &own.namespace)?,
-            spreading: Spreading::of(&spec)?,
-            violations: Violations::of(&metadata, &spec)?,
+            placement: Placement::decode(&spec, &own.namespace)?,
+            spreading: Spreading::decode(&spec)?,
+            violations: Violations::decode(&metadata, &spec)?,
             volume_servers: VolumeServer::of_pod(&spec)?,
             lasting_volumes: LastingVolume::list(&spec)?,
-            network_identity: NetworkIdentity::of(&metadata, &spec)?,
+            network_identity: NetworkIdentity::decode(&metadata, &spec)?,
             has_pre_stop: all_servers(&spec, |container| {
                 container.object_or_empty("lifecycle")?.has_any_object(&["preStop"])
             })?,
@@ -424,8 +424,8 @@ impl Source for Pod {
             requests: Resources::requested_by(&spec).ok(),
             devices: super::devices::requested_by(&spec).unwrap_or_default(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
-            node_content: NodeContent::of(&spec)?,
-            diagnosis: Diagnosis::of(&status, Messages::of(&own))?,
+            node_content: NodeContent::decode(&spec)?,
+            diagnosis: Diagnosis::decode(&status, Messages::for_pod(&own))?,
             metadata: own,
         })
     }

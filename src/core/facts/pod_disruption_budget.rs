@@ -130,10 +130,10 @@ impl Source for PodDisruptionBudget {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let selector = spec.optional_object("selector")?;
         Ok(Self {
-            manager: Manager::of(root)?,
-            metadata: Metadata::of(root)?,
+            manager: Manager::decode(root)?,
+            metadata: Metadata::decode(root)?,
             owners: OwnerReference::list(&root.object("metadata")?)?,
-            selector: selector.as_ref().map(LabelSelector::of).transpose()?,
+            selector: selector.as_ref().map(LabelSelector::decode).transpose()?,
             min_available: spec.optional_int_or_string("minAvailable")?,
             max_unavailable: spec.optional_int_or_string("maxUnavailable")?,
             unhealthy_policy: match spec.optional_str("unhealthyPodEvictionPolicy")? {

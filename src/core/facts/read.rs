@@ -29,7 +29,7 @@ impl<'a> Fields<'a> {
     /// Returns the document's root. Errors name the document by `kind` and its metadata.
     /// Fails if the value is not an object.
     pub fn root(kind: &'a str, value: &'a Value) -> Result<Self, Malformed> {
-        Self::of(kind, value, String::new(), value)
+        Self::from_object(kind, value, String::new(), value)
     }
 
     /// Like [`Self::root`], but records every value that is read.
@@ -45,14 +45,14 @@ impl<'a> Fields<'a> {
     }
 
     fn child(&self, path: String, value: &'a Value) -> Result<Self, Malformed> {
-        Ok(Self { trace: self.trace, ..Self::of(self.kind, self.document, path, self.read(value))? })
+        Ok(Self { trace: self.trace, ..Self::from_object(self.kind, self.document, path, self.read(value))? })
     }
 
-    fn of(kind: &'a str, document: &'a Value, path: String, value: &'a Value) -> Result<Self, Malformed> {
+    fn from_object(kind: &'a str, document: &'a Value, path: String, value: &'a Value) -> Result<Self, Malformed> {
         match value {
             Value::Object(map) => Ok(Self { kind, document, path, map, trace: None }),
             other => Err(Malformed {
-                object: ObjectName::of(kind, document).into(),
+                object: ObjectName::from_object(kind, document).into(),
                 path,
                 problem: type_mismatch(other, "an object"),
             }),
@@ -66,7 +66,7 @@ impl<'a> Fields<'a> {
     /// An error at `key`, for checks that the typed readers do not cover.
     pub fn malformed(&self, key: &str, problem: impl Into<String>) -> Malformed {
         Malformed {
-            object: ObjectName::of(self.kind, self.document).into(),
+            object: ObjectName::from_object(self.kind, self.document).into(),
             path: self.path_of(key),
             problem: problem.into(),
         }

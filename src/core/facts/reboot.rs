@@ -28,7 +28,7 @@ pub struct Reboot {
 }
 
 impl Reboot {
-    pub(super) fn of(status: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(status: &Fields<'_>) -> Result<Self, Malformed> {
         let node = status.optional_object("node")?;
         let boot_id = |key: &str| node.as_ref().map_or(Ok(None), |node| node.optional_str(key));
         // These only prevent a repeated warning and add a read, so invalid ones do not make the run unreadable.

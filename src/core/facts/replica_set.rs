@@ -80,7 +80,7 @@ impl Source for ReplicaSet {
         let annotations = root.object("metadata")?.string_map("annotations")?;
         let number = |key: &str| annotations.get(key).and_then(|text| text.parse().ok());
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             replicas_of_owner: number(Self::DESIRED_ANNOTATION),
             revision: number(Self::REVISION_ANNOTATION),
@@ -89,7 +89,7 @@ impl Source for ReplicaSet {
             available_replicas: root.object("status")?.optional_i64("availableReplicas")?.unwrap_or_default(),
             controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),
             failure: failure(&root.object("status")?)?,
-            adoption: Adoption::of(&root.object("spec")?)?,
+            adoption: Adoption::decode(&root.object("spec")?)?,
             node_name: template_node_name(root)?,
         })
     }

@@ -30,7 +30,7 @@ fn roll(fields: &Fields<'_>) -> Result<Roll, Malformed> {
 }
 
 impl Request {
-    pub(super) fn of(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Self, Malformed> {
         let text = |key: &str| spec.optional_str(key).map(Option::unwrap_or_default);
         let (mut cause, mut description) = (None, None);
         // A snapshot keeps what is read, and does not need the users and reasons of manual runs.

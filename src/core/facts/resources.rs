@@ -15,7 +15,7 @@ pub struct Resources {
 
 impl Resources {
     /// Parses a ResourceList. A missing resource is 0.
-    pub(super) fn of(list: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(list: &Fields<'_>) -> Result<Self, Malformed> {
         let read = |key: &str, scale: f64| match list.optional_int_or_string(key)? {
             Some(text) => parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is not a valid quantity")),
             None => Ok(0),
@@ -84,7 +84,7 @@ fn requests(of: &Fields<'_>) -> Result<Resources, Malformed> {
 }
 
 fn resource_list(of: &Fields<'_>, key: &str) -> Result<Resources, Malformed> {
-    of.optional_object(key)?.map_or(Ok(Resources::default()), |list| Resources::of(&list))
+    of.optional_object(key)?.map_or(Ok(Resources::default()), |list| Resources::decode(&list))
 }
 
 #[cfg(test)]

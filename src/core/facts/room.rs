@@ -12,7 +12,7 @@ pub(crate) struct Room {
 
 impl Room {
     /// That of the empty node. `None` if its allocatable resources are unknown.
-    pub fn of(node: &Node) -> Option<Self> {
+    pub fn on_node(node: &Node) -> Option<Self> {
         Some(Self { resources: node.allocatable?, pods: node.max_pods.unwrap_or(u64::MAX) })
     }
 

@@ -84,7 +84,12 @@ impl RunRecord {
     }
 
     /// `resume` is that of the run's spec.
-    pub(crate) fn of(name: &str, node: &str, status: &MaintenanceStatus, resume: Option<&OperatorCommand>) -> Self {
+    pub(crate) fn from_status(
+        name: &str,
+        node: &str,
+        status: &MaintenanceStatus,
+        resume: Option<&OperatorCommand>,
+    ) -> Self {
         let phase = status.phase.effective();
         let boots = status.node.as_ref().map(|node| (&node.boot_id_before, &node.boot_id_after));
         let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty();
@@ -107,7 +112,7 @@ impl RunRecord {
             moved: moves.filter_map(|entry| WorkloadName::parse(&entry.object)).collect(),
             failing_before: failing_before(status),
             accepted_by: status.result_acceptor(resume),
-            calls: if is_troubled(status) { OpenCalls::of(&status.outbox) } else { OpenCalls::default() },
+            calls: if is_troubled(status) { OpenCalls::in_outbox(&status.outbox) } else { OpenCalls::default() },
         }
     }
 

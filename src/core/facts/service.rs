@@ -77,7 +77,7 @@ impl Source for Service {
         Ok(Self {
             awaits_address: spec.optional_str("type")? == Some("LoadBalancer") && ingress == 0,
             has_local_traffic: spec.optional_str("externalTrafficPolicy")? == Some("Local"),
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             selector: spec.string_map("selector")?,
             cluster_ip: spec.optional_str("clusterIP")?.unwrap_or_default().to_owned(),
             cluster_ips,

@@ -22,7 +22,7 @@ impl ShutdownPolicy {
     /// Decodes the binding.
     /// Fails if its metadata is invalid.
     pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let Metadata { uid, resource_version, annotations, .. } = Metadata::of(root)?;
+        let Metadata { uid, resource_version, annotations, .. } = Metadata::decode(root)?;
         let since = annotations.get(names::ANNOTATION_SHUTDOWN).and_then(|time| time.parse().ok());
         let has_parameter = root.object_or_empty("spec")?.optional_object("paramRef")?.is_some();
         Ok(Self { uid, resource_version, since, has_parameter })

@@ -68,7 +68,7 @@ impl Source for StatefulSet {
         let updated =
             if revision("currentRevision")? == revision("updateRevision")? { 0 } else { count("updatedReplicas")? };
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             replicas: spec.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: count("readyReplicas")?,
             non_terminating_replicas: count("currentReplicas")?.saturating_add(updated),

@@ -75,6 +75,6 @@ impl StoppedPod {
 impl StoppedPods {
     /// Assigns each of the pods that have a node to at most one recorded pod.
     pub fn occupancy<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> Occupancy<'p, &StoppedPod> {
-        Occupancy::of(&self.pods, pods, |pod, stopped| stopped.is_occupied_by(pod))
+        Occupancy::count(&self.pods, pods, |pod, stopped| stopped.is_occupied_by(pod))
     }
 }

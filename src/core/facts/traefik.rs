@@ -11,7 +11,7 @@ const STORAGE: &str = ".acme.storage";
 
 /// Whether this is an image of Traefik.
 pub fn is_image(image: &str) -> bool {
-    ImageName::of(image).repository.ends_with("traefik")
+    ImageName::parse(image).repository.ends_with("traefik")
 }
 
 /// Those of a container's mount paths that hold the file of a resolver. Of nested mounts, the innermost does.

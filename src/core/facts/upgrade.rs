@@ -49,7 +49,7 @@ impl Source for Plan {
         // A plan without a status has not been reconciled yet and can start at any time, so it counts as malformed.
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             concurrency: spec.optional_i64("concurrency")?.unwrap_or(0),
             cordons: spec.optional_bool("cordon")? == Some(true) || spec.optional_object("drain")?.is_some(),
             applying: status.strings("applying")?,

@@ -38,7 +38,7 @@ pub enum Storage {
 
 impl Storage {
     /// Reads the `spec` of a PersistentVolume, or an entry of a pod's `volumes`. Also returns whether it sets `readOnly`.
-    pub(super) fn of(volume: &Fields<'_>) -> Result<(Self, bool), Malformed> {
+    pub(super) fn decode(volume: &Fields<'_>) -> Result<(Self, bool), Malformed> {
         if volume.optional_str("volumeMode")? == Some("Block") {
             return Ok((Self::Block, false));
         }
@@ -97,13 +97,13 @@ impl LastingVolume {
         let mut found = Vec::new();
         for volume in spec.objects("volumes")? {
             if !is_ephemeral(&volume)? {
-                found.push(Self::of(&volume, spec)?);
+                found.push(Self::decode(&volume, spec)?);
             }
         }
         Ok(found.into())
     }
 
-    fn of(volume: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(volume: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
         let name = volume.optional_str("name")?.unwrap_or_default();
         if let Some(claim) = volume.optional_object("persistentVolumeClaim")? {
             let access = access(name, is_read_only(&claim)?, spec)?;
@@ -113,7 +113,7 @@ impl LastingVolume {
                 access,
             });
         }
-        let (storage, is_read_only) = Storage::of(volume)?;
+        let (storage, is_read_only) = Storage::decode(volume)?;
         Ok(Self { name: name.into(), inline: Some(storage), access: access(name, is_read_only, spec)? })
     }
 }

@@ -46,7 +46,7 @@ impl Source for VolumeAttachment {
             return Err(source.malformed("persistentVolumeName", "is missing, and so is inlineVolumeSpec"));
         }
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             attacher: spec.str("attacher")?.into(),
             node_name: spec.str("nodeName")?.into(),
             persistent_volume,

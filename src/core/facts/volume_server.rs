@@ -20,13 +20,13 @@ pub enum Host {
 
 impl Host {
     /// Text that is no IP address is a name.
-    pub fn of(text: &str) -> Self {
+    pub fn from_name(text: &str) -> Self {
         text.parse().map_or_else(|_| Self::Name(text.trim_end_matches('.').to_ascii_lowercase()), Self::Ip)
     }
 
     /// Whether this is the same name, with or without a domain, such as `nas.lan` for `nas`.
     pub fn is_form_of(&self, name: &str) -> bool {
-        let (Self::Name(own), Self::Name(other)) = (self, &Self::of(name)) else { return false };
+        let (Self::Name(own), Self::Name(other)) = (self, &Self::from_name(name)) else { return false };
         let extends = |long: &str, short: &str| long.strip_prefix(short).is_some_and(|rest| rest.starts_with('.'));
         own == other || extends(own, other) || extends(other, own)
     }
@@ -41,7 +41,7 @@ impl Host {
 
     /// Whether this is one of the addresses.
     pub fn is_among(&self, addresses: &[String]) -> bool {
-        addresses.iter().any(|address| Self::of(address) == *self)
+        addresses.iter().any(|address| Self::from_name(address) == *self)
     }
 }
 
@@ -107,7 +107,7 @@ impl VolumeServer {
             None => authority.split_once(':').unwrap_or((authority, "")),
         };
         let is_host = host.contains(|letter: char| letter.is_ascii_alphanumeric());
-        is_host.then(|| Self { host: Host::of(host), port: port.trim_start_matches(':').parse().ok() })
+        is_host.then(|| Self { host: Host::from_name(host), port: port.trim_start_matches(':').parse().ok() })
     }
 }
 

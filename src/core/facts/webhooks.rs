@@ -115,9 +115,9 @@ impl Webhook {
             || !by_name.matches(&Labels::from_iter([(Namespace::NAME_LABEL, name)]))
     }
 
-    fn of(webhook: &Fields<'_>, service: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(webhook: &Fields<'_>, service: &Fields<'_>) -> Result<Self, Malformed> {
         let selector = |key: &str| match webhook.optional_object(key)? {
-            Some(selector) => LabelSelector::of(&selector),
+            Some(selector) => LabelSelector::decode(&selector),
             None => Ok(LabelSelector::default()),
         };
         let (namespace, object_selector) = (service.str("namespace")?, selector("objectSelector")?);
@@ -222,7 +222,7 @@ impl Source for Webhooks {
                 continue;
             }
             let Some(service) = fields.object("clientConfig")?.optional_object("service")? else { continue };
-            let webhook = Webhook::of(&fields, &service)?;
+            let webhook = Webhook::decode(&fields, &service)?;
 
             // Not set means Fail (admissionregistration.k8s.io/v1).
             if fields.optional_str("failurePolicy")? != Some("Ignore") {

@@ -22,7 +22,7 @@ pub(super) fn recorded(name: &WorkloadName, entry: Option<&Regression>, state: S
 }
 
 /// Why the workload fails, judging by this pod.
-pub(super) fn of(
+pub(super) fn describe(
     pods: &Pods<'_>,
     pod: Option<&Pod>,
     run: Option<&RunRecord>,
@@ -43,7 +43,7 @@ pub(super) fn of(
 
     let (host, diagnosis) = (facts.nodes.named(node), pod.diagnosis.as_deref());
     let exit = diagnosis.and_then(|diagnosis| diagnosis.exit.as_ref());
-    let problem = match (Fault::of(pod, now), exit) {
+    let problem = match (Fault::find(pod, now), exit) {
         _ if host.is_some_and(crate::facts::Node::is_down) => {
             return format!("{name} has a pod on {node}, which is not Ready.");
         }
@@ -58,7 +58,7 @@ pub(super) fn of(
     };
 
     // Only the workloads of the run's node are known to have worked on its software, which explains no missing image.
-    let may_explain = kind != Some(HarmKind::Bystander) && Fault::of(pod, now) != Some(Fault::Image);
+    let may_explain = kind != Some(HarmKind::Bystander) && Fault::find(pod, now) != Some(Fault::Image);
     let Some((run, host)) = run.zip(host).filter(|_| may_explain) else { return format!("{name} {problem}.") };
     match host.software().difference_from(&run.software_before) {
         Some(Difference { part, own, other, is_update }) => {
@@ -72,7 +72,7 @@ pub(super) fn of(
 /// The pod's error, and its remedy unless the [`inspection`] is all there is to do.
 pub(super) fn details(name: &WorkloadName, pod: &Pod, run: Option<&RunRecord>, now: Timestamp) -> Vec<String> {
     let mut lines = vec![format!("{name}: pod {}: {}", pod.metadata.name, working::describe(pod))];
-    match (Fault::of(pod, now), run) {
+    match (Fault::find(pod, now), run) {
         (Some(Fault::Image), Some(RunRecord { node, .. })) => lines.push(format!(
             "make the image available; or, if {node} still has it and the policy is not Always, pin the workload to \
              {node} with a nodeSelector and delete the pod"
@@ -91,7 +91,7 @@ pub(super) fn inspection(pods: &Pods<'_>, pod: Option<&Pod>, now: Timestamp) -> 
     let (namespace, name) = (quoted(namespace), quoted(name));
 
     let command = match pod {
-        Some(pod) if Fault::of(pod, now) == Some(Fault::Crash) => {
+        Some(pod) if Fault::find(pod, now) == Some(Fault::Crash) => {
             // The name of a Deployment outlasts that of its pod.
             let is_only_pod = kind == "Deployment" && pods.live.len() == 1;
             let source = if is_only_pod { format!("deploy/{name}") } else { quoted(&pod.metadata.name) };

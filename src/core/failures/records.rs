@@ -46,7 +46,7 @@ pub(super) fn find<'a>(input: &Input<'a>) -> Vec<Suspect<'a>> {
         .into_iter()
         .partition(|suspect| matches!(suspect.record, Record::Run { kind, .. } if kind.is_kept_current()));
 
-    let accepted = Accepted::of(input.facts, input.settings, input.now);
+    let accepted = Accepted::from_facts(input.facts, input.settings, input.now);
     let accepted = accepted.workloads().filter_map(|(one, fault)| {
         Some(Suspect::new(WorkloadName::parse(&fault.object)?, Record::Acceptance, one.at.instant()))
     });

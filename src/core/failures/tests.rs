@@ -64,7 +64,7 @@ fn list(change: fn(&mut World)) -> (Failures, bool) {
 
     let (facts, settings) = (world.case().facts, Settings { mode: Mode::Auto, ..Settings::default() });
     let input = Input { facts: &facts, settings: &settings, runs: &RunRecord::all(&facts), reports: &[], now: now() };
-    let failures = Failures::of(&input);
+    let failures = Failures::collect(&input);
     let is_fine = failures.allow_no_action(&facts, &settings, now());
     (failures, is_fine)
 }
@@ -268,7 +268,7 @@ fn only_an_application_that_the_run_has_stopped_and_that_is_still_down_is_listed
         let (facts, settings) = (world.case().facts, Settings::default());
         let input =
             Input { facts: &facts, settings: &settings, runs: &RunRecord::all(&facts), reports: &[], now: now() };
-        assert!(Failures::of(&input).iter().all(Failure::is_machine), "{row}");
+        assert!(Failures::collect(&input).iter().all(Failure::is_machine), "{row}");
     }
 }
 

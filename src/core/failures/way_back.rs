@@ -12,7 +12,7 @@ use crate::working::Fault;
 const MAX_CORDONED: usize = 4;
 
 /// The commands that return a crashing pod to the software on which it worked.
-pub(super) fn of(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
+pub(super) fn next_step(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
     let Input { facts, settings, now, .. } = *input;
     let old = &run.software_before;
     let is_unchanged = |node: &Node| node.software().difference_from(old).is_none();
@@ -22,7 +22,7 @@ pub(super) fn of(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &In
     facts.nodes.named(&run.node).filter(|node| is_unchanged(node) && takes_pods(node) && !run.is_committed)?;
 
     let difference = facts.nodes.named(pod.node_name.as_deref()?)?.software().difference_from(old)?;
-    if Fault::of(pod, now) != Some(Fault::Crash) {
+    if Fault::find(pod, now) != Some(Fault::Crash) {
         return None;
     }
     if !difference.is_update {

@@ -67,7 +67,7 @@ impl<'a> Cluster<'a> {
 
         let has_lasted = |pod: &Pod| pod.metadata.created.is_some_and(|at| now >= after(at, Fault::LASTING_SECONDS));
         let is_stuck =
-            |pod: &&Pod| pod.is_live() && has_lasted(pod) && (pod.is_unscheduled() || Fault::of(pod, now).is_some());
+            |pod: &&Pod| pod.is_live() && has_lasted(pod) && (pod.is_unscheduled() || Fault::find(pod, now).is_some());
         let has_worked = |name: &WorkloadName| name.kind == "DaemonSet" || shutdown.workloads.of(&name.to_string()) > 0;
 
         let names = facts.workload_pods.valid().filter(is_stuck).filter_map(|pod| recovery::key_of_pod(pod, facts));
@@ -139,7 +139,7 @@ impl<'a> Cluster<'a> {
                 (cause::sentence(&entry.message), entry.next_step())
             }
             (.., Some(pods)) if let Some(seconds) = worked => {
-                let cause = cause::of(pods, pod, None, kind, facts, now);
+                let cause = cause::describe(pods, pod, None, kind, facts, now);
                 (
                     format!("{cause} It had worked for {} since the last update.", duration(seconds)),
                     cause::inspection(pods, pod, now),
@@ -147,9 +147,9 @@ impl<'a> Cluster<'a> {
             }
             (.., Some(pods)) => {
                 let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
-                let way_back = moved.and_then(|(pod, run)| way_back::of(name, pod, run, self.input));
+                let way_back = moved.and_then(|(pod, run)| way_back::next_step(name, pod, run, self.input));
                 let next = way_back.unwrap_or_else(|| cause::inspection(pods, pod, now));
-                (cause::of(pods, pod, suspect.run, kind, facts, now), next)
+                (cause::describe(pods, pod, suspect.run, kind, facts, now), next)
             }
             (_, Some(entry), None) if entry.unknown => {
                 (cause::sentence(&entry.message), NextStep::required("To find the cause", command!("maint doctor")))
@@ -251,7 +251,7 @@ impl<'a> Cluster<'a> {
                 (pods.wanted.is_none() && kind.is_some() && is_current).then_some(State::NotRecovered)
             }
             _ if suspect.record == Record::Shutdown && failing.is_some_and(Pod::is_unscheduled) => Some(State::Stopped),
-            0 => Some(State::Down(failing.and_then(|pod| Fault::of(pod, now)))),
+            0 => Some(State::Down(failing.and_then(|pod| Fault::find(pod, now)))),
             working => Some(State::Degraded { working, wanted }),
         }
     }
@@ -269,7 +269,7 @@ impl<'a> Cluster<'a> {
         if pods.lacks_primary {
             return Some(State::WithoutPrimary);
         }
-        let fault = pods.failing(now).and_then(|pod| Fault::of(pod, now));
+        let fault = pods.failing(now).and_then(|pod| Fault::find(pod, now));
         (pods.working == 0 && pods.wanted != Some(0)).then_some(State::Down(fault))
     }
 }
@@ -278,7 +278,7 @@ impl<'a> Pods<'a> {
     /// The pod that best explains the failure.
     fn failing(&self, now: jiff::Timestamp) -> Option<&'a Pod> {
         let failing = self.live.iter().copied().filter(|pod| !is_stable(pod, now));
-        failing.min_by_key(|pod| (Fault::of(pod, now).is_none(), pod.is_ready()))
+        failing.min_by_key(|pod| (Fault::find(pod, now).is_none(), pod.is_ready()))
     }
 }
 

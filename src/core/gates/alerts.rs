@@ -63,7 +63,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::Absent | Read::NotQueried => not_queried(&mut draft, SourceId::Alerts).unwrap_or_default(),
     };
     let count = alerts.len();
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     for alert in alerts.into_iter().filter(|alert| is_relevant(input, alert) && !is_of_other_run(&other_runs, alert)) {
         report_alert(input, &mut draft, alert);
     }

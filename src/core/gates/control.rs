@@ -130,7 +130,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
     let problem = Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until);
     draft.push(match key {
-        CONTROL_SHUTDOWN_KEY => problem.with_outlook(Remediation::of(Reason::ClusterShutDown)),
+        CONTROL_SHUTDOWN_KEY => problem.with_outlook(Remediation::default_for(Reason::ClusterShutDown)),
         _ => problem,
     });
 }
@@ -142,7 +142,7 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
     // After the action, a hold only keeps the cordon.
     if input.run.is_some()
-        && (input.moment == Moment::Settle || (input.moment == Moment::Verify && Stop::of(&hold).rolls_back()))
+        && (input.moment == Moment::Settle || (input.moment == Moment::Verify && Stop::from_hold(&hold).rolls_back()))
     {
         return;
     }
@@ -208,7 +208,7 @@ fn check_crds(input: &GateInput<'_>, draft: &mut Draft<'_>) {
 
 fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     mutant!(IgnoresBreaker => return);
-    match Breaker::of(input.facts, input.settings, input.now) {
+    match Breaker::from_facts(input.facts, input.settings, input.now) {
         Ok(state) if state.is_open() => {
             let message = format!("the circuit breaker is open, because {}", state.cause());
             let evidence = Evidence::new("the circuit breaker", "state", "open", "closed");

@@ -64,7 +64,7 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
 /// counts schedulable nodes scales down. The requirement therefore drops to one unless two other nodes accept the pods.
 /// The scheduler's own refusal covers the remaining causes, such as a zone constraint or a full node.
 fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
-    let full = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_replicas);
+    let full = OtherRuns::from_input(input).dns_minimum(input.settings.coredns.min_replicas);
     if input.moment != Moment::Handover {
         return (full, false);
     }

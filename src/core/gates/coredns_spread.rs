@@ -83,7 +83,7 @@ fn placed_pods<'a>(input: &'a GateInput<'a>, dns: &Dns<'_>, wanted: usize) -> Op
 }
 
 fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns: &Dns<'_>, nodes: usize) {
-    let wanted = OtherRuns::of(input).dns_minimum(input.settings.coredns.min_nodes);
+    let wanted = OtherRuns::from_input(input).dns_minimum(input.settings.coredns.min_nodes);
     if nodes >= wanted {
         return;
     }
@@ -160,7 +160,7 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
             let message = format!("{message}, and no other node accepts the DNS pods: {}", dns.describe());
             return draft.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
         }
-        let may_surge = pods.iter().any(|pod| Treatment::of(pod, &input.settings.drain).surge.is_some());
+        let may_surge = pods.iter().any(|pod| Treatment::for_pod(pod, &input.settings.drain).surge.is_some());
         let condition = if may_surge { ", unless its replacement starts first (surge)" } else { "" };
         let message = format!("{message}, so DNS fails until its pod has moved{condition}: {}", dns.describe());
         draft.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());

@@ -133,9 +133,9 @@ fn check(input: &GateInput<'_>) -> Finding {
     let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
     if let Some(pods) = pods.filter(|_| has_nodes) {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
-            Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
+            Affects::from_nodes(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
-        let (other_runs, mut needs_operator) = (OtherRuns::of(input), false);
+        let (other_runs, mut needs_operator) = (OtherRuns::from_input(input), false);
         let (mut plugins, mut has_moved) = (BTreeSet::new(), false);
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
             let check = ClusterCheck::new(input, &by_namespace.of(&cluster.metadata.namespace), cluster);

@@ -84,7 +84,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
     require_related(&mut draft, input, &view);
     let has_unread = draft.is_blocking();
-    let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
+    let plan = DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         let (field, value, expected) = match pod.reason {
             Reason::DisruptionBudgetsOverlap => ("PodDisruptionBudgets that cover it", "2 or more", "1"),
@@ -186,7 +186,7 @@ fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &Drai
 /// A drain would wait for a rollout that has already outlasted a surge. It evicts a pod that keeps failing.
 fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     for pod in view.to_evict().map(|entry| entry.pod) {
-        if Leftover::of(pod, &input.facts.replica_sets) == Some(Leftover::Keep) && !is_failing(pod, input.now) {
+        if Leftover::classify(pod, &input.facts.replica_sets) == Some(Leftover::Keep) && !is_failing(pod, input.now) {
             let name = pod.metadata.full_name();
             let message = format!("{name} is left from a surge, and no other pod serves; {}", Leftover::KEEP_REMEDY);
             let evidence = Evidence::new(format!("Pod {name}"), "available replicas of its Deployment", "0", ">= 1");

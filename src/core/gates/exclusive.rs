@@ -70,7 +70,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
     let daemon_sets = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets);
-    let fleet = Fleet::of(input.facts, input.settings);
+    let fleet = Fleet::from_facts(input.facts, input.settings);
     let topology = fleet.topology(input.target);
     let mut count = 0;
     if let Some(all) = &all {

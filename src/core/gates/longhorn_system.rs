@@ -139,14 +139,14 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let (everything, none) = (system.select_all(), Selection::default);
     let has_problem = |selection: Selection<'a>| !find_problems(&system, &selection).is_empty();
     let nodes = AffectedIndex::new(everything.nodes, |node| {
-        Affects::of(has_problem(Selection { nodes: vec![node], ..none() }), [node])
+        Affects::from_nodes(has_problem(Selection { nodes: vec![node], ..none() }), [node])
     });
     let managers = AffectedIndex::new(everything.managers, |manager| {
-        Affects::of(has_problem(Selection { managers: vec![manager], ..none() }), [manager.node.as_str()])
+        Affects::from_nodes(has_problem(Selection { managers: vec![manager], ..none() }), [manager.node.as_str()])
     });
     let volumes = AffectedIndex::new(everything.volumes, |manager| {
         let nodes = system.replicas_of(manager).iter().map(|replica| replica.node.as_str());
-        Affects::of(
+        Affects::from_nodes(
             has_problem(Selection { volumes: vec![manager], ..none() }),
             nodes.chain([manager.current_node.as_str()]),
         )

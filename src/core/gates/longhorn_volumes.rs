@@ -125,7 +125,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     let cluster = read(&mut draft, input);
-    build_finding(draft, input, examine(&cluster, &volumes), Totals::of(&volumes))
+    build_finding(draft, input, examine(&cluster, &volumes), Totals::from_volumes(&volumes))
 }
 
 /// Returns the findings for many nodes at start, or `None` if the volumes are unknown. A volume that has no problem
@@ -135,13 +135,13 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
         return None;
     };
-    let (mut cluster, totals) = (read(&mut draft, no_target), Totals::of(&volumes));
+    let (mut cluster, totals) = (read(&mut draft, no_target), Totals::from_volumes(&volumes));
     let volumes = AffectedIndex::new(volumes, |volume| {
         let replicas = VolumeState::new(&cluster, volume).replica_states().unwrap_or_default();
         let nodes = replicas.iter().map(|state| state.object.node.as_str()).chain([volume.current_node.as_str()]);
         let mut problems = Vec::new();
         volume::evaluate(&VolumeState::new(&cluster, volume), &mut problems);
-        Affects::of(!problems.is_empty(), nodes)
+        Affects::from_nodes(!problems.is_empty(), nodes)
     });
     let finding_for = |input: &'a GateInput<'a>| {
         cluster.input = input;
@@ -241,7 +241,7 @@ struct Totals {
 }
 
 impl Totals {
-    fn of(volumes: &[&Volume]) -> Self {
+    fn from_volumes(volumes: &[&Volume]) -> Self {
         Self {
             all: volumes.len(),
             attached: volumes.iter().filter(|volume| volume.state == AttachState::Attached).count(),

@@ -136,8 +136,8 @@ fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &No
     } else if !node.is_cordoned() || (is_own && node.is_cordoned_by_maint()) {
         return;
     } else {
-        let locks = NodeLocks::of(input.facts, input.now);
-        let Some(Cordon { owner, remedy }) = Cordon::of(node, input.facts, &locks, input.now) else { return };
+        let locks = NodeLocks::from_facts(input.facts, input.now);
+        let Some(Cordon { owner, remedy }) = Cordon::on_node(node, input.facts, &locks, input.now) else { return };
         let (field, value) = match node.unschedulable {
             true => ("spec.unschedulable", format!("true, set by {}", manager(node))),
             false => ("spec.taints", Node::UNSCHEDULABLE_TAINT.to_owned()),

@@ -65,7 +65,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     nodes.extend(input.facts.deleted_runs(input.settings).into_iter().flatten().map(|run| run.node_name.as_str()));
     // A node does not wait for its own soak, or for itself as the canary.
     for pool in &input.settings.pools {
-        let fleet = Fleet::of(input.facts, input.settings);
+        let fleet = Fleet::from_facts(input.facts, input.settings);
         nodes.extend(fleet.soaking(pool, input.now).into_keys());
     }
     nodes.extend(input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
@@ -217,7 +217,7 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
     let runs: Vec<&MaintenanceSummary> =
         maintenances.into_iter().filter(|maintenance| maintenance.occurrence.as_deref() == Some(id.as_str())).collect();
     check_repeated_runs(input, draft, &id, &runs);
-    let fleet = Fleet::of(input.facts, input.settings);
+    let fleet = Fleet::from_facts(input.facts, input.settings);
     let own_pool = fleet.topology(input.target).pool;
     let started = fleet.started(own_pool, &id);
     let is_reached = |limit: &u32| u32::try_from(started.len()).unwrap_or(u32::MAX) >= *limit;

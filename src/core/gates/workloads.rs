@@ -220,7 +220,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.finish(format!("no pods are left to evict on {}", input.target));
     }
     obstacles::report(&mut draft, input, &view);
-    let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
+    let plan = DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         if matches!(pod.reason, Reason::PodWithoutController | Reason::PodSkippedWithKured) {
             let name = format!("{}/{}", pod.namespace, pod.name);

@@ -74,7 +74,7 @@ impl Health {
             problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Broken, summary, next));
         }
         problems.append(&mut self.problems);
-        Self::of(problems)
+        Self::from_problems(problems)
     }
 
     /// Whether a problem tells the fault because of which a gate blocks with this reason.

@@ -17,7 +17,7 @@ use crate::text::count;
 const GRACE_SECONDS: i64 = MINUTE;
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
-    let keys = ReceiverKeys::of(input.facts, input.settings);
+    let keys = ReceiverKeys::from_facts(input.facts, input.settings);
     let mut problems: Vec<Problem> = keys.as_ref().and_then(|keys| unloadable(&keys.receivers)).into_iter().collect();
     problems.extend(undelivered(input, keys.as_ref().and_then(|keys| keys.result.as_ref())));
     problems

@@ -14,7 +14,7 @@ fn with_input<T>(input: &HealthInput<'_>, read: impl FnOnce(&failures::Input<'_>
     let mut runs = Vec::new();
     for run in input.maintenances {
         let (node, resume) = (&run.spec.node_name, run.spec.resume.as_ref());
-        runs.extend(run.status.as_ref().map(|status| RunRecord::of(run.name(), node, status, resume)));
+        runs.extend(run.status.as_ref().map(|status| RunRecord::from_status(run.name(), node, status, resume)));
     }
     read(&failures::Input { facts, settings, runs: &Vec::from_iter(&runs), reports, now })
 }
@@ -33,12 +33,12 @@ pub(super) fn sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
 /// The failures that an open alert of a run in flight names. The run may well go on, but the user is needed.
 pub(super) fn called_by_runs(input: &HealthInput<'_>) -> Vec<Object> {
     let in_flight = input.maintenances.iter().filter(|run| run.phase().is_in_flight());
-    let calls = in_flight.filter_map(|run| Some(OpenCalls::of(&run.status.as_ref()?.outbox)));
+    let calls = in_flight.filter_map(|run| Some(OpenCalls::in_outbox(&run.status.as_ref()?.outbox)));
     calls.flat_map(|calls| calls.failures).filter_map(|key| Object::of_key(&key)).collect()
 }
 
 pub(super) fn find(input: &HealthInput<'_>) -> Failures {
-    with_input(input, Failures::of)
+    with_input(input, Failures::collect)
 }
 
 /// The problems of the list, by their place in the verdict.

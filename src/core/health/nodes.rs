@@ -25,7 +25,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
     let busy: Vec<&str> =
         input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
     let counts = |node: &&Node| !node.is_ignored(input.settings) && !busy.contains(&node.metadata.name.as_str());
-    let locks = NodeLocks::of(input.facts, input.now);
+    let locks = NodeLocks::from_facts(input.facts, input.now);
     let mut groups: BTreeMap<State, Vec<(&str, NextStep)>> = BTreeMap::new();
     for node in input.facts.nodes.valid().filter(|node| node.is_unavailable()).filter(counts) {
         if let Some((state, next)) = classify(input, node, &locks) {
@@ -91,7 +91,8 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
             ),
         });
     }
-    let cordon = Cordon::of(node, input.facts, locks, input.now).filter(|cordon| cordon.owner != CordonOwner::Taint);
+    let cordon =
+        Cordon::on_node(node, input.facts, locks, input.now).filter(|cordon| cordon.owner != CordonOwner::Taint);
     let Some(Cordon { owner, remedy }) = cordon else {
         let next = NextStep::optional("To see what marks it", command!("kubectl describe node {}", quoted(name)));
         return node.departure().map(|_| (State::Leaving, next));

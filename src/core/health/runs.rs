@@ -187,7 +187,7 @@ fn nodes_of(maintenances: &[&Maintenance]) -> String {
 }
 
 fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
-    let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::of(input.maintenances));
+    let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::from_runs(input.maintenances));
     let mut late: Vec<&Maintenance> =
         input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending).collect();
     late.retain(|maintenance| {

@@ -12,7 +12,7 @@ use crate::text::{list, quoted};
 /// The circuit breaker, if it blocks.
 pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<Problem> {
     let problem = |level, summary: &str| Problem::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step());
-    match Breaker::of(input.facts, input.settings, input.now) {
+    match Breaker::from_facts(input.facts, input.settings, input.now) {
         Ok(state) => state.is_open().then(|| {
             problem(Level::Broken, "BREAKER OPEN: no unattended run starts")
                 .detail(state.cause())
@@ -44,7 +44,7 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
         let next = NextStep::required("To approve", approve_command(&unapproved));
         problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
     }
-    let repeats = Repeats::of(input.facts, input.now);
+    let repeats = Repeats::from_facts(input.facts, input.now);
     let repeating: Vec<(String, String)> =
         pending().map(node_of).filter_map(|node| repeats.describe(&node).map(|why| (node, why))).collect();
     if !repeating.is_empty() {

@@ -83,10 +83,10 @@ fn set_runs<'a>(case: &mut Case, runs: impl IntoIterator<Item = &'a MaintenanceS
 
 fn answers(case: &Case) -> Vec<String> {
     let (facts, settings) = (&case.facts, &case.settings);
-    let repeats = Repeats::of(facts, now());
+    let repeats = Repeats::from_facts(facts, now());
     let window = case.evaluate(spec_of(GateId::Window).expect("a gate"));
     vec![
-        format!("{:?}", Breaker::of(facts, settings, now())),
+        format!("{:?}", Breaker::from_facts(facts, settings, now())),
         format!("{window:?}"),
         format!("{:?}", NODES.map(|node| (repeats.rank(node), repeats.describe(node)))),
         format!("{:?}", requests::due(facts, settings, now())),

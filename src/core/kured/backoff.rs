@@ -81,7 +81,11 @@ pub struct Backoff<'a> {
 impl<'a> Backoff<'a> {
     /// The backoff after the node's finished Maintenances. A run that was not meant to reboot the node is no attempt,
     /// and neither is a request that another one superseded.
-    pub fn of(node: &Node, runs: impl IntoIterator<Item = impl Into<Attempt<'a>>>, now: Timestamp) -> Option<Self> {
+    pub fn for_node(
+        node: &Node,
+        runs: impl IntoIterator<Item = impl Into<Attempt<'a>>>,
+        now: Timestamp,
+    ) -> Option<Self> {
         let counts = |run: &Attempt<'_>| run.boot_id == Some(node.boot_id.as_str()) && run.is_for_reboot();
         let attempts: Vec<Attempt<'a>> = runs.into_iter().map(Into::into).filter(counts).collect();
         let last = *attempts.iter().max_by_key(|run| (run.created, run.name))?;

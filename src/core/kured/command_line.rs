@@ -32,7 +32,7 @@ pub(super) struct CommandLine {
 
 impl CommandLine {
     /// Expands a container's command line. Without a node, as in a pod template, the node name is unknown.
-    pub fn of(container: &Container, node: Option<&str>) -> Self {
+    pub fn from_container(container: &Container, node: Option<&str>) -> Self {
         let mut variables: Vec<(String, Expanded)> = Vec::new();
         for (name, value) in &container.env {
             let value = match value {
@@ -128,12 +128,12 @@ mod tests {
             node_name_env: vec!["KURED_NODE_ID".into()],
             ..Container::default()
         };
-        let parts = CommandLine::of(&container, Some("worker2"));
+        let parts = CommandLine::from_container(&container, Some("worker2"));
         let expanded = |parts: &CommandLine| parts.args.iter().map(|(_, arg)| arg.clone()).collect::<Vec<_>>();
         assert_eq!(expanded(&parts), [Some("--a=worker2".to_owned()), Some("--b".to_owned())]);
         assert_eq!(parts.variable("URL"), Some(&Some("http://worker2".to_owned())));
         assert_eq!(parts.program.as_deref(), Some("/usr/bin/kured"));
-        let template = CommandLine::of(&container, None);
+        let template = CommandLine::from_container(&container, None);
         assert_eq!(expanded(&template), [None, Some("--b".to_owned())]);
         assert_eq!(template.variable("NONE"), None);
     }

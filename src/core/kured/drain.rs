@@ -58,7 +58,7 @@ pub fn selector_remedy(facts: &Facts, node: &str, pod: &Pod, settings: &Settings
     let argument = drain_selector_argument();
     let mut kureds = daemon_sets_for_node(facts, node).into_iter().filter_map(|set| {
         let container = kured_container(set)?;
-        Some((set, container, Flags::of(container, Some(node))))
+        Some((set, container, Flags::from_container(container, Some(node))))
     });
     let Some((set, container, flags)) = kureds.find(|(.., flags)| flags.drains(pod)) else {
         return Err(format!("the pod of kured on {node} to be readable, and to have the --{FLAG} of its DaemonSet"));

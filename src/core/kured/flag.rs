@@ -226,7 +226,7 @@ pub struct Spec {
 }
 
 const fn spec(kind: Kind, default: &'static str, since: (u32, u32, u32), helm: &'static str) -> Spec {
-    Spec { kind, default, since: Version::of(since.0, since.1, since.2), helm }
+    Spec { kind, default, since: Version::from_numbers(since.0, since.1, since.2), helm }
 }
 
 impl Flag {

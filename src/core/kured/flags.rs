@@ -72,8 +72,8 @@ impl Flags {
     pub const DELAYS: [Flag; 2] = [Flag::DrainDelay, Flag::RebootDelay];
 
     /// Parses the flags of a container. `node` is the pod's node, or `None` for a pod template.
-    pub fn of(container: &Container, node: Option<&str>) -> Self {
-        let command = CommandLine::of(container, node);
+    pub fn from_container(container: &Container, node: Option<&str>) -> Self {
+        let command = CommandLine::from_container(container, node);
         let version = version::of_image(&container.image);
         let mut problems = Vec::new();
         if let Some(program) = command.program.as_deref().filter(|program| program.rsplit('/').next() != Some("kured"))
@@ -97,8 +97,10 @@ impl Flags {
         let values = named
             .filter_map(|flag| Some((flag, value_of(flag, line.get(&flag), &command, version.as_ref().ok().copied())?)))
             .collect();
-        let (local_zone, extra_args) =
-            (LocalZone::of(&command, &container.mounts), super::chart::extra_args(&container.args).unwrap_or_default());
+        let (local_zone, extra_args) = (
+            LocalZone::from_command_line(&command, &container.mounts),
+            super::chart::extra_args(&container.args).unwrap_or_default(),
+        );
         Self { version, general_problems: problems, local_zone, extra_args, values }
     }
 

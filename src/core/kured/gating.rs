@@ -29,7 +29,9 @@ crate::api::names! {
 
 /// A kured that reboots nodes with all their pods, because it leaves the drain to maint and does not query it.
 pub fn without_drain(facts: &Facts) -> Option<&DaemonSet> {
-    let skips = |set: &&DaemonSet| kured_container(set).is_some_and(|kured| skips_drain(&Flags::of(kured, Some(NODE))));
+    let skips = |set: &&DaemonSet| {
+        kured_container(set).is_some_and(|kured| skips_drain(&Flags::from_container(kured, Some(NODE))))
+    };
     facts.daemon_sets.valid().filter(|set| set.desired > 0).find(skips)
 }
 
@@ -41,7 +43,7 @@ pub fn gating(facts: &Facts, settings: &Settings, now: Timestamp) -> (Gating, BT
         let Some(container) = kured_container(daemon_set) else { continue };
         is_installed = true;
         is_unknown |= !daemon_set.is_rolled_out();
-        for issue in lint_flags(&Flags::of(container, Some(NODE)), NODE, settings, now) {
+        for issue in lint_flags(&Flags::from_container(container, Some(NODE)), NODE, settings, now) {
             let concerns_query = matches!(issue.flag, None | Some(Flag::PrometheusUrl | Flag::NodeId));
             match (issue.status, issue.reason) {
                 (Status::Block, Reason::KuredNotGated) => {

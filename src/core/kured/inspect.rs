@@ -54,7 +54,7 @@ impl Holder {
         release::command(&self.name, self.is_orphaned)
     }
 
-    fn of(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Self {
+    fn from_entry(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Self {
         let is_owner = |maintenance: &&&MaintenanceSummary| match owner_of(entry) {
             Some(owner) => maintenance.metadata.uid == owner,
             None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
@@ -90,8 +90,11 @@ pub fn inspect_lock(
             return ObservedLock { format: None, parse_error: Some(error), holders: Vec::new(), consequence };
         }
     };
-    let holders: Vec<Holder> =
-        lock.iter().flat_map(|lock| &lock.entries).map(|entry| Holder::of(entry, nodes, maintenances, now)).collect();
+    let holders: Vec<Holder> = lock
+        .iter()
+        .flat_map(|lock| &lock.entries)
+        .map(|entry| Holder::from_entry(entry, nodes, maintenances, now))
+        .collect();
     let consequence = consequence(location, lock.as_ref(), &holders);
     ObservedLock { format: lock.map(|lock| lock.format), parse_error: None, holders, consequence }
 }

@@ -18,7 +18,7 @@ pub struct Installation<'a> {
 pub fn installations<'a>(daemon_sets: &[&'a DaemonSet]) -> Vec<Installation<'a>> {
     let of = |daemon_set: &&'a DaemonSet| {
         let container = kured_container(daemon_set)?;
-        Some(Installation { daemon_set, template: Flags::of(container, None) })
+        Some(Installation { daemon_set, template: Flags::from_container(container, None) })
     };
     daemon_sets.iter().filter_map(of).collect()
 }
@@ -51,13 +51,13 @@ pub fn template_flags(facts: &Facts, pods: &[&Pod]) -> Option<Flags> {
     pods.iter().find_map(|pod| {
         let owns = |set: &&DaemonSet| super::pods::is_pod_of(set, pod);
         let container = facts.daemon_sets.valid().filter(owns).find_map(kured_container)?;
-        Some(Flags::of(container, pod.node_name.as_deref()))
+        Some(Flags::from_container(container, pod.node_name.as_deref()))
     })
 }
 
 impl KuredPod {
     /// The flags of the pod's kured container, or `None` if it has none.
     pub fn flags(&self) -> Option<Flags> {
-        container_of(&self.containers).map(|container| Flags::of(container, self.node_name.as_deref()))
+        container_of(&self.containers).map(|container| Flags::from_container(container, self.node_name.as_deref()))
     }
 }

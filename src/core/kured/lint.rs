@@ -80,7 +80,7 @@ impl ConfigIssue {
 pub const DRAIN_SELECTOR: &str = "maint.dev/drained-by-kured";
 
 /// The oldest supported version.
-const OLDEST: Version = Version::of(1, 10, 0);
+const OLDEST: Version = Version::from_numbers(1, 10, 0);
 
 /// Checks the flags of the kured on one node.
 pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp) -> Vec<ConfigIssue> {
@@ -228,7 +228,7 @@ fn all_urls(facts: &Facts, is_maint: impl Fn(&str, &str) -> bool) -> bool {
     // A placeholder for the node name that the kubelet would substitute.
     const NODE: &str = "a-node";
     let queries_maint = |container: &Container| {
-        Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl).is_ok_and(|url| is_maint(&url, NODE))
+        Flags::from_container(container, Some(NODE)).text(Flag::PrometheusUrl).is_ok_and(|url| is_maint(&url, NODE))
     };
     matches!(find_locks(facts), LockLocations::Found(_))
         && facts.daemon_sets.valid().filter_map(kured_container).all(queries_maint)
@@ -239,7 +239,7 @@ fn all_urls(facts: &Facts, is_maint: impl Fn(&str, &str) -> bool) -> bool {
 pub fn filters_alerts(facts: &Facts) -> bool {
     let filters = |daemon_set: &DaemonSet| {
         kured_container(daemon_set).is_some_and(|container| {
-            let flags = Flags::of(container, None);
+            let flags = Flags::from_container(container, None);
             !daemon_set.is_rolled_out()
                 || flags.origin(Flag::AlertFilterRegexp) != Origin::Default
                 || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
@@ -453,7 +453,7 @@ fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
 }
 
 fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut Vec<ConfigIssue>) {
-    let Some(window) = read(Window::of(flags), issues) else { return };
+    let Some(window) = read(Window::from_flags(flags), issues) else { return };
     let mistake = window.midnight_warning().map_or_else(String::new, |mistake| format!(" ({mistake})"));
     let issue = |status, description: String| ConfigIssue {
         status,

@@ -110,7 +110,7 @@ pub fn find_locks_in(daemon_sets: &[&DaemonSet]) -> LockLocations {
     let mut dangling = None;
     for daemon_set in daemon_sets {
         let location = match (kured_container(daemon_set), leftover_lock(daemon_set)) {
-            (Some(container), _) => locate_lock(daemon_set, &Flags::of(container, None), daemon_sets),
+            (Some(container), _) => locate_lock(daemon_set, &Flags::from_container(container, None), daemon_sets),
             (None, Some(location)) => Ok(Some(location)),
             (None, None) => continue,
         };
@@ -160,7 +160,7 @@ pub fn lock_annotations<'a>(
     let mut problems = Vec::new();
     for daemon_set in daemon_sets {
         let Some(container) = kured_container(daemon_set) else { continue };
-        match Flags::of(container, None).text(Flag::LockAnnotation) {
+        match Flags::from_container(container, None).text(Flag::LockAnnotation) {
             Ok(key) if keys.contains(&key) => {}
             Ok(key) => keys.push(key),
             Err(problem) => problems.push((*daemon_set, problem)),
@@ -237,7 +237,7 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
         concurrency,
         period_seconds,
         sentinel_command: (!sentinel_command.is_empty()).then_some(sentinel_command),
-        always_open: super::Window::of(flags).is_ok_and(|window| window.is_always_open()),
+        always_open: super::Window::from_flags(flags).is_ok_and(|window| window.is_always_open()),
         runners: vec![(own.metadata.namespace.clone(), own.metadata.name.clone())],
     }))
 }

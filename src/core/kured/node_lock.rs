@@ -30,7 +30,7 @@ pub struct NodeLocks {
 
 impl NodeLocks {
     /// Reads the locks that a kured pod uses.
-    pub fn of(facts: &Facts, now: Timestamp) -> Self {
+    pub fn from_facts(facts: &Facts, now: Timestamp) -> Self {
         let (locations, mut is_complete) = match find_locks(facts) {
             LockLocations::Found(locations) => (locations, true),
             LockLocations::NotInstalled => (Vec::new(), true),

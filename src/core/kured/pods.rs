@@ -8,7 +8,7 @@ use crate::facts::{DaemonSet, Facts, Pod};
 /// The flags in the templates of [`daemon_sets_for_node`].
 pub fn flags_for_node(facts: &Facts, node: &str) -> Vec<Flags> {
     let containers = daemon_sets_for_node(facts, node).into_iter().filter_map(kured_container);
-    containers.map(|container| Flags::of(container, Some(node))).collect()
+    containers.map(|container| Flags::from_container(container, Some(node))).collect()
 }
 
 /// Each kured that is responsible for a node. While no pod of kured is known there, that is every kured.

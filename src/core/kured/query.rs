@@ -103,7 +103,7 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let maintenance = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            let when = Backoff::of(node, query.maintenances, query.now).map_or_else(
+            let when = Backoff::for_node(node, query.maintenances, query.now).map_or_else(
                 || "yet".to_owned(),
                 |backoff| format!("before {}, because the last run did not reboot it", Time::from(backoff.until)),
             );

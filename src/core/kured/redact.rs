@@ -29,7 +29,7 @@ pub fn redacted(container: &Container) -> Container {
     for (name, value) in &mut literal.env {
         value.get_or_insert_with(|| format!("$$({name})"));
     }
-    let line = CommandLine::of(&literal, None);
+    let line = CommandLine::from_container(&literal, None);
     let value_of = |flag: Option<Flag>, text: &str| -> String {
         if text.is_empty() || flag.is_some_and(|flag| !PRIVATE.contains(&flag)) {
             return text.to_owned();
@@ -96,7 +96,8 @@ mod tests {
             };
             let saved = redacted(&container);
             assert!(!format!("{saved:?}").contains("hunter2"), "{saved:?}");
-            let (before, after) = (Flags::of(&container, Some("n1")), Flags::of(&saved, Some("n1")));
+            let (before, after) =
+                (Flags::from_container(&container, Some("n1")), Flags::from_container(&saved, Some("n1")));
             assert_eq!(before.problems().len(), after.problems().len(), "{saved:?}");
             assert_eq!(before.local_zone, after.local_zone);
             for flag in Flag::ALL.iter().copied().filter(|flag| !PRIVATE.contains(flag)) {

@@ -106,7 +106,7 @@ pub fn new_maintenance(
         return None;
     }
     let boot = node.boot_id.as_str();
-    if Backoff::of(node, maintenances, now).is_some() {
+    if Backoff::for_node(node, maintenances, now).is_some() {
         return None;
     }
     let earlier = maintenances.iter().filter(|maintenance| Attempt::from(*maintenance).boot_id == Some(boot)).count();
@@ -147,7 +147,7 @@ pub fn held_back_query<'a>(
     }
     let is_due =
         |backoff: &Backoff<'_>| backoff.requested_at().is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
-    let backoff = Backoff::of(node, maintenances, now).filter(is_due)?;
+    let backoff = Backoff::for_node(node, maintenances, now).filter(is_due)?;
     let maintenance = maintenances.iter().find(|maintenance| maintenance.name() == backoff.last.name)?;
     Some((maintenance, last_query(maintenance, decision, source, reboot_required, now)))
 }

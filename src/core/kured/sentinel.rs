@@ -8,7 +8,7 @@ use super::flags::Flags;
 use super::version::{self, Version};
 use crate::facts::{Container, Mount};
 
-const READS_IN_CONTAINER: Version = Version::of(1, 15, 0);
+const READS_IN_CONTAINER: Version = Version::from_numbers(1, 15, 0);
 
 /// Why maint cannot create a sentinel that kured would see.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -32,7 +32,7 @@ pub enum SentinelError {
 
 /// The host path of the sentinel that this container reads.
 pub fn sentinel_of(container: &Container) -> Result<String, SentinelError> {
-    let flags = Flags::of(container, None);
+    let flags = Flags::from_container(container, None);
     let flag = |flag| flags.text(flag).map_err(|problem| SentinelError::Unreadable(problem.to_string()));
     let (path, command) = (flag(Flag::RebootSentinel)?, flag(Flag::RebootSentinelCommand)?);
     if !command.is_empty() {

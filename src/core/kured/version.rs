@@ -20,14 +20,14 @@ pub struct Version {
 impl Version {
     /// From this version, `KURED_<FLAG>` overrides the command line. Earlier versions use it only for flags that are
     /// not set.
-    pub const ENVIRONMENT_WINS: Self = Self::of(1, 16, 2);
+    pub const ENVIRONMENT_WINS: Self = Self::from_numbers(1, 16, 2);
     /// The first version with `--concurrency` (kured#660).
-    pub const MULTI: Self = Self::of(1, 14, 0);
+    pub const MULTI: Self = Self::from_numbers(1, 14, 0);
     /// The latest version that maint supports. Later ones may behave differently.
-    pub const LATEST_SUPPORTED: Self = Self::of(1, 23, 0);
+    pub const LATEST_SUPPORTED: Self = Self::from_numbers(1, 23, 0);
 
     /// Creates a version.
-    pub const fn of(major: u32, minor: u32, patch: u32) -> Self {
+    pub const fn from_numbers(major: u32, minor: u32, patch: u32) -> Self {
         Self { major, minor, patch }
     }
 
@@ -133,7 +133,7 @@ mod tests {
             ((1, 23, 0), (false, false)),
         ];
         for ((major, minor, patch), expected) in rows {
-            let version = Version::of(major, minor, patch);
+            let version = Version::from_numbers(major, minor, patch);
             assert_eq!((version.locks_before_query(), version.multi_always_uncordons()), expected, "{version}");
         }
     }

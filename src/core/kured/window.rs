@@ -36,7 +36,7 @@ impl Window {
     /// # Errors
     /// A flag is unreadable or invalid, or the window depends on an unknown zone. kured does not start with an invalid
     /// flag.
-    pub fn of(flags: &Flags) -> Result<Self, FlagProblem> {
+    pub fn from_flags(flags: &Flags) -> Result<Self, FlagProblem> {
         let invalid = |flag: Flag, value: &str, expected: &str| FlagProblem {
             flag: flag.as_str().to_owned(),
             value: value.to_owned(),
@@ -209,7 +209,7 @@ mod tests {
         let env = vec![("TZ".to_owned(), zone.map(str::to_owned))];
         let args = words.iter().map(|arg| (*arg).to_owned()).collect();
         let container = Container { image: "kured:1.23.0".into(), args, env, ..Container::default() };
-        Window::of(&Flags::of(&container, None))
+        Window::from_flags(&Flags::from_container(&container, None))
     }
 
     fn at(text: &str) -> Timestamp {

@@ -26,7 +26,7 @@ pub(super) enum LocalZone {
 }
 
 impl LocalZone {
-    pub(super) fn of(command: &CommandLine, mounts: &[Mount]) -> Self {
+    pub(super) fn from_command_line(command: &CommandLine, mounts: &[Mount]) -> Self {
         let value = match command.variable(VARIABLE) {
             None => DEFAULT_FILE,
             Some(Some(value)) if !value.contains(REDACTED) => value.strip_prefix(':').unwrap_or(value),
@@ -93,8 +93,10 @@ mod tests {
         for (values, mount, expected) in rows {
             let env = values.iter().map(|value| (VARIABLE.to_owned(), value.map(str::to_owned))).collect();
             let mount = mount.map(|(path, host)| Mount { path: path.to_owned(), host_path: Some(host.to_owned()) });
-            let local =
-                LocalZone::of(&CommandLine::of(&Container { env, ..Container::default() }, None), mount.as_slice());
+            let local = LocalZone::from_command_line(
+                &CommandLine::from_container(&Container { env, ..Container::default() }, None),
+                mount.as_slice(),
+            );
             let zone = local.get();
             let name = zone.as_ref().map(|zone| zone.iana_name().expect("a name")).map_err(|source| *source);
             assert_eq!(name, *expected, "{values:?} {mount:?}");

@@ -244,7 +244,7 @@ pub enum DialFailure {
 
 impl DialFailure {
     /// Recognizes the errors of API servers and their tunnels, in any text that quotes one.
-    pub(super) fn of(text: &str) -> Self {
+    pub(super) fn classify(text: &str) -> Self {
         let has = |part: &str| text.contains(part);
         Self::Other(if has("code 503: 503 Service Unavailable") {
             "an HTTP proxy or load balancer is in the path"
@@ -272,7 +272,7 @@ impl DialFailure {
 
 /// Describes a transport failure: its likely cause, followed by the original text.
 fn explain_failure(response: &Response) -> String {
-    let meaning = match DialFailure::of(&response.text()) {
+    let meaning = match DialFailure::classify(&response.text()) {
         DialFailure::NoTunnel => "no tunnel from this API server to the node, or its kubelet is down",
         DialFailure::OtherKubelet => "another kubelet responded, or the node's address changed",
         DialFailure::Other(meaning) => meaning,

@@ -68,7 +68,7 @@ impl ShortForm {
     }
 
     /// The short form of a notification whose headline and first lines suit a phone.
-    pub(crate) fn of(content: &Content) -> Self {
+    pub(crate) fn from_content(content: &Content) -> Self {
         let mut short = Self::of_headline(content);
         let (lines, advice) = content.lines.split_at(lines_before_advice(content));
         // The first line of a reminder is only its age.
@@ -124,7 +124,7 @@ impl Notification {
 
     /// Takes the short form in order to change it.
     pub(crate) fn take_short(&mut self) -> ShortForm {
-        self.content.short.take().map_or_else(|| ShortForm::of(&self.content), |short| *short)
+        self.content.short.take().map_or_else(|| ShortForm::from_content(&self.content), |short| *short)
     }
 }
 

@@ -42,7 +42,7 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     for hour in 0..=365 * 24 {
         let last = outbox.last().expect("an entry").clone();
         if is_reminder_due(&last, at(0), first_reminder_seconds(&last, &Settings::default()), at(hour)) {
-            let again = Notification::of(&last).expect("known").reminder(at(0), at(hour)).resolves([&last]);
+            let again = Notification::from_entry(&last).expect("known").reminder(at(0), at(hour)).resolves([&last]);
             again.queue(&mut outbox, "u", at(hour));
             hours.push(hour);
         }
@@ -72,16 +72,16 @@ fn a_released_entry_is_restored_from_its_text() {
     let text = "GO: act on n1 now, then: maint done n1-a".to_owned();
     let go = Notification::new(MessageKind::Go, Severity::Info, "").into_entry(String::new(), at(0));
     let entry = OutboxEntry { text: text.clone(), content: None, ..go };
-    let content = Notification::of(&decoded(&[entry])[0]).expect("known").content;
+    let content = Notification::from_entry(&decoded(&[entry])[0]).expect("known").content;
     assert_eq!((content.headline, content.needs_action), (text, true));
 }
 
 #[test]
 fn a_reminder_is_restored_with_or_without_its_field() {
     let mut entry = held().reminder(at(0), at(4)).into_entry(String::new(), at(4));
-    assert_eq!(Notification::of(&entry), Some(held()));
+    assert_eq!(Notification::from_entry(&entry), Some(held()));
     entry.content.as_mut().expect("content").reminder = false;
-    assert_eq!(Notification::of(&decoded(&[entry])[0]), Some(held()));
+    assert_eq!(Notification::from_entry(&decoded(&[entry])[0]), Some(held()));
     let long = Notification::new(MessageKind::Held, Severity::Critical, "x ".repeat(MAX_LINE_CHARS));
     assert!(is_reminder(&long.reminder(at(0), at(4)).into_entry(String::new(), at(4))), "its headline is cut");
 }

@@ -41,7 +41,8 @@ impl NodeResult {
 
 /// The nodes by result. Each node appears once: with its last run, or else as waiting.
 fn nodes_by_result<'a>(results: &'a Results<'_>) -> BTreeMap<NodeResult, Vec<&'a str>> {
-    let runs = results.last_runs().into_iter().map(|run| (NodeResult::of(&run.reported), run.reported.node.as_str()));
+    let runs =
+        results.last_runs().into_iter().map(|run| (NodeResult::from_run(&run.reported), run.reported.node.as_str()));
     let skipped = results.skipped.iter().map(|Skipped { reported, .. }| {
         let result = if reported.would_have_started { NodeResult::WouldHaveStarted } else { NodeResult::Waiting };
         (result, reported.node.as_str())
@@ -167,9 +168,9 @@ fn night_headline(runs: &[WindowRun<'_>]) -> String {
 fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &str) -> Notification {
     let verdict = results.verdict(input.settings.mode);
     let mut runs = results.last_runs();
-    runs.sort_by_key(|run| NodeResult::of(&run.reported));
+    runs.sort_by_key(|run| NodeResult::from_run(&run.reported));
     let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
-        runs.iter().copied().partition(|run| NodeResult::of(&run.reported) == NodeResult::Verified);
+        runs.iter().copied().partition(|run| NodeResult::from_run(&run.reported) == NodeResult::Verified);
     let mut lines: Vec<String> = others.iter().copied().map(run_line).collect();
     let new_problem = |(node, regression): (&str, &Regression)| format!("new since the run of {node}: {regression}");
     lines.extend(regressions(results).take(MAX_NOTIFIED / 2).map(new_problem));
@@ -212,7 +213,7 @@ fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &st
         .lines(overdue(results))
         .lines(input.next_window().map(|next| next_window(input, &next)));
     let is_stranded = |run: &&WindowRun<'_>| {
-        NodeResult::of(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
+        NodeResult::from_run(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
     };
     let report = if others.iter().any(is_stranded) { report.attention(Attention::Now) } else { report };
     match step {
@@ -251,7 +252,7 @@ fn way_out(input: &WindowInput<'_>, request: &Skipped) -> NextStep {
 
 fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String {
     let status = maintenance.status.clone().unwrap_or_default();
-    let result = NodeResult::of(run);
+    let result = NodeResult::from_run(run);
     let (node, label, took) = (&run.node, result.label(), duration(run.seconds));
     let mut parts = vec![match result {
         NodeResult::Verified => format!("{node} {label} in {took}"),

@@ -37,7 +37,7 @@ pub(super) fn add(accepted: &mut Accepted, report: &MaintenanceReport, found: &P
 
     // The hosts of an accepted post-check are recorded as they are, so their faults need no node.
     let faults = found.lines.iter().flat_map(|line| named(&line.id, &line.parts, &check.findings, ""));
-    let covered = Boots::of(&check.boots);
+    let covered = Boots::collect(&check.boots);
     let nodes = input.facts.nodes.valid().filter(|node| covered.has_boot(node)).take(MAX_NAMED);
     accepted.acceptances.push(AcceptedFaults {
         source,

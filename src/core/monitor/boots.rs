@@ -42,7 +42,7 @@ pub(super) struct Boots<'a> {
 }
 
 impl<'a> Boots<'a> {
-    pub(super) fn of(digests: impl IntoIterator<Item = &'a String>) -> Self {
+    pub(super) fn collect(digests: impl IntoIterator<Item = &'a String>) -> Self {
         let boots: BTreeSet<&str> = digests.into_iter().map(String::as_str).collect();
         Self { nodes: boots.iter().map(|digest| node_of(digest)).collect(), boots }
     }

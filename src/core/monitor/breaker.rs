@@ -9,7 +9,7 @@ use crate::scheduling::breaker::{self, Breaker, Reset};
 /// Also returns the write to `maint-state`, if any.
 pub(super) fn watch(input: &Input<'_>) -> (Condition, Option<breaker::Update>) {
     let Input { facts, settings, now, .. } = *input;
-    let state = match Breaker::of(facts, settings, now) {
+    let state = match Breaker::from_facts(facts, settings, now) {
         _ if !breaker::is_known(facts) => return (Condition::Unknown, None),
         Ok(state) => state,
         Err(error) => {

@@ -59,7 +59,7 @@ impl Canaries {
 
         let is_possible = why_not_between_runs(facts, settings).is_none();
         let nodes: Vec<&Node> = facts.nodes.valid().filter(|node| is_possible && !node.is_ignored(settings)).collect();
-        let (stored, context) = (CanaryRecords::stored(facts, settings), Context::of(input));
+        let (stored, context) = (CanaryRecords::stored(facts, settings), Context::from_input(input));
         let mut records = self.observe(&stored, &nodes, &context);
 
         let (mut effects, mut current, mut is_waiting) = (Effects::default(), BTreeSet::new(), false);
@@ -163,7 +163,7 @@ impl Canaries {
         };
 
         let waiting = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.waiting.as_ref());
-        match Ended::of(pod, settings.canary.max_lost) {
+        match Ended::from_pod(pod, settings.canary.max_lost) {
             Some(Ended::Counted(result)) => Some(Outcome::Counted(result)),
             Some(Ended::Crashed(why)) => Some(Outcome::NotRun(why)),
             Some(Ended::Refused(why)) => Some(Outcome::NotRun(format!("its pod was refused: {why}"))),

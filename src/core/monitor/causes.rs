@@ -101,8 +101,9 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
         return Causes { after_shutdown, ..Causes::default() };
     }
     let checks = reports::of_kind(input.reports, ReportKind::PostCheck);
-    let known =
-        Boots::of(checks.filter_map(|report| report.status.as_ref()?.check.as_ref()).flat_map(|check| &check.boots));
+    let known = Boots::collect(
+        checks.filter_map(|report| report.status.as_ref()?.check.as_ref()).flat_map(|check| &check.boots),
+    );
     let (in_flight, succeeded) = (input.in_flight(), successes(input));
     let counted = || input.facts.nodes.valid().filter(|node| !node.is_ignored(input.settings));
     let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()

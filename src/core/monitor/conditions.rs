@@ -47,7 +47,7 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
     if runs.is_none_or(|runs| runs.iter().any(|run| matches!(run, Item::Malformed(_)))) {
         return Vec::new();
     }
-    let permission = Permission::of(input.facts, input.settings, input.now);
+    let permission = Permission::from_facts(input.facts, input.settings, input.now);
     let is_expected = |run: &&MaintenanceSummary| {
         input.settings.monitor.node_conditions
             && input.settings.monitor.is_enabled()

@@ -39,7 +39,7 @@ pub struct DnsHealth {
 }
 
 impl DnsHealth {
-    fn of(input: &Input<'_>) -> Self {
+    fn assess(input: &Input<'_>) -> Self {
         let mut health = Self { is_complete: true, ..Self::default() };
         for (gate, reasons) in CHECKS {
             // With policy `warn`, the user expects an inactive autoscaler. If DNS suffers, the other gate finds that.
@@ -92,7 +92,7 @@ impl DnsChecks {
             return (Condition::Unknown, None);
         }
         self.checked_at = Some(input.now);
-        let health = DnsHealth::of(input);
+        let health = DnsHealth::assess(input);
         let is_busy = !input.in_flight().is_empty() || reports::open(input.reports, ReportKind::PostCheck).is_some();
         let found = health.faults.iter().map(|fault| fault.reason).filter(|_| !is_busy).collect();
         let before = std::mem::replace(&mut self.suspected, found);
@@ -109,7 +109,7 @@ impl DnsChecks {
 
 fn problem(input: &Input<'_>, faults: &[Finding]) -> Problem {
     let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
-    let snapshot = DnsSnapshot::of(input.facts, input.settings, input.now);
+    let snapshot = DnsSnapshot::from_facts(input.facts, input.settings, input.now);
     let is_down = faults.iter().any(|fault| fault.gate == GateId::CorednsReplicas)
         && snapshot.is_none_or(|dns| dns.ready_with(dns.slices.iter()) == 0);
     let alert = dns_fault(&input.report_name(ReportKind::Dns), &findings, is_down);

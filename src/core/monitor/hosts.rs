@@ -85,7 +85,8 @@ impl Examinations {
 
         let stored = facts.host_records(settings);
         let is_possible = why_not_between_runs(facts, settings).is_none();
-        let (context, mut effects, mut records) = (Context::of(input), Effects::default(), HostRecords::default());
+        let (context, mut effects, mut records) =
+            (Context::from_input(input), Effects::default(), HostRecords::default());
         let mut current = BTreeSet::new();
         for node in facts.nodes.valid().filter(|node| is_possible && !node.is_ignored(settings)) {
             let mut record = stored.of(node).cloned().unwrap_or_default();
@@ -164,7 +165,7 @@ pub(super) struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    pub(super) fn of(input: &'a Input<'a>) -> Self {
+    pub(super) fn from_input(input: &'a Input<'a>) -> Self {
         let Input { facts, settings, now, .. } = *input;
         let (shutdown, in_flight) = (facts.shutdown(settings).active().cloned(), input.in_flight());
         // The round that a shutdown's end starts is not in the report yet.

@@ -151,7 +151,7 @@ pub(crate) fn has_open_call(report: &MaintenanceReport) -> bool {
 
 fn calls_of(reports: &[MaintenanceReport]) -> impl Iterator<Item = OpenCalls> {
     let open = CALLING.into_iter().filter_map(|kind| reports::open(reports, kind));
-    open.filter_map(|report| Some(OpenCalls::of(&report.status.as_ref()?.outbox)))
+    open.filter_map(|report| Some(OpenCalls::in_outbox(&report.status.as_ref()?.outbox)))
 }
 
 /// Whether another alert has reminders that come as often, and that name every failure.

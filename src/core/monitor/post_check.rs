@@ -41,7 +41,7 @@ pub(super) fn step(
     if !is_open && !causes.has_restart() && causes.new.is_empty() {
         return None;
     }
-    let mut update = Update::of(input, ReportKind::PostCheck, None);
+    let mut update = Update::begin(input, ReportKind::PostCheck, None);
     // New nodes wait for the next post-check. Otherwise this one would never end in a cluster that keeps adding nodes.
     if update.is_first() || causes.has_restart() {
         start(input, causes, &mut update);
@@ -51,7 +51,7 @@ pub(super) fn step(
 
     // A new round is not covered, although the report as read still has the accepted one.
     if let Some(acceptance) = update.report.acceptance().filter(|acceptance| acceptance.round == update.check.round)
-        && OpenCalls::of(&update.status.outbox).is_open
+        && OpenCalls::in_outbox(&update.status.outbox).is_open
     {
         update.announce(text::accepted(acceptance), input);
     }
@@ -86,7 +86,7 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update) {
     check.routine = is_first || (!check.all_nodes && !causes.has_restart());
     check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
     check.round += 1;
-    let known = Boots::of(&check.boots);
+    let known = Boots::collect(&check.boots);
     let retained = input.facts.nodes.valid().filter(|node| known.has_boot(node));
     let mut nodes: Vec<_> = causes.booted.iter().copied().chain(retained).chain(causes.new.iter().copied()).collect();
     nodes.truncate(MAX_BOOTS);
@@ -183,7 +183,7 @@ fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a Str
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
-    let (boots, mut settings) = (Boots::of(&check.boots), input.settings.clone());
+    let (boots, mut settings) = (Boots::collect(&check.boots), input.settings.clone());
     let others = input.facts.nodes.valid().filter(|node| !check.all_nodes && !boots.has_node(node));
     settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
     if check.routine && !check.all_nodes {

@@ -18,7 +18,7 @@ pub(super) struct KuredLocks {
 
 impl KuredLocks {
     pub(super) fn observe(&mut self, input: &Input<'_>) {
-        let locks = NodeLocks::of(input.facts, input.now);
+        let locks = NodeLocks::from_facts(input.facts, input.now);
         if !locks.is_complete() {
             return;
         }

@@ -141,7 +141,7 @@ impl<'a> Input<'a> {
 
 /// Opens, changes or closes the report of this kind.
 pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) -> Option<Update> {
-    let stored = || open(input.reports, kind).map(|_| Update::of(input, kind, None));
+    let stored = || open(input.reports, kind).map(|_| Update::begin(input, kind, None));
     match condition {
         Condition::Unknown => None,
         Condition::Unsettled(keys) => {
@@ -157,7 +157,7 @@ pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) 
             Some(update)
         }
         Condition::Wrong(mut problem) => {
-            let mut update = Update::of(input, kind, problem.started);
+            let mut update = Update::begin(input, kind, problem.started);
             let Update { status, check, .. } = &mut update;
             let is_changed = if problem.keys.is_empty() && problem.known.is_empty() {
                 status.verdict != problem.verdict.as_str()
@@ -176,7 +176,7 @@ pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) 
 impl Update {
     /// The open report of a kind, or a new one. That is named after the start of its subject, if known, so that a delayed
     /// request cannot create a second report.
-    pub(super) fn of(input: &Input<'_>, kind: ReportKind, started: Option<Timestamp>) -> Self {
+    pub(super) fn begin(input: &Input<'_>, kind: ReportKind, started: Option<Timestamp>) -> Self {
         let report = open(input.reports, kind).cloned().unwrap_or_else(|| {
             let is_free = |name: &String| input.reports.iter().all(|other| other.metadata.name.as_ref() != Some(name));
             let name = started.map(|at| name(kind, at)).filter(is_free).unwrap_or_else(|| name(kind, input.now));

@@ -44,7 +44,7 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
         let last = last_success.entry(&run.node_name).or_default();
         *last = (*last).max(run.step_started);
     }
-    let repeats = Repeats::of(facts, now);
+    let repeats = Repeats::from_facts(facts, now);
     let is_needed = |run: &MaintenanceSummary| {
         let node = run.node_name.as_str();
         nodes.contains(node)

@@ -95,7 +95,7 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
     match stored {
         Restriction::Active(shutdown) if input.facts.nodes.known().is_some() => active(input, &shutdown, memory),
         Restriction::Unreadable { error, .. } => {
-            let mut update = Update::of(input, ReportKind::Shutdown, None);
+            let mut update = Update::begin(input, ReportKind::Shutdown, None);
             update.status.verdict = Verdict::Unknown.to_string();
             update.status.message = format!("the shutdown {error}");
             let cause = update.status.message.clone();
@@ -126,7 +126,7 @@ fn phase(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory, check: &mu
 
 fn active(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory) -> Effects {
     let Input { facts, settings, .. } = *input;
-    let mut update = Update::of(input, ReportKind::Shutdown, Some(shutdown.since));
+    let mut update = Update::begin(input, ReportKind::Shutdown, Some(shutdown.since));
     let check = &mut update.check;
     let phase = phase(input, shutdown, memory, check);
     let failure = memory.watch.failure(shutdown, check);
@@ -212,7 +212,7 @@ fn start(
 }
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
-    let mut update = Update::of(input, ReportKind::Shutdown, None);
+    let mut update = Update::begin(input, ReportKind::Shutdown, None);
     let check = &mut update.check;
     let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
     (check.deadline, check.waited_seconds, check.boots) = (None, 0, Vec::new());

@@ -18,7 +18,7 @@ pub(super) fn exit_by_node(pod: &Pod) -> Option<&Exit> {
 pub(super) struct BootTimes<'a>(BTreeMap<&'a str, Timestamp>);
 
 impl<'a> BootTimes<'a> {
-    pub(super) fn of(facts: &'a Facts) -> Self {
+    pub(super) fn from_facts(facts: &'a Facts) -> Self {
         let mut ended: BTreeMap<&str, Option<Timestamp>> = BTreeMap::new();
         for pod in facts.workload_pods.valid().chain(facts.daemon_pods.valid()) {
             if let Some((node, exit)) = pod.node_name.as_deref().zip(exit_by_node(pod)) {

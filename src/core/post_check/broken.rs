@@ -24,13 +24,13 @@ pub(crate) fn broken_workloads(
     };
     let pods = facts.workload_pods.valid().collect();
     let all = recovery::group(pods, facts);
-    let accepted = Accepted::of(facts, settings, now);
+    let accepted = Accepted::from_facts(facts, settings, now);
     let is_accepted = |object: &str| accepted.workloads().any(|(_, fault)| fault.object == object && fault.ready == 0);
     let worked: Vec<_> =
         with_bare_pods(all, facts).filter(|(object, _)| record.of(object) > 0 && !is_accepted(object)).collect();
 
     let live = || worked.iter().flat_map(|(_, workload)| &workload.pods).copied().filter(|pod| pod.is_live());
-    let is_starting = |pod: &Pod| !pod.is_ready() && Fault::of(pod, now).is_none();
+    let is_starting = |pod: &Pod| !pod.is_ready() && Fault::find(pod, now).is_none();
     let last_ready = live().filter(|pod| is_working(pod, now)).filter_map(readiness_changed).max();
     let returned = (is_rest_healthy && !live().any(is_starting)).then(|| last_ready.unwrap_or(Timestamp::UNIX_EPOCH));
 

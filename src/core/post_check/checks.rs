@@ -91,7 +91,8 @@ pub(super) fn daemon_sets<'a>(
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
-    let (boots, statuses) = (BootTimes::of(request.facts), PodStatuses::of(request.facts, input.settings));
+    let (boots, statuses) =
+        (BootTimes::from_facts(request.facts), PodStatuses::from_facts(request.facts, input.settings));
     for set in &all {
         let set = &DaemonSet { ready: ready_pods(set, request.facts, &statuses), ..(*set).clone() };
         let is_unrelated = set.lacks_pods() && set.metadata.namespace != input.settings.longhorn.namespace;

@@ -36,7 +36,7 @@ pub(crate) struct PodStatuses<'a> {
 }
 
 impl<'a> PodStatuses<'a> {
-    pub(crate) fn of(facts: &'a Facts, settings: &Settings) -> Self {
+    pub(crate) fn from_facts(facts: &'a Facts, settings: &Settings) -> Self {
         let of_service = facts.working_record(settings).and_then(|one| Some((one.boots, one.containers?)));
         let of_shutdown = facts.unverified_shutdown(settings).and_then(|one| Some((one.boots, one.containers?)));
         Self { facts, records: of_service.into_iter().chain(of_shutdown).collect() }

@@ -23,7 +23,7 @@ pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, i
     }
     // The draft reports if they cannot be read.
     maintenances(draft, request);
-    let locks = NodeLocks::of(request.facts, request.now);
+    let locks = NodeLocks::from_facts(request.facts, request.now);
     for node in &cordoned {
         check_node(draft, request, node, &locks);
     }
@@ -47,7 +47,7 @@ pub(super) fn maintenances<'a>(
 }
 
 fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, locks: &NodeLocks) {
-    let Some(cordon) = Cordon::of(node, request.facts, locks, request.now) else { return };
+    let Some(cordon) = Cordon::on_node(node, request.facts, locks, request.now) else { return };
     let (name, by) = (&node.metadata.name, cordon.owner.to_string());
     let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
     if let Some(text) = node.metadata.annotations.get(ANNOTATION_OWNER).filter(|_| node.is_cordoned_by_maint()) {

@@ -16,7 +16,7 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
     let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
     nodes.retain(|node| node.is_ready());
     require_readable(draft, SourceId::Maintenances, &input.facts.maintenances);
-    let (runs, boots) = (last_runs(input), BootTimes::of(input.facts));
+    let (runs, boots) = (last_runs(input), BootTimes::from_facts(input.facts));
     let zeroes = nodes.iter().flat_map(|node| node.devices.listed()).filter(|device| device.allocatable == 0);
     let zeroes: BTreeSet<&str> = zeroes.map(|device| device.name.as_str()).collect();
     // The pod can be much older than the boot, because the node can have been down for any length of time.
@@ -71,7 +71,7 @@ fn warn(draft: &mut Draft<'_>, node: &Node, problem: &str, evidence: Evidence) {
 
 /// Warns once about each device that no node offers to the pod.
 fn check_unscheduled<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &'a Pod, reported: &mut BTreeSet<&'a str>) {
-    let (constraints, name) = (Constraints::of(pod, input.facts), pod.metadata.full_name());
+    let (constraints, name) = (Constraints::for_pod(pod, input.facts), pod.metadata.full_name());
     for device in &pod.devices {
         let offers = |node: &Node| node.devices.allocatable(device) > 0 && constraints.allow(node, Taints::Lasting);
         if !input.facts.nodes.valid().any(offers) && reported.insert(device.as_str()) {

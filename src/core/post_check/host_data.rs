@@ -27,7 +27,7 @@ fn of_workload(
     let places: Vec<Place<'_>> = stopped().map(|one| Place { pod: &one.name, node: &one.node }).collect();
     let pods: Vec<&Pod> = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.belongs_to(workload)).collect();
 
-    Comparison::of(workload.clone(), &places, &pods).away(facts, settings, |place, pod| {
+    Comparison::compare(workload.clone(), &places, &pods).away(facts, settings, |place, pod| {
         match stopped().find(|one| one.name == place.pod) {
             Some(predecessor) if may_use_host_path(pod, facts) => predecessor.data_paths.clone(),
             _ => Vec::new(),

@@ -29,11 +29,11 @@ struct Before<'a> {
 }
 
 impl<'a> Before<'a> {
-    fn of(input: &GateInput<'a>) -> Self {
+    fn from_input(input: &GateInput<'a>) -> Self {
         let (facts, settings) = (input.facts, input.settings);
         Self {
-            boots: BootTimes::of(facts),
-            statuses: PodStatuses::of(facts, settings),
+            boots: BootTimes::from_facts(facts),
+            statuses: PodStatuses::from_facts(facts, settings),
             record: record::before_boot(facts, settings),
             crashing: facts.unverified_shutdown(settings).map_or_default(|one| one.crashing),
         }
@@ -55,7 +55,7 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
 
     host_data::check(draft, input);
 
-    let before = Before::of(input);
+    let before = Before::from_input(input);
     let mut excused = Vec::new();
     for (object, workload) in with_bare_pods(workloads, input.facts) {
         if is_excused(draft, input, &before, &object, &workload) {

@@ -11,7 +11,7 @@ use crate::gates::{Draft, GateInput, is_instance_manager, spec_of};
 pub(super) fn statuses<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let Some(nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
     let (facts, settings) = (input.facts, input.settings);
-    let statuses = PodStatuses::of(facts, settings);
+    let statuses = PodStatuses::from_facts(facts, settings);
     let is_required = |gate| spec_of(gate).is_some_and(|gate| gate.policy(settings) == Policy::Require);
 
     // Gate `nodes-ready` reports the other nodes.

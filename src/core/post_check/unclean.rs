@@ -41,7 +41,7 @@ pub struct Damage {
 }
 
 impl Damage {
-    pub(super) fn of(input: &GateInput<'_>) -> Self {
+    pub(super) fn assess(input: &GateInput<'_>) -> Self {
         let boots = unclean_boots(input);
         if boots.is_empty() {
             return Self::default();
@@ -120,7 +120,7 @@ pub(super) fn unclean_stop<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, in
         return PassResult::skipped("not checked, because the cluster has more nodes than capacity_max_nodes");
     }
 
-    let Damage { volumes, databases } = Damage::of(input);
+    let Damage { volumes, databases } = Damage::assess(input);
     for volume in volumes {
         let message = format!("volume {volume} faulted after an unclean stop, so its last writes may be missing");
         let evidence =
@@ -160,7 +160,8 @@ impl UncleanBoot {
 /// The recent unclean boots of the checked nodes.
 fn unclean_boots(input: &GateInput<'_>) -> Vec<UncleanBoot> {
     let GateInput { facts, settings, now, .. } = *input;
-    let (times, record, shutdown) = (BootTimes::of(facts), facts.working_record(settings), facts.shutdown(settings));
+    let (times, record, shutdown) =
+        (BootTimes::from_facts(facts), facts.working_record(settings), facts.shutdown(settings));
 
     let unclean = |node: &Node| {
         let name = &node.metadata.name;

@@ -74,7 +74,7 @@ pub(super) fn nodes<T>(
             None => groups.push(Group { scope, trigger, names: vec![name.clone()], runs: vec![(position, run)] }),
         }
     }
-    let since = FindingTimes::of(facts, options.settings);
+    let since = FindingTimes::from_facts(facts, options.settings);
     let held = held_back(facts, options.settings, options.now);
     let mut results = BTreeMap::new();
     for Group { scope, trigger, names, runs } in groups {

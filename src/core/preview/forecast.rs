@@ -370,7 +370,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     describe(&mut found, &night, if_allowed.as_ref().filter(|_| candidates.requested), &zone);
     for run in input.facts.maintenances.valid().filter(|run| run.in_flight()) {
         let message = format!("{} is {}", run.metadata.name, run.phase);
-        let node = NodeForecast::new(&run.node_name, Expectation::InFlight, Some(Need::of(run)), message);
+        let node = NodeForecast::new(&run.node_name, Expectation::InFlight, Some(Need::from_run(run)), message);
         let is_paused = run.halted_since.is_some();
         found.insert(&run.node_name, NodeForecast { phase: Some(run.phase.clone()), is_paused, ..node });
     }
@@ -380,7 +380,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
         waiting.for_each(|node| node.expected = Expectation::Unknown);
     }
     nodes.sort_by_key(|node| (node.expected, node.order));
-    let (status, headline) = headline::of(input, usable.as_ref(), unknown.as_deref(), &nodes);
+    let (status, headline) = headline::summarize(input, usable.as_ref(), unknown.as_deref(), &nodes);
     Forecast { headline, status, window, unknown, nodes, night, if_allowed }
 }
 

@@ -42,7 +42,7 @@ impl Requester {
         }
     }
 
-    fn of(run: &MaintenanceSummary) -> Self {
+    fn from_run(run: &MaintenanceSummary) -> Self {
         if run.trigger == Trigger::Manual { Self::Manual } else { run.request.cause.map_or(Self::Kured, Self::Other) }
     }
 }
@@ -87,11 +87,11 @@ impl Need {
     }
 
     /// The need behind an active Maintenance.
-    pub(super) fn of(run: &MaintenanceSummary) -> Self {
+    pub(super) fn from_run(run: &MaintenanceSummary) -> Self {
         let by = run.request.description.as_ref().map_or_default(|by| format!(", by {by}"));
         let roll = run.request.roll.as_ref().map_or_default(|roll| format!(", {roll}"));
         Self {
-            by: Requester::of(run),
+            by: Requester::from_run(run),
             description: format!("{}, {}{by}{roll}", run.metadata.name, run.trigger),
             scope: if run.scope.is_empty() { Scope::DEFAULT.to_owned() } else { run.scope.clone() },
             since: run.created,
@@ -117,7 +117,7 @@ impl Need {
         let seconds = run.request.start_timeout_seconds.unwrap_or(settings.run.start_timeout_seconds);
         let created = run.created.filter(|_| run.trigger == Trigger::Manual);
         let timeout = created.map(|since| StartTimeout { since, seconds }.counted_from(turn_begins));
-        Some(Self { follows, timeout, ..Self::of(run) })
+        Some(Self { follows, timeout, ..Self::from_run(run) })
     }
 
     fn expected(by: Requester, name: &str, held: Option<&HeldBack>) -> Self {
@@ -147,7 +147,7 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
     let (held, silence) = (held_back(facts, settings, now), kured_silence(facts));
     let mut found = BTreeMap::new();
     // The uptime of a node may reach its limit until the latest start of its window.
-    let fleet = Fleet::of(facts, settings);
+    let fleet = Fleet::from_facts(facts, settings);
     let pools = settings.pools_and_rest();
     let horizons: BTreeMap<Option<&str>, Timestamp> =
         pools.map(|pool| (pool.map(|pool| pool.name.as_str()), horizon(input, &fleet, pool))).collect();
@@ -202,13 +202,13 @@ fn horizon(input: &Input<'_>, fleet: &Fleet<'_>, pool: Option<&Pool>) -> Timesta
 pub(super) fn kured_silent_until(input: &Input<'_>) -> Option<Timestamp> {
     let daemon_sets: Vec<_> = input.facts.daemon_sets.valid().collect();
     let all = installations(&daemon_sets);
-    let opens = all.iter().filter_map(|kured| Window::of(&kured.template).ok()?.opens_at(input.now));
+    let opens = all.iter().filter_map(|kured| Window::from_flags(&kured.template).ok()?.opens_at(input.now));
     opens.filter(|at| input.now < *at).min()
 }
 
 /// Whether kured requested a reboot of the current boot, did not get it, and has not fallen silent since.
 fn kured_asks_again(node: &Node, runs: &[&MaintenanceSummary], silence: i64, now: Timestamp) -> bool {
-    let backoff = Backoff::of(node, runs.iter().copied(), Timestamp::MIN);
+    let backoff = Backoff::for_node(node, runs.iter().copied(), Timestamp::MIN);
     let queried = backoff.and_then(|backoff| backoff.requested_at());
     let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_requested_by_kured(node, runs));
     queried.max(ended).is_some_and(|last| now < after(last, silence))

@@ -38,7 +38,7 @@ pub struct InFlight {
 }
 
 impl InFlight {
-    pub(super) fn of(maintenance: &MaintenanceSummary) -> Self {
+    pub(super) fn from_run(maintenance: &MaintenanceSummary) -> Self {
         Self {
             node: maintenance.node_name.clone(),
             maintenance: maintenance.metadata.name.clone(),
@@ -74,7 +74,7 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         }),
     };
     let in_flight: Vec<InFlight> =
-        input.facts.maintenances.valid().filter(|run| run.in_flight()).map(InFlight::of).collect();
+        input.facts.maintenances.valid().filter(|run| run.in_flight()).map(InFlight::from_run).collect();
     let mut nodes: Vec<Candidate> =
         needs(input).into_iter().map(|(node, need)| Candidate { node: node.to_owned(), need: Some(need) }).collect();
     let requested = !nodes.is_empty();

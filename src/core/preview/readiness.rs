@@ -47,7 +47,7 @@ pub fn pod_of(route: &Route) -> Option<Preflight> {
 
 impl Readiness {
     /// `active` holds the node's active Maintenances.
-    pub(super) fn of(
+    pub(super) fn assess(
         input: &Input<'_>,
         node: &str,
         acts: &ActionChoice,
@@ -72,7 +72,7 @@ impl Readiness {
             _ => None,
         };
         let pods = of_action.into_iter().chain(settings.canary.enabled.then_some(Preflight::Canary));
-        let images: Vec<PodImage<'_>> = pods.filter_map(|pod| PodImage::of(&pod, settings)).collect();
+        let images: Vec<PodImage<'_>> = pods.filter_map(|pod| PodImage::for_preflight(&pod, settings)).collect();
         // The gates report unreadable DaemonSets.
         let is_known = || !settings.are_assumed && !matches!(find_locks(facts), LockLocations::Unreadable(_));
         let no_image = images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| format!("{why}: {remedy}"));

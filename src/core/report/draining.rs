@@ -22,7 +22,7 @@ pub(super) type Key = (i64, Option<String>, Option<String>);
 
 impl Progress {
     /// The progress of a run in Draining.
-    pub(super) fn of(maintenance: &Maintenance) -> Option<Self> {
+    pub(super) fn read(maintenance: &Maintenance) -> Option<Self> {
         let status = maintenance.status.as_ref()?;
         let drain = status.drain.as_ref().filter(|_| maintenance.phase() == Phase::Draining)?;
         // No eviction is sent while a gate blocks, so the last responses are out of date.
@@ -76,7 +76,7 @@ mod tests {
         let run = maintenance("Draining", |s| {
             s.drain = Some(with_pods(DrainStatus { planned, left, waiting, ..DrainStatus::default() }));
         });
-        Progress::of(&run).expect("it drains")
+        Progress::read(&run).expect("it drains")
     }
 
     #[test]
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn other_phases_have_no_progress() {
         let run = maintenance("Acting", |s| s.drain = Some(DrainStatus { planned: 2, ..DrainStatus::default() }));
-        assert_eq!(Progress::of(&run), None);
-        assert_eq!(Progress::of(&maintenance("Draining", |_| {})), None);
+        assert_eq!(Progress::read(&run), None);
+        assert_eq!(Progress::read(&maintenance("Draining", |_| {})), None);
     }
 }

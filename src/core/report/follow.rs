@@ -92,7 +92,7 @@ impl Follow {
             lines.push(current(wait.describe(now)));
         }
         self.kured = key;
-        if let Some(progress) = Progress::of(maintenance)
+        if let Some(progress) = Progress::read(maintenance)
             && progress.key() != self.drain
         {
             let blockers = progress.blockers();
@@ -125,7 +125,7 @@ impl Follow {
         };
         let phase = maintenance.phase();
         let mut line = format!("{elapsed} {phase}");
-        let progress = Progress::of(maintenance);
+        let progress = Progress::read(maintenance);
         if let Some(progress) = &progress {
             line = format!("{line}, {}", progress.count());
         }

@@ -114,7 +114,7 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
         Metric::single(
             "nodes_unavailable_limit",
             "`limits.max_unavailable`, or the sum of the pools' limits if that is higher",
-            Some(crate::scheduling::fleet::Fleet::of(facts, settings).total_limit()),
+            Some(crate::scheduling::fleet::Fleet::from_facts(facts, settings).total_limit()),
         ),
     ];
     metrics.extend(of_requests(facts, settings, now));
@@ -142,10 +142,10 @@ pub fn of_cluster(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Met
 
 /// The circuit breaker, and the requests that need the user.
 fn of_requests(facts: &Facts, settings: &Settings, now: Timestamp) -> [Metric; 4] {
-    let state = breaker::is_known(facts).then(|| Breaker::of(facts, settings, now));
+    let state = breaker::is_known(facts).then(|| Breaker::from_facts(facts, settings, now));
     let is_open = state.as_ref().map(|state| !state.as_ref().is_ok_and(|state| !state.is_open()));
     let failed_runs = state.and_then(Result::ok).map(|state| state.failed_runs.len());
-    let (repeats, is_known) = (Repeats::of(facts, now), facts.maintenances.known().is_some());
+    let (repeats, is_known) = (Repeats::from_facts(facts, now), facts.maintenances.known().is_some());
     let pending =
         || facts.maintenances.valid().filter(|run| run.phase == Phase::Pending && run.trigger != Trigger::Manual);
     let unapproved = pending().filter(|run| settings.mode == Mode::Approve && !run.approved);

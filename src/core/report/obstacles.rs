@@ -70,7 +70,7 @@ pub struct BlockingObject {
 }
 
 impl BlockingObject {
-    fn of(part: &Problem) -> Self {
+    fn from_problem(part: &Problem) -> Self {
         let fix = part.fix.as_deref();
         Self {
             object: part.subject().map_or_default(|evidence| evidence.object.clone()),
@@ -107,8 +107,8 @@ impl Obstacle {
 
         let (fix, objects) = match part.fix.as_deref() {
             Some(fix) if DNS_SHORTAGES.contains(&part.reason) => (format!("run: {}", fix.command), Vec::new()),
-            Some(fix) => (format!("{}, run: {}", fix.purpose, fix.command), vec![BlockingObject::of(part)]),
-            None => (format!("needs {}", part.outlook.needs), vec![BlockingObject::of(part)]),
+            Some(fix) => (format!("{}, run: {}", fix.purpose, fix.command), vec![BlockingObject::from_problem(part)]),
+            None => (format!("needs {}", part.outlook.needs), vec![BlockingObject::from_problem(part)]),
         };
 
         Self {

@@ -61,7 +61,7 @@ pub struct Target {
 
 impl Target {
     /// The node of a run.
-    pub fn of(maintenance: &Maintenance) -> Self {
+    pub fn from_run(maintenance: &Maintenance) -> Self {
         let node = maintenance.status.as_ref().and_then(|status| status.node.as_ref());
         let stored = node
             .into_iter()
@@ -100,7 +100,7 @@ pub fn changes(
     settings: &Settings,
     now: Timestamp,
 ) -> Vec<Change> {
-    let prefix = format!("{}: maint show {maintenance} ", Origin::of(settings).cluster);
+    let prefix = format!("{}: maint show {maintenance} ", Origin::from_settings(settings).cluster);
     let is_of_run = |silence: &&Silence| silence.created_by == AUTHOR && silence.comment.starts_with(&prefix);
     let mut own: Vec<&Silence> =
         existing.iter().filter(is_of_run).filter(|silence| silence.status.state != "expired").collect();
@@ -191,7 +191,7 @@ mod tests {
         let mut maintenance = Maintenance::new("a", spec);
         maintenance.status = Some(MaintenanceStatus { node, ..MaintenanceStatus::default() });
         let expected = r"n1(:[0-9]+)?|10\.0\.0\.2(:[0-9]+)?|fd00::2|\[fd00::2\](:[0-9]+)?";
-        assert_eq!(Target::of(&maintenance).pattern(), expected);
+        assert_eq!(Target::from_run(&maintenance).pattern(), expected);
     }
 
     #[test]
@@ -207,7 +207,7 @@ mod tests {
         let node = Some(NodeStatus { addresses_before, shared_addresses, ..NodeStatus::default() });
         let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
         maintenance.status = Some(MaintenanceStatus { node, ..MaintenanceStatus::default() });
-        assert_eq!(Target::of(&maintenance).addresses, [IpAddr::from([10, 0, 0, 1])]);
+        assert_eq!(Target::from_run(&maintenance).addresses, [IpAddr::from([10, 0, 0, 1])]);
     }
 
     #[test]

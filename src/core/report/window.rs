@@ -34,12 +34,12 @@ impl WindowInput<'_> {
     /// What is wrong now. `earlier` has the stored reports of all kinds.
     fn failures(&self, earlier: &[MaintenanceReport], facts: &Facts) -> Failures {
         let (runs, Self { settings, now, .. }) = (RunRecord::all(facts), *self);
-        Failures::of(&failures::Input { facts, settings, runs: &runs, reports: earlier, now })
+        Failures::collect(&failures::Input { facts, settings, runs: &runs, reports: earlier, now })
     }
 }
 
 impl<'a> Results<'a> {
-    fn of(input: &WindowInput<'_>, runs: Vec<WindowRun<'a>>, facts: &Facts) -> Self {
+    fn collect(input: &WindowInput<'_>, runs: Vec<WindowRun<'a>>, facts: &Facts) -> Self {
         let unread = unread_hosts(facts, input.settings).into_iter();
         Self {
             notes: if runs.is_empty() { Vec::new() } else { shared_nodes(facts).take(MAX_LISTED).collect() },
@@ -117,7 +117,7 @@ pub fn window_report(
     earlier: &[MaintenanceReport],
     facts: &Facts,
 ) -> MaintenanceReportStatus {
-    let (results, failures) = (Results::of(input, runs(input), facts), input.failures(earlier, facts));
+    let (results, failures) = (Results::collect(input, runs(input), facts), input.failures(earlier, facts));
     let notification = messages::window::report(input, &results, &failures, facts);
 
     let (mut status, uid) = (results.status(input), report.metadata.uid.as_deref().unwrap_or_default());
@@ -134,7 +134,7 @@ pub fn report_so_far(
 ) -> Option<MaintenanceReport> {
     let span = schedule::open_span(settings, now)?;
     let input = WindowInput { span: &span, settings, maintenances, term: 0, now };
-    let results = Results::of(&input, runs(&input), facts);
+    let results = Results::collect(&input, runs(&input), facts);
     if results.runs.is_empty() && results.skipped.is_empty() {
         return None;
     }

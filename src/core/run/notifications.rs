@@ -51,7 +51,7 @@ impl Run<'_> {
         if self.trigger() == Trigger::Manual || self.open_notifications(MessageKind::Repeat).next().is_some() {
             return;
         }
-        if let Some(why) = Repeats::of(self.input.facts, self.input.now).describe(self.node_name()) {
+        if let Some(why) = Repeats::from_facts(self.input.facts, self.input.now).describe(self.node_name()) {
             self.notify(self.messages().repeat(&why));
         }
     }
@@ -227,7 +227,7 @@ impl Run<'_> {
         let again = match phase {
             Phase::Held => Some(self.held(severity).lines(self.messages().way_out())),
             _ if waits_for_workloads => failing::alerts::reminder(self, severity),
-            _ => Notification::of(&last).map(|again| again.resolves([&last])),
+            _ => Notification::from_entry(&last).map(|again| again.resolves([&last])),
         };
         if let Some(again) = again {
             self.notify(again.reminder(since, now));

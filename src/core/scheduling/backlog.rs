@@ -16,7 +16,7 @@ use crate::facts::{Facts, MaintenanceSummary};
 pub(crate) struct FirstRequests(BTreeMap<String, (String, Timestamp)>);
 
 impl FirstRequests {
-    pub(crate) fn of(maintenances: &[Maintenance]) -> Self {
+    pub(crate) fn from_runs(maintenances: &[Maintenance]) -> Self {
         let mut known = Self::default();
         for maintenance in maintenances {
             known.add(maintenance);

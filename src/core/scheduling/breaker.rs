@@ -114,7 +114,7 @@ impl Breaker {
     ///
     /// # Errors
     /// The stored state or the reset is invalid.
-    pub fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Self, Unreadable> {
+    pub fn from_facts(facts: &Facts, settings: &Settings, now: Timestamp) -> Result<Self, Unreadable> {
         if settings.breaker.is_off() {
             return Ok(Self::default());
         }

@@ -144,7 +144,7 @@ pub struct Topology<'a> {
 
 impl<'a> Topology<'a> {
     /// The place of a node.
-    pub fn of(settings: &'a Settings, node: &'a Node) -> Self {
+    pub fn for_node(settings: &'a Settings, node: &'a Node) -> Self {
         let pool = settings.pool_of(node);
         let zone = pool.and_then(|pool| node.metadata.labels.get(&pool.zone_label)).map_or("", String::as_str);
         mutant!(MixesZones => let zone = "");
@@ -188,10 +188,10 @@ pub struct Fleet<'a> {
 
 impl<'a> Fleet<'a> {
     /// Indexes the nodes. Malformed nodes and Maintenances are left out; gate `exclusive` blocks on them.
-    pub fn of(facts: &'a Facts, settings: &'a Settings) -> Self {
+    pub fn from_facts(facts: &'a Facts, settings: &'a Settings) -> Self {
         let (mut locations, mut sizes) = (BTreeMap::new(), BTreeMap::new());
         for node in facts.nodes.valid() {
-            let topology = Topology::of(settings, node);
+            let topology = Topology::for_node(settings, node);
             if let Some(pool) = topology.pool_name().filter(|_| !node.is_ignored(settings)) {
                 *sizes.entry(pool).or_insert(0) += 1;
             }

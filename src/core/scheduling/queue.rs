@@ -145,14 +145,14 @@ pub struct Queue<'a> {
 impl<'a> Queue<'a> {
     /// `leader` is the node that runs the leader's pod, if known.
     pub fn new(facts: &'a Facts, settings: &'a Settings, leader: Option<&'a str>, now: Timestamp) -> Self {
-        let (fleet, concurrency) = (Fleet::of(facts, settings), kured_concurrency(facts));
+        let (fleet, concurrency) = (Fleet::from_facts(facts, settings), kured_concurrency(facts));
         let ends = settings.drain.steer.then(|| {
             let started = facts.maintenances.valid().filter(|run| run.started);
             let mut ends: Vec<Timestamp> = started.filter_map(MaintenanceSummary::ended).collect();
             ends.sort_unstable();
             ends
         });
-        let (repeats, turns) = (Repeats::of(facts, now), Turns::of(facts));
+        let (repeats, turns) = (Repeats::from_facts(facts, now), Turns::from_facts(facts));
         let has_worker_gone_first = has_worker_gone_first(&fleet, facts, settings);
         let after_servers = waiting_agents(facts.nodes.valid(), settings);
         Self {
@@ -172,7 +172,7 @@ impl<'a> Queue<'a> {
 
     /// Puts requests in the order in which they start. Manual ones are first.
     pub fn order<'r, T>(&self, requests: impl IntoIterator<Item = (Request<'r>, T)>) -> Vec<T> {
-        let stages = Order::of(&self.fleet, self.now);
+        let stages = Order::from_fleet(&self.fleet, self.now);
         let place = |run: &'a MaintenanceSummary| {
             run.request.roll.as_ref().map(|roll| (run.metadata.name.as_str(), (roll.id.as_str(), roll.position)))
         };

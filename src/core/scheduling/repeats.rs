@@ -43,7 +43,7 @@ pub struct Repeats<'a> {
 
 impl<'a> Repeats<'a> {
     /// Derives them from the Maintenances and the nodes.
-    pub fn of(facts: &'a Facts, now: Timestamp) -> Self {
+    pub fn from_facts(facts: &'a Facts, now: Timestamp) -> Self {
         let mut by_node: BTreeMap<&str, Vec<&MaintenanceSummary>> = BTreeMap::new();
         for maintenance in facts.maintenances.valid() {
             by_node.entry(&maintenance.node_name).or_default().push(maintenance);

@@ -52,7 +52,7 @@ pub struct StartTime {
 }
 
 impl StartTime {
-    fn of(when: Begin, message: String) -> Self {
+    fn from_begin(when: Begin, message: String) -> Self {
         Self {
             when,
             by_itself: true,
@@ -68,13 +68,13 @@ impl StartTime {
     /// The same start without a time, because of what blocks it.
     #[must_use]
     pub fn blocked(&self, message: String) -> Self {
-        Self { by_itself: false, opens: self.opens, ..Self::of(Begin::Blocked, message) }
+        Self { by_itself: false, opens: self.opens, ..Self::from_begin(Begin::Blocked, message) }
     }
 
     /// The start of a manual run.
     pub fn manual(at: Timestamp) -> Self {
         let message = "as soon as the gates pass: windows do not apply to manual runs".to_owned();
-        Self { at: Some(at), by_itself: false, ..Self::of(Begin::Now, message) }
+        Self { at: Some(at), by_itself: false, ..Self::from_begin(Begin::Now, message) }
     }
 
     /// The same start, after the node that precedes it in a rolling reboot, if there is one.
@@ -99,7 +99,7 @@ impl StartTime {
 
     fn never(why: String) -> Self {
         let message = format!("never automatically: {why}");
-        Self { by_itself: false, why_never: Some(why), ..Self::of(Begin::Never, message) }
+        Self { by_itself: false, why_never: Some(why), ..Self::from_begin(Begin::Never, message) }
     }
 }
 
@@ -196,7 +196,7 @@ fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: 
             occurrence: Some(open.occurrence.id()),
             at: Some(at),
             latest_start,
-            ..StartTime::of(Begin::Now, message)
+            ..StartTime::from_begin(Begin::Now, message)
         };
     }
     match schedule.next_start(at) {
@@ -214,7 +214,7 @@ fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: 
                 occurrence: Some(occurrence.id()),
                 at: Some(occurrence.starts_at),
                 latest_start,
-                ..StartTime::of(Begin::Window, message)
+                ..StartTime::from_begin(Begin::Window, message)
             }
         }
         None => {

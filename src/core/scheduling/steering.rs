@@ -72,7 +72,7 @@ impl TaintChange {
     pub fn remove(node: &Node) -> Option<Self> {
         crate::mutant!(LeavesTheTaint => return None);
         let others = node.taints.iter().filter(|taint| !taint.is_reboot_pending());
-        has_taint(node).then(|| Self::of(node, others.cloned().collect()))
+        has_taint(node).then(|| Self::for_node(node, others.cloned().collect()))
     }
 
     /// `None` if the node has the key with this effect. The API allows one such taint, whatever its value.
@@ -82,10 +82,10 @@ impl TaintChange {
             return None;
         }
         let own = Taint { key, value: Some(String::new()), effect, added: None };
-        Some(Self::of(node, node.taints.iter().cloned().chain([own]).collect()))
+        Some(Self::for_node(node, node.taints.iter().cloned().chain([own]).collect()))
     }
 
-    fn of(node: &Node, taints: Vec<Taint>) -> Self {
+    fn for_node(node: &Node, taints: Vec<Taint>) -> Self {
         Self { node: node.metadata.name.clone(), resource_version: node.metadata.resource_version.clone(), taints }
     }
 }
@@ -151,7 +151,7 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
     } else {
         BTreeSet::new()
     };
-    let replicas = Replicas::of(facts);
+    let replicas = Replicas::from_facts(facts);
     // Nothing shows where a replacement belongs until its controller has created it.
     let is_one_missing = replicas.as_ref().is_none_or(Replicas::is_one_missing);
     if !can_add || !is_draining || is_one_missing {
@@ -186,9 +186,9 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
 /// The nodes whose request is expected to drain them. Once the pods of all runs have moved, only those that need
 /// neither an approval nor another window.
 fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -> BTreeSet<&'a str> {
-    let fleet = Fleet::of(facts, settings);
+    let fleet = Fleet::from_facts(facts, settings);
     let pods_move = facts.maintenances.valid().any(moves_pods);
-    let permission = Permission::of(facts, settings, now);
+    let permission = Permission::from_facts(facts, settings, now);
     let pools = settings.pools_and_rest();
     let open: BTreeSet<Option<&str>> = pools
         .filter(|pool| has_room(facts, settings, &fleet, *pool, now))
@@ -246,5 +246,5 @@ fn has_room(facts: &Facts, settings: &Settings, fleet: &Fleet<'_>, pool: Option<
 
 /// Whether the reason keeps one node from rebooting until a user acts. Pods are safest there.
 fn needs_user(reason: Reason) -> bool {
-    reason.extent() == Extent::Target && Remediation::of(reason).heals == SelfResolving::No
+    reason.extent() == Extent::Target && Remediation::default_for(reason).heals == SelfResolving::No
 }

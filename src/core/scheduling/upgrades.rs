@@ -25,7 +25,7 @@ struct Release {
 impl Release {
     /// Parses `v1.34.5+k3s1`, or `v1.34.5-k3s1`, since a label cannot have a plus sign. A release candidate counts as its
     /// release. The version of a kernel or of another program is none.
-    fn of(text: &str) -> Option<Self> {
+    fn parse(text: &str) -> Option<Self> {
         let mut parts = text.strip_prefix('v').unwrap_or(text).strip_prefix("1.")?.split(['.', '+', '-']);
         let (minor, patch, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?, parts.next_back()?);
         let distribution = DISTRIBUTIONS.into_iter().find(|name| last.starts_with(name))?;
@@ -35,7 +35,7 @@ impl Release {
 
     /// Whether the node runs an earlier release of the same distribution.
     fn is_newer_than_on(self, node: &Node) -> bool {
-        let running = Self::of(&node.kubelet_version).filter(|running| running.distribution == self.distribution);
+        let running = Self::parse(&node.kubelet_version).filter(|running| running.distribution == self.distribution);
         running.is_some_and(|running| running.numbers < self.numbers)
     }
 }
@@ -52,15 +52,15 @@ pub struct Upgrade<'a> {
 
 impl<'a> Upgrade<'a> {
     /// The newest release that a label requests for the node. One that has outlasted a reboot has not been installed.
-    pub fn of(node: &'a Node, settings: &'a Settings) -> Option<Self> {
+    pub fn requested_for(node: &'a Node, settings: &'a Settings) -> Option<Self> {
         let named = requesting_labels(node, settings)
-            .filter_map(|(label, version)| Some(Self { label, version, release: Release::of(version)? }));
+            .filter_map(|(label, version)| Some(Self { label, version, release: Release::parse(version)? }));
         named.filter(|upgrade| upgrade.release.is_newer_than_on(node)).max_by_key(|upgrade| upgrade.release.numbers)
     }
 
     /// The same for an agent. `None` for a server.
     pub fn of_agent(node: &'a Node, settings: &'a Settings) -> Option<Self> {
-        Self::of(node, settings).filter(|_| !node.is_server(settings))
+        Self::requested_for(node, settings).filter(|_| !node.is_server(settings))
     }
 
     /// The servers among these nodes that run an earlier release.
@@ -70,7 +70,7 @@ impl<'a> Upgrade<'a> {
 
     /// Whether a label requests this release for the server too, or a later one.
     pub fn is_requested_for(&self, server: &Node, settings: &Settings) -> bool {
-        Upgrade::of(server, settings).is_some_and(|own| own.release.numbers >= self.release.numbers)
+        Upgrade::requested_for(server, settings).is_some_and(|own| own.release.numbers >= self.release.numbers)
     }
 }
 
@@ -82,7 +82,7 @@ pub fn waiting_agents<'a>(nodes: impl Iterator<Item = &'a Node>, settings: &Sett
     }
     let (servers, agents): (Vec<&Node>, Vec<&Node>) = nodes.partition(|node| node.is_server(settings));
     for agent in agents {
-        let upgrade = Upgrade::of(agent, settings);
+        let upgrade = Upgrade::requested_for(agent, settings);
         if upgrade.is_some_and(|upgrade| !upgrade.older_servers(servers.iter().copied(), settings).is_empty()) {
             waiting.insert(agent.metadata.name.as_str());
         }

@@ -291,7 +291,7 @@ struct KuredObjects<'a> {
 }
 
 impl<'a> KuredObjects<'a> {
-    fn of(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Self {
+    fn examine(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Self {
         let facts = input.facts;
         Self {
             daemon_sets: read(SourceId::DaemonSets, &facts.daemon_sets, results),

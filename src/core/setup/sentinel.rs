@@ -56,7 +56,7 @@ const SYSTEMS: [(&str, System); 17] = [
 ];
 
 impl System {
-    fn of(node: &Node) -> Self {
+    fn for_node(node: &Node) -> Self {
         SYSTEMS.iter().find(|(name, _)| node.os_image.contains(name)).map_or(Self::Other, |(_, system)| *system)
     }
 
@@ -104,12 +104,12 @@ impl System {
 
 /// Whether the node's system writes `/var/run/reboot-required` after an update, once it installs updates by itself.
 pub(super) fn writes_reboot_required(node: &Node) -> bool {
-    System::of(node).file() == Some(REBOOT_REQUIRED)
+    System::for_node(node).file() == Some(REBOOT_REQUIRED)
 }
 
 /// What the node's system needs before it writes that file, if it does not as it is shipped.
 pub(super) fn setup_of(node: &Node) -> Option<&'static str> {
-    System::of(node).setup()
+    System::for_node(node).setup()
 }
 
 /// Nodes of one family of systems, on which nothing is known to write kured's sentinel.
@@ -145,7 +145,7 @@ impl UnwrittenSentinel {
             let Some(Ok(path) | Err(SentinelError::NotMounted(path))) = sentinel else { continue };
             // kured cannot reboot Talos in any case.
             if !node.os_image.is_empty() && node.distribution != Distribution::Talos && !node.is_ignored(settings) {
-                groups.entry((System::of(node), path)).or_default().insert(&node.metadata.name, node);
+                groups.entry((System::for_node(node), path)).or_default().insert(&node.metadata.name, node);
             }
         }
 

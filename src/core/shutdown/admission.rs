@@ -49,7 +49,7 @@ pub struct Replacements {
 
 impl Replacements {
     /// Collects the trials that have ended. The other workloads of the plan are unknown.
-    pub fn of(plan: &Plan<'_>, trials: Vec<Trial>) -> Self {
+    pub fn from_trials(plan: &Plan<'_>, trials: Vec<Trial>) -> Self {
         let known = trials.iter().filter(|trial| !matches!(trial, Trial::Unknown)).count();
         let mut refused: Vec<Warning> = trials
             .into_iter()
@@ -88,7 +88,7 @@ pub fn replacement(pod: &Value) -> Value {
 
 /// Interprets the message with which the API server has rejected that dry run.
 pub fn rejected(pod: &Pod, message: &str) -> Trial {
-    let cause = match Denial::of(message) {
+    let cause = match Denial::classify(message) {
         None | Some(Denial::MayNotCreate | Denial::MayNotImpersonate) => return Trial::Unknown,
         // These say nothing new: the pod itself still uses the quota, or the plan has its own warning.
         Some(Denial::Quota | Denial::PodSecurity | Denial::WebhookFailed { lacks_endpoints: true }) => {

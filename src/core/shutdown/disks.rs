@@ -15,7 +15,7 @@ const LASTING_REPORTS: i64 = 3;
 pub(super) struct Disks(HostRecords);
 
 impl Disks {
-    pub(super) fn of(facts: &Facts, settings: &Settings) -> Self {
+    pub(super) fn from_facts(facts: &Facts, settings: &Settings) -> Self {
         match GATE.policy(settings) {
             Policy::Require => Self(facts.host_records(settings)),
             _ => Self(HostRecords::default()),

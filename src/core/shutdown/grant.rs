@@ -44,7 +44,7 @@ pub struct Grant {
 
 impl Grant {
     /// The right for the replacements that exist, and for those whose names are known beforehand.
-    pub(super) fn of(record: &StoppedPods, policy: &ShutdownPolicy, facts: &Facts) -> Self {
+    pub(super) fn for_stopped_pods(record: &StoppedPods, policy: &ShutdownPolicy, facts: &Facts) -> Self {
         let pending: Vec<_> = facts.target_pods.valid().filter(|pod| pod.node_name.is_none()).collect();
         let mut pods = BTreeMap::<String, BTreeSet<String>>::new();
         for stopped in &record.pods {

@@ -78,14 +78,14 @@ pub(super) struct Position {
 
 impl Position {
     /// `is_spared` is whether the pod's namespace is.
-    pub(super) fn of(pod: &Pod, is_spared: bool, facts: &Facts, settings: &Settings) -> Self {
+    pub(super) fn for_pod(pod: &Pod, is_spared: bool, facts: &Facts, settings: &Settings) -> Self {
         let ordered = facts.stateful_sets.controlling(pod).filter(|set| set.is_ordered);
         let turn = ordered.and_then(|set| set.members_above(&pod.metadata.name)).unwrap_or(0);
         if is_controller(pod) {
             return Self { is_last: false, order: None, stage: Stage::Controllers, depth: 0, turn };
         }
 
-        let wave = Wave::of(pod, &Treatment::of(pod, &settings.drain), &settings.namespace);
+        let wave = Wave::for_pod(pod, &Treatment::for_pod(pod, &settings.drain), &settings.namespace);
         let is_configured = settings.databases.iter().any(|database| {
             database.namespace == pod.metadata.namespace && database.pods.selector().matches(&pod.metadata.labels)
         });

@@ -43,7 +43,7 @@ pub struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     /// Classifies all pods. `own_pod` is `namespace/name` of the pod in which the command runs, if any.
-    pub fn of(facts: &'a Facts, settings: &Settings, own_pod: Option<&str>) -> Self {
+    pub fn build(facts: &'a Facts, settings: &Settings, own_pod: Option<&str>) -> Self {
         Self::excluding(facts, settings, own_pod, |_| false)
     }
 
@@ -54,7 +54,7 @@ impl<'a> Plan<'a> {
         own_pod: Option<&str>,
         returns: impl Fn(&Pod) -> bool,
     ) -> Self {
-        let (spared, deletion) = (Spared::of(facts, settings), DeletionCheck::new(facts, settings));
+        let (spared, deletion) = (Spared::from_facts(facts, settings), DeletionCheck::new(facts, settings));
         let pods: Vec<&Pod> =
             facts.target_pods.valid().filter(|pod| pod.node_name.is_some() && !pod.is_finished()).collect();
 
@@ -62,7 +62,9 @@ impl<'a> Plan<'a> {
             Some(reason) => Err(reason),
             None if own_pod == Some(pod.metadata.full_name().as_str()) => Err(Stays::RunsCommand),
             None if returns(pod) => Err(Stays::Returns),
-            None => Ok(Position::of(pod, spared.namespaces.contains_key(&pod.metadata.namespace), facts, settings)),
+            None => {
+                Ok(Position::for_pod(pod, spared.namespaces.contains_key(&pod.metadata.namespace), facts, settings))
+            }
         };
         let mut places: Vec<Result<Position, Stays>> = pods.iter().map(classify).collect();
         let mut pairs = order_servers(&pods, &mut places, facts);
@@ -116,7 +118,7 @@ impl<'a> Plan<'a> {
 
     /// What the user should know before the confirmation, the most serious first. `seconds` is the time for the stop.
     pub fn warnings(&self, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
-        warnings::of(self, facts, settings, seconds)
+        warnings::collect(self, facts, settings, seconds)
     }
 }
 

@@ -44,7 +44,7 @@ pub struct Rules {
 
 impl Rules {
     /// `record` has the pods that an earlier command has stopped, whose replacements may not exist.
-    pub(super) fn of(
+    pub(super) fn build(
         since: Timestamp,
         spared: &Spared,
         record: &StoppedPods,

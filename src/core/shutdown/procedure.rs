@@ -130,7 +130,7 @@ pub struct Procedure {
 }
 
 impl Procedure {
-    /// Starts a shutdown that has this many seconds. See [`Plan::of`] for `own_pod`.
+    /// Starts a shutdown that has this many seconds. See [`Plan::build`] for `own_pod`.
     pub fn new(by: String, own_pod: Option<String>, now: Timestamp, seconds: i64) -> Self {
         Self {
             by,
@@ -273,7 +273,7 @@ impl Procedure {
         }
 
         let stored = facts.stopped_pods(settings).unwrap_or_else(|| record::empty(shutdown.since));
-        let rules = Rules::of(shutdown.since, &plan.spared, &stored, facts, settings);
+        let rules = Rules::build(shutdown.since, &plan.spared, &stored, facts, settings);
         let step = self.end_runs(facts, shutdown.has_policy, now);
         if let Some(step) = step.or_else(|| self.block_scheduler(rules, &shutdown, facts, settings)) {
             return Err(Box::new(step));
@@ -468,7 +468,7 @@ impl Procedure {
     }
 
     fn missing_grant(&self, record: &StoppedPods, facts: &Facts) -> Option<Step> {
-        let grant = Grant::of(record, facts.shutdown_policy.known()?, facts);
+        let grant = Grant::for_stopped_pods(record, facts.shutdown_policy.known()?, facts);
         let is_missing = !record.pods.is_empty() && self.granted.as_ref() != Some(&grant);
         is_missing.then(|| Step::Grant(grant, self.granted.clone()))
     }

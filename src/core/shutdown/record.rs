@@ -72,7 +72,7 @@ pub(super) fn is_recordable(pod: &Pod) -> bool {
 }
 
 fn entry(pod: &Pod, facts: &Facts) -> Option<StoppedPod> {
-    let dependencies = NodeDependencies::of(pod, facts);
+    let dependencies = NodeDependencies::for_pod(pod, facts);
     let host_paths = host_paths(pod, facts);
     Some(StoppedPod {
         workload: pod.workload_name()?,

@@ -60,7 +60,7 @@ pub fn awaited(shutdown: &Shutdown, facts: &Facts, settings: &Settings) -> Optio
         return Some("the state of the network and the storage to be read".to_owned());
     }
 
-    let statuses = PodStatuses::of(facts, settings);
+    let statuses = PodStatuses::from_facts(facts, settings);
     let mut nodes = facts.nodes.valid().filter(|node| has_booted(shutdown, node));
     nodes.find_map(|node| {
         node_service(node, &statuses, facts)
@@ -78,7 +78,7 @@ pub fn without_ready_services<'a>(shutdown: &Shutdown, facts: &'a Facts, setting
     let sets = facts.daemon_sets.valid().filter(|set| is_needed_by_pods(set));
     let served: BTreeSet<&str> =
         sets.flat_map(|set| set.pods_by_node(facts.workload_pods.valid()).into_keys()).collect();
-    let statuses = PodStatuses::of(facts, settings);
+    let statuses = PodStatuses::from_facts(facts, settings);
     let lacks_them = |node: &&Node| {
         !served.contains(node.metadata.name.as_str())
             || node_service(node, &statuses, facts)

@@ -79,7 +79,7 @@ pub(super) fn is_needed_by_pods(set: &DaemonSet) -> bool {
 
 impl Spared {
     /// Each namespace and workload has its first reason, unless the settings list the namespace.
-    pub(super) fn of(facts: &Facts, settings: &Settings) -> Self {
+    pub(super) fn from_facts(facts: &Facts, settings: &Settings) -> Self {
         let mut spared = Self::default();
         spared.add_namespace("kube-system", SparedFor::Kubernetes);
         spared.add_namespace(&settings.coredns.namespace, SparedFor::Dns);

@@ -274,7 +274,7 @@ impl Start {
 
 /// The name of a webhook that changes new pods and fails open, and whose backend has not become Ready yet.
 fn unready_injector<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a str> {
-    let statuses = PodStatuses::of(facts, settings);
+    let statuses = PodStatuses::from_facts(facts, settings);
     let is_unready = |pods: Vec<&Pod>| !pods.is_empty() && !pods.iter().any(|pod| statuses.is_ready(pod));
     let unready = facts.injectors().find(|webhook| backends(webhook, facts).is_some_and(is_unready));
     unready.map(|webhook| webhook.name.as_str())

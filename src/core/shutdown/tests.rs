@@ -101,7 +101,7 @@ fn world(pods: &[Value]) -> World {
 }
 
 fn plan(case: &Case) -> Plan<'_> {
-    Plan::of(&case.facts, &case.settings, Some("shop/command"))
+    Plan::build(&case.facts, &case.settings, Some("shop/command"))
 }
 
 /// Each wave as `name: pod pod`.

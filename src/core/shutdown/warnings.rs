@@ -103,13 +103,13 @@ pub(super) fn name_of(pod: &Pod) -> String {
     format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
 }
 
-pub(super) fn of(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
+pub(super) fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
     let stopped: Vec<&Pod> = plan.pods().collect();
-    let mut warnings = losses::of(&stopped, facts, settings);
+    let mut warnings = losses::warnings(&stopped, facts, settings);
     warnings.extend(of_unrecorded_pods(plan, facts, settings));
 
-    warnings.extend(receivers::of(&stopped, facts, settings));
-    warnings.extend(access::of(&stopped, facts, settings));
+    warnings.extend(receivers::warning(&stopped, facts, settings));
+    warnings.extend(access::warnings(&stopped, facts, settings));
     if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
         warnings.extend(of_deadline(facts, seconds).into_iter().chain(of_databases(&stopped, facts)));
     }

@@ -42,7 +42,7 @@ pub struct Grid {
 
 impl Grid {
     /// Reduces a sweep. Returns `None` if it probed nothing.
-    pub fn of(matrix: &Matrix) -> Option<Self> {
+    pub fn from_matrix(matrix: &Matrix) -> Option<Self> {
         let failed = || matrix.paths.iter().filter(|path| path.verdict != PathVerdict::Reachable);
         let servers = failed_first(&matrix.servers, &failed().map(|path| &path.server).collect(), MAX_SERVERS);
         let nodes = failed_first(&matrix.nodes, &failed().map(|path| &path.node).collect(), MAX_NODES);
@@ -116,7 +116,7 @@ mod tests {
             swept_at: Timestamp::from_second(second).expect("a time"),
             probe: Probe::NodeProxy,
         };
-        Grid::of(&matrix).expect("a grid")
+        Grid::from_matrix(&matrix).expect("a grid")
     }
 
     #[test]

@@ -50,7 +50,12 @@ pub struct ObservedGate {
 impl ObservedState {
     /// Collects observations from facts and findings. Findings count only at `start` and `settle`, the moments at which
     /// a gate runs all its checks.
-    pub fn of(facts: &Facts, evaluation: Option<(Moment, &[Finding])>, settings: &Settings, now: Timestamp) -> Self {
+    pub fn from_facts(
+        facts: &Facts,
+        evaluation: Option<(Moment, &[Finding])>,
+        settings: &Settings,
+        now: Timestamp,
+    ) -> Self {
         let gates = match evaluation {
             Some((Moment::Start | Moment::Settle, findings)) => {
                 let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
@@ -59,17 +64,17 @@ impl ObservedState {
                 findings
                     .iter()
                     .filter(|finding| !per_node(finding.gate))
-                    .map(|finding| (finding.gate, ObservedGate::of(finding, now)))
+                    .map(|finding| (finding.gate, ObservedGate::from_finding(finding, now)))
                     .collect()
             }
             _ => BTreeMap::new(),
         };
         Self {
-            servers: ObservedServers::of(facts, settings),
+            servers: ObservedServers::from_facts(facts, settings),
             matrix: facts.matrix.known().and_then(healthy_matrix),
-            grid: facts.matrix.known().and_then(Grid::of),
+            grid: facts.matrix.known().and_then(Grid::from_matrix),
             gates,
-            queries: QueryResults::of(facts, settings),
+            queries: QueryResults::from_facts(facts, settings),
         }
     }
 
@@ -101,7 +106,7 @@ impl ObservedState {
 }
 
 impl ObservedGate {
-    fn of(finding: &Finding, now: Timestamp) -> Self {
+    fn from_finding(finding: &Finding, now: Timestamp) -> Self {
         // A finding whose source reports its own start time does not need to be persisted.
         let open = matches!(finding.status, Status::Warn | Status::Unknown | Status::Block)
             && finding.since.is_none()
@@ -115,7 +120,7 @@ impl ObservedGate {
 }
 
 impl ObservedServers {
-    fn of(facts: &Facts, settings: &Settings) -> Option<Self> {
+    fn from_facts(facts: &Facts, settings: &Settings) -> Option<Self> {
         let Observation::Known { value, .. } = &facts.nodes else { return None };
         let mut nodes: Vec<&Node> = Vec::new();
         for item in value {

@@ -59,10 +59,12 @@ impl QueryResults {
     }
 
     /// Collects the results that the facts contain.
-    pub(super) fn of(facts: &Facts, settings: &Settings) -> Self {
+    pub(super) fn from_facts(facts: &Facts, settings: &Settings) -> Self {
         let mut results = BTreeMap::new();
         for (gate, listed) in [(GateId::Alerts, &facts.alerts), (GateId::Kured, &facts.kured_alerts)] {
-            results.extend(QueryResult::of(listed, |items| alerts(items)).map(|result| (key(gate, ""), result)));
+            results.extend(
+                QueryResult::from_observation(listed, |items| alerts(items)).map(|result| (key(gate, ""), result)),
+            );
         }
         for ((id, node), observed) in &facts.custom {
             if settings.custom.iter().any(|gate| gate.id == *id && is_external(gate)) {
@@ -70,7 +72,7 @@ impl QueryResults {
                     Outcome::Problems(found.iter().map(|(reason, evidence)| (*reason, evidence.into())).collect())
                 };
                 let key = key(GateId::Custom(*id), node);
-                results.extend(QueryResult::of(observed, problems).map(|result| (key, result)));
+                results.extend(QueryResult::from_observation(observed, problems).map(|result| (key, result)));
             }
         }
         Self(results)
@@ -138,7 +140,7 @@ impl QueryResults {
 }
 
 impl QueryResult {
-    fn of<T>(observed: &Observation<T>, outcome: impl FnOnce(&T) -> Outcome) -> Option<Self> {
+    fn from_observation<T>(observed: &Observation<T>, outcome: impl FnOnce(&T) -> Outcome) -> Option<Self> {
         let (at, mut outcome) = match observed {
             Observation::Known { value, at } => (at, outcome(value)),
             Observation::Failed { kind, detail, at } => (at, Outcome::Failed(*kind, detail.clone())),
@@ -228,7 +230,7 @@ mod tests {
                 .into(),
             ..Facts::default()
         };
-        QueryResults::of(&facts, settings)
+        QueryResults::from_facts(&facts, settings)
     }
 
     #[test]

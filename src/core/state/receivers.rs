@@ -75,7 +75,7 @@ pub struct ReceiverKeys {
 
 impl ReceiverKeys {
     /// Reads the keys. Returns `None` if the ConfigMaps are unknown.
-    pub fn of(facts: &Facts, settings: &Settings) -> Option<Self> {
+    pub fn from_facts(facts: &Facts, settings: &Settings) -> Option<Self> {
         facts.config_maps.known()?;
         Some(Self {
             receivers: read(facts, settings, names::STATE_CONFIG_MAP, names::STATE_RECEIVERS_KEY).unwrap_or_default(),

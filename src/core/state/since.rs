@@ -54,7 +54,7 @@ pub struct FindingTimes(BTreeMap<(String, String, String), Timestamp>);
 impl FindingTimes {
     /// Loads the times from the ConfigMap `maint-state`. If it is unreadable, the result is empty and the gates report
     /// the error.
-    pub fn of(facts: &Facts, settings: &Settings) -> Self {
+    pub fn from_facts(facts: &Facts, settings: &Settings) -> Self {
         let text = super::data_of(facts, settings).and_then(|data| data.get(names::STATE_SINCE_KEY));
         let entries = text.and_then(|text| SinceEntry::parse_list(text).ok()).unwrap_or_default();
         Self(entries.into_iter().map(|entry| ((entry.gate, entry.reason, entry.object), entry.since)).collect())

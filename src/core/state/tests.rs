@@ -53,7 +53,7 @@ fn facts(world: &World) -> Facts {
 }
 
 fn observe(facts: &Facts) -> ObservedState {
-    ObservedState::of(facts, None, &crate::config::Settings::default(), now())
+    ObservedState::from_facts(facts, None, &crate::config::Settings::default(), now())
 }
 
 fn data(pairs: &[(&str, &str)]) -> Data {
@@ -295,7 +295,7 @@ fn passing(gate: GateId) -> Finding {
 }
 
 fn found(moment: Moment, findings: &[Finding], at: Timestamp) -> ObservedState {
-    ObservedState::of(&Facts::default(), Some((moment, findings)), &crate::config::Settings::default(), at)
+    ObservedState::from_facts(&Facts::default(), Some((moment, findings)), &crate::config::Settings::default(), at)
 }
 
 fn lines(text: &str) -> Vec<String> {
@@ -407,7 +407,7 @@ fn fills_in_missing_start_times() {
         *world.of(SourceId::ConfigMaps) =
             vec![json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": {"since": text}})];
         let mut findings = [finding];
-        FindingTimes::of(&facts(&world), &crate::config::Settings::default()).fill(&mut findings);
+        FindingTimes::from_facts(&facts(&world), &crate::config::Settings::default()).fill(&mut findings);
         assert_eq!(findings[0].since, expected, "{text} {findings:?}");
     }
 }

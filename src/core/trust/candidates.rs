@@ -94,7 +94,8 @@ pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
 
 /// The annotations in which kured, or anything that resembles it, keeps a lock.
 fn lock_keys<'a>(sets: impl Iterator<Item = &'a DaemonSet>) -> Vec<String> {
-    let configured = |set: &DaemonSet| Flags::of(container_of(&set.containers)?, None).text(Flag::LockAnnotation).ok();
+    let configured =
+        |set: &DaemonSet| Flags::from_container(container_of(&set.containers)?, None).text(Flag::LockAnnotation).ok();
     sets.filter_map(configured).chain([ANNOTATION_KURED_LOCK.to_owned()]).collect()
 }
 

@@ -21,7 +21,7 @@ impl Fault {
     /// How long a pod may still crash after what it depends on has returned.
     const RECONNECT_SECONDS: i64 = 30;
 
-    pub(crate) fn of(pod: &Pod, now: Timestamp) -> Option<Self> {
+    pub(crate) fn find(pod: &Pod, now: Timestamp) -> Option<Self> {
         Self::with_patience(pod, now, Patience::DEFAULT)
     }
 
@@ -39,10 +39,10 @@ impl Fault {
     /// The pod's fault, unless the absence of something else explains it. `returned` says when the last thing has returned
     /// that the pod may depend on, and is `None` while one is still away.
     pub(crate) fn own(pod: &Pod, now: Timestamp, returned: impl FnOnce() -> Option<Timestamp>) -> Option<Self> {
-        let fault = Self::of(pod, now)?;
+        let fault = Self::find(pod, now)?;
         let failed_at = match fault {
             Self::Image | Self::Configuration => return Some(fault),
-            Self::Crash => super::Crash::of(pod).map(|crash| crash.at),
+            Self::Crash => super::Crash::latest_in(pod).map(|crash| crash.at),
             Self::Unready => Some(now),
         };
         let reconnected = crate::api::after(returned()?, Self::RECONNECT_SECONDS);

@@ -32,7 +32,7 @@ pub(super) struct CachedFacts {
 impl CachedFacts {
     /// Caches the facts that `step` was just decided on. Returns `None` if the gates did not pass. `reused` is the
     /// start of the oldest read that came from an earlier step.
-    pub(super) fn of(
+    pub(super) fn after_step(
         facts: Facts,
         reused: Option<Instant>,
         maintenance: &Maintenance,

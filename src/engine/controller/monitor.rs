@@ -151,7 +151,7 @@ impl Monitor {
         let now = clock.now();
         let input = Input { facts: &facts, reports: &reports, settings, term: guard.term().0, now };
         let (step, next) = memory.step(&input);
-        if let Some(keys) = ReceiverKeys::of(&facts, settings) {
+        if let Some(keys) = ReceiverKeys::from_facts(&facts, settings) {
             // If the queue is full, the next poll reads the keys again.
             let _ = self.sinks.receiver_keys.try_send(keys);
         }
@@ -164,7 +164,7 @@ impl Monitor {
         self.sinks.metrics.set(Group::Cluster, metrics::of_cluster(&facts, settings, now));
         self.sinks.metrics.set_pools(&facts);
         if step.finding.is_some() {
-            self.sinks.pending_state.add(ObservedState::of(
+            self.sinks.pending_state.add(ObservedState::from_facts(
                 &facts,
                 Some((Moment::Settle, step.finding.as_slice())),
                 settings,

@@ -77,7 +77,7 @@ impl Outbox {
     /// Submits a Maintenance as it is stored, or `None` if it was deleted.
     pub fn track(&mut self, record: Option<&Maintenance>, now: Timestamp) {
         self.dispatcher.runs.update(&self.maintenance, record);
-        let node = record.filter(|record| silences::is_wanted(record, now)).map(silences::Target::of);
+        let node = record.filter(|record| silences::is_wanted(record, now)).map(silences::Target::from_run);
         if let Some(silences) = &self.dispatcher.silences
             && record.is_none_or(|record| record.phase() != Phase::Pending)
             && self.silenced.replace(node.is_some()) != Some(node.is_some())

@@ -51,7 +51,7 @@ impl ReceiverChecks {
             let keys = tokio::select! {
                 biased;
                 Some(keys) = polled.recv() => Some(keys),
-                () = self.clock.sleep(MAX_WAIT) => ReceiverKeys::of(&self.read().await, &self.settings),
+                () = self.clock.sleep(MAX_WAIT) => ReceiverKeys::from_facts(&self.read().await, &self.settings),
             };
             let Some(keys) = keys else { continue };
             let mut data = BTreeMap::new();

@@ -487,7 +487,7 @@ impl Reconciler {
         // This is first, so that a slow response does not make the other facts stale.
         let missing_fields =
             run_state.crds.missing_fields(maintenance.phase(), &*self.ports.maintenances, &clock).await;
-        let policy = ReadPolicy::of(maintenance, &self.settings, clock.now());
+        let policy = ReadPolicy::for_run(maintenance, &self.settings, clock.now());
         let sharing = self.reads.start(&run_state, &clock, maintenance, policy, &self.settings.run).await;
         if let Some(required) = run::commit_facts(maintenance, &self.settings) {
             // After kured has taken its lock, the gates decide nothing and their probes can hang.
@@ -513,7 +513,7 @@ impl Reconciler {
             step = Box::pin(self.ask_with_forecast(maintenance, &facts, now)).await;
         }
         self.recorder.record_observation(&facts, &step, &self.settings, clock.now());
-        self.drain.cached = CachedFacts::of(facts, sharing.oldest_read(), maintenance, &step, &clock);
+        self.drain.cached = CachedFacts::after_step(facts, sharing.oldest_read(), maintenance, &step, &clock);
         step
     }
 

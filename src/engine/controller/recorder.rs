@@ -59,7 +59,7 @@ impl Recorder {
     /// Records the facts and findings that a step was based on.
     pub(super) fn record_observation(&self, facts: &Facts, step: &Step, settings: &Settings, now: Timestamp) {
         let evaluation = step.evaluated.as_ref().map(|(moment, findings)| (*moment, findings.as_slice()));
-        self.sinks.pending_state.add(ObservedState::of(facts, evaluation, settings, now));
+        self.sinks.pending_state.add(ObservedState::from_facts(facts, evaluation, settings, now));
     }
 
     /// Records a Maintenance as it was read, or that it is gone.

@@ -130,7 +130,7 @@ impl StateWriter {
         let mut sources = QueryResults::sources(&self.settings);
         sources.extend([SourceId::Nodes, SourceId::EndpointSlices, SourceId::ApiServers]);
         let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: false }).await;
-        self.sinks.pending_state.add(ObservedState::of(&facts, None, &self.settings, self.clock.now()));
+        self.sinks.pending_state.add(ObservedState::from_facts(&facts, None, &self.settings, self.clock.now()));
     }
 
     async fn sync(

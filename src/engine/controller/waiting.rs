@@ -186,7 +186,7 @@ impl Reconciler {
     }
 
     async fn is_still_blocked(&mut self, maintenance: &Maintenance, sources: BTreeSet<SourceId>) -> bool {
-        let policy = ReadPolicy::of(maintenance, &self.settings, self.clock.now());
+        let policy = ReadPolicy::for_run(maintenance, &self.settings, self.clock.now());
         let sharing = self.reads.start(&self.run_state, &self.clock, maintenance, policy, &self.settings.run).await;
         let wanted = Wanted { sources, target: Some(maintenance.spec.node_name.clone()), all_paths: false };
         let facts = Box::pin(self.ports.observe.observe_shared(&wanted, &sharing)).await;

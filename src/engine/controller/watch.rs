@@ -259,12 +259,12 @@ impl Lines {
 fn parse_event(line: &[u8]) -> Option<WatchEvent> {
     let event: Value = serde_json::from_slice(line).ok()?;
     let gone = event.get("type").and_then(Value::as_str) == Some("DELETED");
-    WatchEvent::of(event.get("object")?, gone)
+    WatchEvent::from_object(event.get("object")?, gone)
 }
 
 impl WatchEvent {
     /// Builds the event for an object. Returns `None` if the object has no name.
-    pub fn of(object: &Value, gone: bool) -> Option<Self> {
+    pub fn from_object(object: &Value, gone: bool) -> Option<Self> {
         let metadata = object.get("metadata")?;
         let name = metadata.get("name")?.as_str()?;
         let generation = metadata.get("generation").and_then(Value::as_i64).unwrap_or_default();
@@ -286,7 +286,7 @@ impl WatchEvent {
         };
         let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
         let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
-        let (node, slice) = (NodeState::of(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
+        let (node, slice) = (NodeState::from_object(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
         let shutdown = object["data"][names::CONTROL_SHUTDOWN_KEY].as_str().map(str::to_owned);
 
         let revision = (generation, deleting);
@@ -295,7 +295,7 @@ impl WatchEvent {
 }
 
 impl NodeState {
-    fn of(object: &Value) -> Self {
+    fn from_object(object: &Value) -> Self {
         let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or_default().to_owned();
         let conditions = object.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
         let mut ready = conditions.filter(|condition| condition.get("type").and_then(Value::as_str) == Some("Ready"));
@@ -351,7 +351,7 @@ mod tests {
         for (row, pointer, value, expected) in rows {
             let mut other = base.clone();
             *other.pointer_mut(pointer).expect("is there") = value;
-            let states = [&base, &other].map(|node| WatchEvent::of(node, false).expect("a name").node);
+            let states = [&base, &other].map(|node| WatchEvent::from_object(node, false).expect("a name").node);
             assert_eq!(states[0] != states[1], expected, "{row}");
         }
     }

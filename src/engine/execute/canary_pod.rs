@@ -23,7 +23,7 @@ pub(super) fn manifest(settings: &Settings, name: &str, node: &str, mark: &str) 
     }
 
     let image = pod::image_or_own(settings, &canary.image);
-    let is_local = image.as_deref().is_some_and(|image| ImageName::of(image).is_local());
+    let is_local = image.as_deref().is_some_and(|image| ImageName::parse(image).is_local());
     let container = Container {
         name: names::CANARY.into(),
         image,

@@ -97,7 +97,7 @@ impl WriteError {
 
     /// Whether a ValidatingAdmissionPolicy denied the request. Only the message tells this from a denial by RBAC.
     pub fn is_policy_denial(&self) -> bool {
-        matches!(self.rejection().and_then(Denial::of), Some(Denial::Policy { .. }))
+        matches!(self.rejection().and_then(Denial::classify), Some(Denial::Policy { .. }))
     }
 
     /// Converts the error for a read, which cannot have changed anything.

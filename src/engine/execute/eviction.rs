@@ -123,7 +123,7 @@ pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
             EvictionResponse::Accepted
         };
     }
-    if reply.code >= 400 && matches!(Denial::of(&status.message), Some(Denial::Webhook | Denial::Policy { .. })) {
+    if reply.code >= 400 && matches!(Denial::classify(&status.message), Some(Denial::Webhook | Denial::Policy { .. })) {
         return EvictionResponse::WebhookDenied { message: message() };
     }
     let details = status.details.as_ref();

@@ -20,7 +20,7 @@ impl KnownRuns {
     /// Records what the leader has read or written. `None` is a Maintenance that was deleted.
     pub fn update(&self, name: &str, maintenance: Option<&Maintenance>) {
         let mut known = self.lock();
-        if let Some(run) = maintenance.and_then(RunInFlight::of) {
+        if let Some(run) = maintenance.and_then(RunInFlight::from_run) {
             known.led_term = known.led_term.max(Some(run.term));
             known.runs.insert(name.to_owned(), run);
         } else {
@@ -35,7 +35,7 @@ impl KnownRuns {
 
     /// Records a standby's list of the unfinished runs.
     pub fn replace(&self, listed: &[Maintenance]) {
-        self.lock().runs = listed.iter().filter_map(RunInFlight::of).map(|run| (run.name.clone(), run)).collect();
+        self.lock().runs = listed.iter().filter_map(RunInFlight::from_run).map(|run| (run.name.clone(), run)).collect();
     }
 
     /// The runs.

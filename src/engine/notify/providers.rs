@@ -39,7 +39,7 @@ pub(super) trait Provider: Sync {
     }
 }
 
-pub(super) fn of(kind: ReceiverKind) -> &'static dyn Provider {
+pub(super) fn for_kind(kind: ReceiverKind) -> &'static dyn Provider {
     match kind {
         ReceiverKind::Slack => &slack::Slack,
         ReceiverKind::Webhook => &webhook::Webhook,

@@ -49,7 +49,7 @@ impl Notification {
         Self { outbox: vec![entry.clone()], entry, ..Self::default() }
     }
 
-    fn of(record: &str, submitted: &Submitted, entry: &OutboxEntry, renewal: Option<Renewal>) -> Self {
+    fn from_entry(record: &str, submitted: &Submitted, entry: &OutboxEntry, renewal: Option<Renewal>) -> Self {
         let (owner, outbox) = (submitted.owner.clone(), submitted.entries.clone());
         Self { record: record.to_owned(), owner, entry: entry.clone(), outbox, renewal }
     }
@@ -177,7 +177,7 @@ impl ReceiverQueue {
         let best = due.into_iter().min_by_key(|(key, ..)| *key);
         let mut notification = best.map(|(_, record, submitted, entry)| {
             let sent = delivery::as_sent(entry, self.receiver.name(), subscription);
-            Notification::of(record, submitted, &sent, None)
+            Notification::from_entry(record, submitted, &sent, None)
         });
         if notification.is_none() && matches!(subscription, Subscription::Alerts(_)) {
             notification = self.next_renewal(state, now);
@@ -213,7 +213,7 @@ impl ReceiverQueue {
                 delivery::is_delivered(entry, name)
                     || entry.pending.iter().any(|delivery| delivery.receiver == name && delivery.given_up)
             };
-            Some(Notification::of(&record, submitted, submitted.entries.iter().rfind(attempted)?, renewal))
+            Some(Notification::from_entry(&record, submitted, submitted.entries.iter().rfind(attempted)?, renewal))
         })
     }
 

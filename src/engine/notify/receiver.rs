@@ -40,7 +40,7 @@ pub fn receivers(settings: &Settings) -> Vec<Receiver> {
     let receiver = |(kind, own): (ReceiverKind, &ReceiverSettings)| {
         // As in the gates, Alertmanager is reached without a proxy.
         let client = Arc::clone(if kind == ReceiverKind::Alertmanager { &direct } else { &proxied });
-        Receiver { kind, settings: own.clone(), origin: Origin::of(settings), client }
+        Receiver { kind, settings: own.clone(), origin: Origin::from_settings(settings), client }
     };
     settings.notify.receivers().map(receiver).collect()
 }
@@ -89,7 +89,7 @@ impl NotificationSender for Receiver {
 
 impl Receiver {
     async fn send(&self, notification: &Notification, now: Timestamp) -> Result<Attempt, String> {
-        let (secrets, provider) = (self.read_secrets().await?, providers::of(self.kind));
+        let (secrets, provider) = (self.read_secrets().await?, providers::for_kind(self.kind));
         let mut context = self.context(&secrets, notification, now);
         let mut reply = self.exchange(&context).await?;
         if context.edit.take().is_some() && reply.as_ref().is_some_and(|reply| provider.cannot_edit(reply)) {
@@ -113,7 +113,7 @@ impl Receiver {
     }
 
     async fn request(&self, context: &Context<'_>) -> Result<Option<RequestBuilder>, String> {
-        let Some(request) = providers::of(self.kind).request(context)? else { return Ok(None) };
+        let Some(request) = providers::for_kind(self.kind).request(context)? else { return Ok(None) };
         let builder = self.client.request(request.method, request.url, &self.settings.auth).await?;
         Ok(Some(builder.headers(request.headers).body(request.body)))
     }

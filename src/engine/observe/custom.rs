@@ -42,7 +42,7 @@ impl Observer {
         let gates = custom::gates_for(&self.settings, &wanted.sources);
         let mut nodes = Observation::NotQueried;
         if wanted.target.is_none() && gates.iter().any(|gate| gate.is_per_node()) {
-            let row = list::ListRequest::of::<Node>(&Node::SPEC, list::NodeFilter::default());
+            let row = list::ListRequest::for_source::<Node>(&Node::SPEC, list::NodeFilter::default());
             nodes = typed(list::read(&*self.reader, &self.clock, &self.settings, row).await);
         }
         let (permits, mut pending) = (&Semaphore::new(MAX_GATES), Vec::new());

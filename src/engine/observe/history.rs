@@ -312,7 +312,7 @@ impl History {
 }
 
 async fn start_scan(reader: &dyn Reader, clock: &Clock, settings: &Settings) -> Scan {
-    let request = list::ListRequest::of::<Node>(&Node::SPEC, list::NodeFilter::default());
+    let request = list::ListRequest::for_source::<Node>(&Node::SPEC, list::NodeFilter::default());
     let nodes = crate::ports::typed::<Node>(list::read(reader, clock, settings, request).await);
     let name = |node: &Item<Node>| match node {
         Item::Valid(node) => Some(node.metadata.name.clone()),

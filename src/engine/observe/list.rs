@@ -45,7 +45,7 @@ pub(super) struct ListRequest<'a> {
 }
 
 impl<'a> ListRequest<'a> {
-    pub(super) fn of<S: Source>(spec: &'a SourceSpec, filter: NodeFilter<'a>) -> Self {
+    pub(super) fn for_source<S: Source>(spec: &'a SourceSpec, filter: NodeFilter<'a>) -> Self {
         Self { spec, new: items_of::<S>, filter }
     }
 }

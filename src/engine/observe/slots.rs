@@ -24,7 +24,11 @@ impl<S: Source> SetList for Listed<S> {
 }
 
 /// The wanted lists that are read in this way, in the order of the source table.
-pub(super) fn of<'a>(facts: &'a mut Facts, live: LiveRead, is_wanted: &dyn Fn(SourceId) -> bool) -> Vec<Slot<'a>> {
+pub(super) fn for_facts<'a>(
+    facts: &'a mut Facts,
+    live: LiveRead,
+    is_wanted: &dyn Fn(SourceId) -> bool,
+) -> Vec<Slot<'a>> {
     let mut slots = Slots { live, is_wanted, found: Vec::new() };
     facts.visit_lists(&mut slots);
     slots.found

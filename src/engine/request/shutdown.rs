@@ -97,7 +97,7 @@ impl Shutdowns<'_> {
                 let had_warnings = procedure.warnings.is_some();
                 let step = procedure.step(&facts, self.settings, clock.now());
                 if let Some(warnings) = procedure.warnings.as_mut().filter(|_| !had_warnings) {
-                    let plan = Plan::of(&facts, self.settings, None);
+                    let plan = Plan::build(&facts, self.settings, None);
                     warnings.splice(..0, self.refusals(&plan, (limit / TRIAL_SHARE).max(POLL_INTERVAL)).await);
                     show(Shown::Warnings(warnings));
                 }

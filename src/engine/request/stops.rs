@@ -44,7 +44,7 @@ impl Stops<'_> {
     pub async fn after_hold(&self, node: &str, hold: &Hold) -> Result<Vec<Stopped>, WriteError> {
         let copy = json!(Hold { username: None, ..hold.clone() }).to_string();
         let runs = self.unfinished(|run| run.spec.node_name == node).await?;
-        Ok(self.annotate(Stop::of(hold), runs, |_| json!({ANNOTATION_STOPPED: copy})).await)
+        Ok(self.annotate(Stop::from_hold(hold), runs, |_| json!({ANNOTATION_STOPPED: copy})).await)
     }
 
     /// Cancels a run. If it is a finished request that the leader has just repeated, the result is for the repetition.

@@ -25,7 +25,7 @@ pub struct DeleteOptions {
 
 impl DeleteOptions {
     /// Parses a request body or the `deleteOptions` of an Eviction.
-    pub fn of(value: Option<&Value>) -> Self {
+    pub fn from_body(value: Option<&Value>) -> Self {
         let Some(value) = value else { return Self::default() };
         let text = |pointer: &str| value.at(pointer).and_then(Value::as_str).map(str::to_owned);
         let all = |list: &Value| list.as_array().is_some_and(|list| list.contains(&json!("All")));

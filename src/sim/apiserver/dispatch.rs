@@ -149,7 +149,7 @@ impl Call<'_> {
             if requested > store.revision() { ListOptions { at: Some(requested), ..options } } else { options };
         let listing = store.list(&self.kind, self.namespace, &options)?;
         if self.request.as_table {
-            let table = table::of(&self.kind, &listing.items, list_metadata(&listing), self.view.now);
+            let table = table::render(&self.kind, &listing.items, list_metadata(&listing), self.view.now);
             return Ok(Dispatched::Object(200, Arc::new(table)));
         }
         Ok(Dispatched::List(self.kind.clone(), listing))
@@ -202,7 +202,7 @@ impl Call<'_> {
     }
 
     fn patch(&self, store: &mut Store, part: Part) -> Result<Dispatched, StatusError> {
-        let form = PatchType::of(&self.request.content_type, self.kind.custom)?;
+        let form = PatchType::from_content_type(&self.request.content_type, self.kind.custom)?;
         let patch = self.request.json()?;
         let stored = store.patch(&self.kind, self.namespace, self.name, form, &patch, part, &self.context())?;
         Ok(Dispatched::Object(200, stored))
@@ -210,7 +210,7 @@ impl Call<'_> {
 
     fn delete(&self, store: &mut Store) -> Result<Dispatched, StatusError> {
         let body = if self.request.is_empty() { None } else { Some(self.request.json()?) };
-        let mut options = DeleteOptions::of(body.as_ref());
+        let mut options = DeleteOptions::from_body(body.as_ref());
         if let Ok(seconds) = self.request.parameter("gracePeriodSeconds").parse() {
             options.grace_seconds = Some(seconds);
         }

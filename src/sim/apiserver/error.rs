@@ -33,7 +33,7 @@ impl StatusError {
         Self::Status { code, reason, message: message.into(), details: Map::new() }
     }
 
-    fn of(kind: &Kind, name: &str, code: u16, reason: &'static str, message: String) -> Self {
+    fn for_object(kind: &Kind, name: &str, code: u16, reason: &'static str, message: String) -> Self {
         let mut details = Map::new();
         details.insert("name".to_owned(), json!(name));
         if !kind.group.is_empty() {
@@ -45,20 +45,20 @@ impl StatusError {
 
     /// 404 for a missing object.
     pub fn not_found(kind: &Kind, name: &str) -> Self {
-        Self::of(kind, name, 404, "NotFound", format!("{} \"{name}\" not found", kind.qualified()))
+        Self::for_object(kind, name, 404, "NotFound", format!("{} \"{name}\" not found", kind.qualified()))
     }
 
     /// 409 for a create whose name is taken.
     pub fn already_exists(kind: &Kind, name: &str, deleting: bool) -> Self {
         let prefix = if deleting { "object is being deleted: " } else { "" };
         let message = format!("{prefix}{} \"{name}\" already exists", kind.qualified());
-        Self::of(kind, name, 409, "AlreadyExists", message)
+        Self::for_object(kind, name, 409, "AlreadyExists", message)
     }
 
     /// 409 for a conflicting write.
     pub fn conflict(kind: &Kind, name: &str, why: &str) -> Self {
         let message = format!("Operation cannot be fulfilled on {} \"{name}\": {why}", kind.qualified());
-        Self::of(kind, name, 409, "Conflict", message)
+        Self::for_object(kind, name, 409, "Conflict", message)
     }
 
     /// 409 for a stale resourceVersion.
@@ -70,7 +70,7 @@ impl StatusError {
     /// 422 for an invalid field.
     pub fn invalid(kind: &Kind, name: &str, field: &str, why: &str) -> Self {
         let message = format!("{} \"{name}\" is invalid: {field}: {why}", kind.qualified_kind());
-        let mut refusal = Self::of(kind, name, 422, "Invalid", message);
+        let mut refusal = Self::for_object(kind, name, 422, "Invalid", message);
         if let Self::Status { details, .. } = &mut refusal {
             details.insert("kind".to_owned(), json!(kind.kind));
             details
@@ -93,7 +93,7 @@ impl StatusError {
     pub fn revision_required(kind: &Kind, name: &str) -> Self {
         let why = "Invalid value: 0: must be specified for an update";
         let message = format!("{} \"{name}\" is invalid: metadata.resourceVersion: {why}", kind.qualified());
-        let mut refusal = Self::of(kind, name, 422, "Invalid", message);
+        let mut refusal = Self::for_object(kind, name, 422, "Invalid", message);
         if let Self::Status { details, .. } = &mut refusal {
             let cause = json!({"reason": "FieldValueInvalid", "message": why, "field": "metadata.resourceVersion"});
             details.insert("causes".to_owned(), json!([cause]));
@@ -120,7 +120,7 @@ impl StatusError {
     pub fn namespace_terminating(kind: &Kind, name: &str, namespace: &str) -> Self {
         let why = format!("unable to create new content in namespace {namespace} because it is being terminated");
         let message = format!("{} \"{name}\" is forbidden: {why}", kind.qualified());
-        let mut refusal = Self::of(kind, name, 403, "Forbidden", message);
+        let mut refusal = Self::for_object(kind, name, 403, "Forbidden", message);
         if let Self::Status { details, .. } = &mut refusal {
             let cause = json!({"reason": "NamespaceTerminating", "field": "metadata.namespace",
                 "message": format!("namespace {namespace} is being terminated")});

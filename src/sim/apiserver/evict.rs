@@ -54,7 +54,7 @@ impl Store {
         if !body_name.is_empty() && body_name != name {
             return Err(StatusError::bad_request("name in URL does not match name in Eviction object").into());
         }
-        let options = DeleteOptions::of(eviction.get("deleteOptions"));
+        let options = DeleteOptions::from_body(eviction.get("deleteOptions"));
         let dry_run = options.dry_run || context.dry_run;
         let review = EvictionReview { namespace, name, dry_run };
         let pod = self.object(&ObjectKey::pod(namespace, name)).cloned();

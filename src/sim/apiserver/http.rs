@@ -232,7 +232,7 @@ impl Inner {
     ) -> T {
         let before = self.store.revision();
         let (code, response) = act(self);
-        let mut step = Step::of(request, client, at);
+        let mut step = Step::from_request(request, client, at);
         step.code = code;
         step.changes = self.store.changes_after(before).unwrap_or_default();
         self.trace.push(step);

@@ -21,7 +21,7 @@ impl PatchType {
     ///
     /// # Errors
     /// 415 for an unsupported type, including server-side apply.
-    pub fn of(content_type: &str, custom: bool) -> Result<Self, StatusError> {
+    pub fn from_content_type(content_type: &str, custom: bool) -> Result<Self, StatusError> {
         match content_type.split(';').next().unwrap_or_default().trim() {
             "application/json-patch+json" => Ok(Self::Json),
             "application/merge-patch+json" => Ok(Self::Merge),
@@ -179,9 +179,13 @@ mod tests {
         assert_eq!(strategic.pointer("/status/conditions/1/type"), Some(&json!("X")));
         let removed = PatchType::Merge.apply(&json!({"a": {"b": 1, "c": 2}}), &json!({"a": {"b": null}}));
         assert_eq!(removed, Ok(json!({"a": {"c": 2}})));
-        assert_eq!(PatchType::of("application/apply-patch+yaml", false).map_err(|refusal| refusal.code()), Err(415));
         assert_eq!(
-            PatchType::of("application/strategic-merge-patch+json", true).map_err(|refusal| refusal.code()),
+            PatchType::from_content_type("application/apply-patch+yaml", false).map_err(|refusal| refusal.code()),
+            Err(415)
+        );
+        assert_eq!(
+            PatchType::from_content_type("application/strategic-merge-patch+json", true)
+                .map_err(|refusal| refusal.code()),
             Err(415)
         );
     }

@@ -108,7 +108,7 @@ impl ServerCall for Request {
     }
 
     fn trace_without_effect(&self, inner: &mut Inner, link: &ServerLink<'_>, code: u16, at: Timestamp) {
-        let mut step = Step::of(self, link.client, at);
+        let mut step = Step::from_request(self, link.client, at);
         step.code = code;
         inner.trace.push(step);
     }

@@ -26,7 +26,7 @@ struct Column {
 }
 
 /// Renders objects of one kind as a Table with the given list `metadata`.
-pub(super) fn of(kind: &Kind, objects: &[Arc<Value>], metadata: Value, now: Timestamp) -> Value {
+pub(super) fn render(kind: &Kind, objects: &[Arc<Value>], metadata: Value, now: Timestamp) -> Value {
     let columns = columns(kind);
     let mut heads = vec![json!({"name": "Name", "type": "string", "format": "name"})];
     heads.extend(
@@ -48,7 +48,7 @@ pub(super) fn of(kind: &Kind, objects: &[Arc<Value>], metadata: Value, now: Time
 /// The table of one object.
 pub(super) fn of_one(kind: &Kind, found: Arc<Value>, now: Timestamp) -> Value {
     let metadata = json!({"resourceVersion": object::revision(&found)});
-    of(kind, &[found], metadata, now)
+    render(kind, &[found], metadata, now)
 }
 
 fn columns(kind: &Kind) -> Vec<Column> {

@@ -235,7 +235,7 @@ async fn stop_after_response_takes_effect_at_the_next_request() {
 async fn seeded_faults_are_deterministic() {
     let run = async |seed: u64| {
         let cluster = cluster();
-        let chances = Chances::of([
+        let chances = Chances::from_weights([
             (FaultKind::Conflict, 200),
             (FaultKind::Unavailable, 100),
             (FaultKind::LostAnswer, 100),

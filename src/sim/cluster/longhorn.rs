@@ -63,11 +63,11 @@ pub struct Delays {
 
 impl Delays {
     /// As on a real cluster.
-    pub const MEASURED: Self = Self::of([36, 18, 14, 21]);
+    pub const MEASURED: Self = Self::from_seconds([36, 18, 14, 21]);
     /// The same states in the same order, in less simulated time.
-    pub const SHORT: Self = Self::of([12, 3, 3, 6]);
+    pub const SHORT: Self = Self::from_seconds([12, 3, 3, 6]);
 
-    const fn of([disk, reuse, sync, error]: [i64; 4]) -> Self {
+    const fn from_seconds([disk, reuse, sync, error]: [i64; 4]) -> Self {
         Self {
             disk: SignedDuration::from_secs(disk),
             reuse: SignedDuration::from_secs(reuse),

@@ -113,7 +113,7 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
             }
         }
         let names = candidates.iter().map(|candidate| object::name(candidate.node));
-        let best = scores::of(pod, &candidates).into_iter().map(Reverse).zip(names).min();
+        let best = scores::for_candidates(pod, &candidates).into_iter().map(Reverse).zip(names).min();
         let mut new = Value::clone(pod);
         if let Some(message) = binding::denial(store, object::namespace(pod), object::name(pod)) {
             object::set_condition(&mut new, "PodScheduled", "False", "SchedulerError", &message, now);

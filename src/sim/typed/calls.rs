@@ -63,7 +63,7 @@ impl ServerCall for DocumentRequest<'_> {
 
     fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
         if self.is_mutating() {
-            let mut step = Step::of(self.0, passage.client, at);
+            let mut step = Step::from_request(self.0, passage.client, at);
             step.code = code;
             inner.trace.push(step);
         } else {

@@ -56,7 +56,7 @@ impl Stream for Typed {
                 Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(error.to_string()))),
                 // Skip events that name no object, such as errors.
                 Poll::Ready(Some(Ok((kind, object)))) => {
-                    if let Some(changed) = WatchEvent::of(&object, kind == "DELETED") {
+                    if let Some(changed) = WatchEvent::from_object(&object, kind == "DELETED") {
                         return Poll::Ready(Some(Ok(changed)));
                     }
                 }

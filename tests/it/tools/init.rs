@@ -118,7 +118,8 @@ fn the_printed_patch_has_the_effect_of_the_shipped_flags() {
         let local = command.replace(" daemonset kured ", &format!(" --local -o yaml -f '{path}/kured.json' "));
         let mut expected = container(&set);
         expected.args.extend(shipped.clone());
-        let [found, expected] = [container(&objects(&local)[0]), expected].map(|each| Flags::of(&each, Some("n1")));
+        let [found, expected] =
+            [container(&objects(&local)[0]), expected].map(|each| Flags::from_container(&each, Some("n1")));
         // The shipped days only spell the default differently.
         for flag in Flag::ALL.iter().filter(|flag| **flag != Flag::RebootDays) {
             assert_eq!(found.format_value(*flag), expected.format_value(*flag), "{flag}: {command}");

@@ -82,7 +82,12 @@ pub fn kured_end_state_failures(result: &KuredResult) -> Vec<String> {
     }
     for node in NODES {
         let rebooted = result.end.boots.get(node).is_some_and(|boots| *boots > 0);
-        let why = result.end.maintenances.iter().rfind(|maintenance| maintenance.spec.node_name == node).map(Run::of);
+        let why = result
+            .end
+            .maintenances
+            .iter()
+            .rfind(|maintenance| maintenance.spec.node_name == node)
+            .map(Run::from_maintenance);
         let reason = why.as_ref().is_some_and(|run| match run.phase.as_str() {
             "Succeeded" => rebooted,
             "Pending" => !run.message.is_empty(),

@@ -74,7 +74,7 @@ impl Truth {
 /// `chat-is-true`: see the table of invariants.
 pub fn chat_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut truth, mut found) = (Truth::default(), Vec::new());
-    let origin = Origin::of(&Settings::default());
+    let origin = Origin::from_settings(&Settings::default());
     let Some(first) = history.steps.first() else { return found };
     views::all(&history.initial, "", "nodes").for_each(|(_, node)| truth.observe_node(node, first.at));
 

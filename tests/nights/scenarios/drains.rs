@@ -117,9 +117,9 @@ async fn drain_with_faults(sim: &Simulation, chances: Chances, seconds: u64) {
 }
 
 async fn throttled(sim: &Simulation) {
-    drain_with_faults(sim, Chances::of([(FaultKind::EvictionThrottled, 1000)]), 15).await;
+    drain_with_faults(sim, Chances::from_weights([(FaultKind::EvictionThrottled, 1000)]), 15).await;
 }
 
 async fn lost_responses(sim: &Simulation) {
-    drain_with_faults(sim, Chances::of([(FaultKind::EvictionHangAfter, 1000)]), 60).await;
+    drain_with_faults(sim, Chances::from_weights([(FaultKind::EvictionHangAfter, 1000)]), 60).await;
 }

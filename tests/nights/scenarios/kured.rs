@@ -83,7 +83,7 @@ impl KuredSimulation {
 
     /// The final state.
     pub(crate) fn end(&self, history: &History) -> KuredEnd {
-        KuredEnd::of(self, &history.steps)
+        KuredEnd::from_history(self, &history.steps)
     }
 
     /// Writes or removes kured's lock as the client `by`.

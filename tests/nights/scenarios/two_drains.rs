@@ -56,7 +56,7 @@ fn prepare(inner: &mut Inner, now: Timestamp) {
 
 async fn script(sim: &Simulation) {
     let person = Person::new(sim, "person");
-    sim.cluster.lock().faults.on_evictions(Chances::of([(FaultKind::EvictionDelay, 1000)]));
+    sim.cluster.lock().faults.on_evictions(Chances::from_weights([(FaultKind::EvictionDelay, 1000)]));
     for (name, node) in RUNS {
         person.request_reboot(name, node).await;
     }

@@ -23,7 +23,7 @@ pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -
         return vec![format!("cannot determine whether the node's request returns; see {}", code!("maint status"))];
     }
     let settings = session.leader_settings();
-    let found = AfterEnd::of(facts, settings, name, is_cancelled, Phase::Cancelled, session.now());
+    let found = AfterEnd::predict(facts, settings, name, is_cancelled, Phase::Cancelled, session.now());
     found.iter().flat_map(AfterEnd::sentences).map(|note| sanitize(&note)).collect()
 }
 
@@ -31,7 +31,7 @@ pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -
 /// nothing else keeps that request from returning if the run is deleted. Returns a note if the copy fails.
 pub async fn cancel_earlier_request(session: &Session, facts: &Facts, run: &Maintenance) -> Option<String> {
     let command = run.spec.cancel.as_ref().filter(|_| run.phase() == Phase::Pending)?;
-    let end = AfterEnd::of(facts, session.leader_settings(), run.name(), true, Phase::Cancelled, session.now())?;
+    let end = AfterEnd::predict(facts, session.leader_settings(), run.name(), true, Phase::Cancelled, session.now())?;
     let earlier = end.ended_request()?;
 
     let error = session.requests.send_command(earlier, Field::Cancel, command, None).await.err()?;

@@ -112,7 +112,13 @@ impl Cancel {
             let new = notes.into_iter().filter(|note| noted.insert(note.clone()));
             let message = with_notes(describe_cancel(stopped, &confirmation, effect), new);
             let confirmed = Some(confirmation.is_ok());
-            rows.push(Row { cancelled, confirmed, exit, write: Some(Ok(command)), ..Row::of(&stopped.run, message) });
+            rows.push(Row {
+                cancelled,
+                confirmed,
+                exit,
+                write: Some(Ok(command)),
+                ..Row::for_run(&stopped.run, message)
+            });
         }
         Ok(rows)
     }
@@ -224,13 +230,13 @@ impl Row {
         Self { node, name: None, cancelled: false, confirmed: None, message, exit: Exit::Success, write: None }
     }
 
-    fn of(run: &Maintenance, message: String) -> Self {
+    fn for_run(run: &Maintenance, message: String) -> Self {
         Self { name: Some(run.name().to_owned()), ..Self::new(run.spec.node_name.clone(), message) }
     }
 
     fn refused(run: &Maintenance, error: anyhow::Error) -> Self {
         let exit = error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit);
-        let row = Self::of(run, format!("NOT cancelled: {error}"));
+        let row = Self::for_run(run, format!("NOT cancelled: {error}"));
         Self { exit, write: Some(Err(error)), ..row }
     }
 

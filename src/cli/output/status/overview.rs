@@ -82,7 +82,7 @@ pub struct Note {
 
 impl Overview {
     /// Describes a report, for a place that shows at most `limit` notes.
-    pub fn of(report: &StatusReport, limit: usize) -> Self {
+    pub fn from_report(report: &StatusReport, limit: usize) -> Self {
         let (now, zone) = (report.header.generated_at, report.forecast.time_zone());
         let nodes: BTreeMap<&str, &NodeRow> = report.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let mut forecasts: Vec<&NodeForecast> = report.forecast.nodes.iter().collect();

@@ -28,7 +28,7 @@ pub fn status(report: &StatusReport, style: Style) -> String {
 pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> String {
     let now = report.header.generated_at;
     let mut health = report.health.clone();
-    let described = Overview::of(report, limit);
+    let described = Overview::from_report(report, limit);
     health.problems.retain(|problem| !described.explained.covers(problem));
     let problems = problems(&health, style, now);
     let source = style.dim(&sanitize(&format!("{}, {}", report.source, local_time::full(now))));

@@ -27,7 +27,7 @@ pub struct LastReboot {
 pub(super) struct Boots<'a>(BTreeMap<(&'a str, &'a str), Timestamp>);
 
 impl<'a> Boots<'a> {
-    pub(super) fn of(facts: &'a Facts) -> Self {
+    pub(super) fn collect(facts: &'a Facts) -> Self {
         let rebooted = facts.maintenances.valid().filter(|run| {
             !run.reboot.boot_id_after.is_empty() && run.reboot.boot_id_after != run.reboot.boot_id_before
         });

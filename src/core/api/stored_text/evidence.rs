@@ -18,7 +18,7 @@ pub(crate) enum Observed<'a> {
 }
 
 impl<'a> Observed<'a> {
-    pub(crate) fn of(evidence: &'a Evidence) -> Self {
+    pub(crate) fn from_evidence(evidence: &'a Evidence) -> Self {
         if let Ok(found) = evidence.value.parse() {
             return Self::Count { found, expected: evidence.wanted.trim_start_matches(">= ").parse().ok() };
         }
@@ -93,7 +93,7 @@ mod tests {
             ("1/2", "2/2", state("1/2", None, 1)),
         ];
         for (value, wanted, expected) in rows {
-            assert_eq!(Observed::of(&Evidence::new("Node a", "f", value, wanted)), expected);
+            assert_eq!(Observed::from_evidence(&Evidence::new("Node a", "f", value, wanted)), expected);
         }
     }
 }

@@ -90,7 +90,7 @@ pub(crate) struct OpenCalls {
 }
 
 impl OpenCalls {
-    pub(crate) fn of(outbox: &[OutboxEntry]) -> Self {
+    pub(crate) fn in_outbox(outbox: &[OutboxEntry]) -> Self {
         let calls = || open_entries(outbox).filter_map(OutboxEntry::call);
         let failures = calls().flat_map(|content| &content.short).flat_map(|short| &short.failures);
         Self { is_open: calls().next().is_some(), failures: failures.cloned().collect() }

@@ -74,7 +74,7 @@ pub(crate) struct Difference {
 }
 
 impl Difference {
-    fn of(part: &'static str, own: &str, other: &str, is_update: bool) -> Option<Self> {
+    fn between(part: &'static str, own: &str, other: &str, is_update: bool) -> Option<Self> {
         let is_known = !own.is_empty() && !other.is_empty();
         (is_known && own != other).then(|| Self { part, own: own.to_owned(), other: other.to_owned(), is_update })
     }
@@ -93,13 +93,23 @@ impl Software {
 
     fn differences(&self, other: &Self) -> impl Iterator<Item = Difference> {
         // Ubuntu's kernels have the same names on all architectures.
-        let architecture = Difference::of("architecture", &self.architecture, &other.architecture, false);
+        let architecture = Difference::between("architecture", &self.architecture, &other.architecture, false);
         let is_newer_kernel = architecture.is_none() && newer_kernel(&other.kernel, [self.kernel.as_str()]).is_some();
         let all = [
             architecture,
-            Difference::of("kernel", &self.kernel, &other.kernel, is_newer_kernel),
-            Difference::of("kubelet", &self.kubelet, &other.kubelet, is_newer_program(&self.kubelet, &other.kubelet)),
-            Difference::of("runtime", &self.runtime, &other.runtime, is_newer_program(&self.runtime, &other.runtime)),
+            Difference::between("kernel", &self.kernel, &other.kernel, is_newer_kernel),
+            Difference::between(
+                "kubelet",
+                &self.kubelet,
+                &other.kubelet,
+                is_newer_program(&self.kubelet, &other.kubelet),
+            ),
+            Difference::between(
+                "runtime",
+                &self.runtime,
+                &other.runtime,
+                is_newer_program(&self.runtime, &other.runtime),
+            ),
         ];
         all.into_iter().flatten()
     }

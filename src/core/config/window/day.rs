@@ -38,7 +38,7 @@ impl Day {
     /// Whether the date is such a day.
     pub fn matches(self, date: Date) -> bool {
         let week = (date.day() + 6) / 7;
-        Weekday::of(date) == self.weekday
+        Weekday::from_date(date) == self.weekday
             && self.ordinal.is_none_or(|ordinal| match ordinal {
                 Ordinal::First => week == 1,
                 Ordinal::Second => week == 2,

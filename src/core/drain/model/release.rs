@@ -126,7 +126,7 @@ impl Leftover {
     pub const KEEP_REMEDY: &str = "finish or undo its Deployment's rollout, or delete the pod";
 
     /// Decides for a pod. `None` if it lacks maint's label, is terminating, or is about to be adopted.
-    pub fn of(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
+    pub fn classify(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
         crate::mutant!(KeepsPodsReleased => return None);
         let hash = pod.released_hash().or_else(|| pod.restored_hash()).filter(|_| !pod.is_terminating())?;
         if !pod.is_released() && pod.controller.is_some() {
@@ -192,7 +192,7 @@ pub fn leftovers<'p>(
     let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
     let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));
-    left.filter_map(|pod| Some((pod, Leftover::of(pod, &facts.replica_sets)?)))
+    left.filter_map(|pod| Some((pod, Leftover::classify(pod, &facts.replica_sets)?)))
         .filter(|(_, leftover)| may_evict || !matches!(leftover, Leftover::Evict(_)))
         .collect()
 }

@@ -176,7 +176,7 @@ impl PodEntry<'_> {
 
     /// Returns the pod's wave, or the one that it would belong to if it could be evicted.
     pub(in crate::drain) fn position(&self) -> Wave {
-        self.wave().unwrap_or_else(|| Wave::of(self.pod, &self.treatment, ""))
+        self.wave().unwrap_or_else(|| Wave::for_pod(self.pod, &self.treatment, ""))
     }
 
     /// Returns the pod's wave, or `None` if the pod is not evicted.

@@ -39,7 +39,7 @@ fn by_uid<'a, T>(
 }
 
 impl<'a> Workloads<'a> {
-    pub(in crate::drain) fn of(facts: &'a Facts, now: Timestamp) -> Self {
+    pub(in crate::drain) fn from_facts(facts: &'a Facts, now: Timestamp) -> Self {
         Self {
             stateful_sets: by_uid(&facts.stateful_sets, now, StatefulSet::SPEC.max_age_seconds, |set| {
                 &set.metadata.uid

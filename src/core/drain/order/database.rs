@@ -84,7 +84,7 @@ pub(in crate::drain) fn order(entries: &mut [PodEntry<'_>], facts: &Facts) {
 pub(in crate::drain) fn wait(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Option<DatabaseWait> {
     if is_instance(pod) {
         mutant!(EvictsPrimaryAtOnce => return None);
-        match Database::of(view.facts, pod) {
+        match Database::for_pod(view.facts, pod) {
             Err(source) => Some(unreadable(view, now).unwrap_or_else(|| malformed(source))),
             Ok(database) => unreadable(view, now).or_else(|| instance_wait(view, pod, &database?)),
         }
@@ -210,7 +210,7 @@ fn operator_wait(view: &DrainView<'_>) -> Option<String> {
 /// Whether the pod is a primary that its operator is expected to replace with another instance. `None` if its cluster
 /// is unknown. `evicts` is false for strategy cordon-only.
 pub(in crate::drain) fn switches_over(view: &DrainView<'_>, pod: &Pod, evicts: bool) -> Option<bool> {
-    let Some(database) = Database::of(view.facts, pod).ok()? else { return Some(false) };
+    let Some(database) = Database::for_pod(view.facts, pod).ok()? else { return Some(false) };
     let is_expected = is_managed(view, database.cluster) || switches_although_failing(view, &database);
     Some(
         database.is_primary(pod)
@@ -222,7 +222,7 @@ pub(in crate::drain) fn switches_over(view: &DrainView<'_>, pod: &Pod, evicts: b
 /// The time that the pod is expected to need of its grace period, if it is an instance. A primary that stays the
 /// primary waits for its clients.
 pub(in crate::drain) fn stop_seconds(view: &DrainView<'_>, pod: &Pod) -> Option<i64> {
-    let database = Database::of(view.facts, pod).ok()??;
+    let database = Database::for_pod(view.facts, pod).ok()??;
     let has_clients = database.is_primary(pod) && switches_over(view, pod, true) == Some(false);
     Some(STOP_SECONDS.saturating_add(if has_clients { database.cluster.smart_shutdown_seconds } else { 0 }))
 }

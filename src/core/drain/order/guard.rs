@@ -166,7 +166,7 @@ fn wait_among<'p>(
         }
         Some(other) => {
             let is_crashing = |pod: &&Pod| {
-                Fault::of(pod, now).is_some_and(|fault| fault != Fault::Unready)
+                Fault::find(pod, now).is_some_and(|fault| fault != Fault::Unready)
                     && is_unready_for(pod, CRASHING_SECONDS, now)
             };
             // A replacement that does not exist yet may still succeed.

@@ -101,7 +101,7 @@ mod tests {
         let mut facts = Cluster { pods: vec![pod], ..Cluster::default() }.facts(now());
         facts.jobs = Observation::Known { value: vec![Job::item(&job)], at: now() };
 
-        let plan = with_view(&facts, &settings(rules), now(), |view| DrainPlan::of(view, 1800));
+        let plan = with_view(&facts, &settings(rules), now(), |view| DrainPlan::from_view(view, 1800));
         let mut kinds = plan.warnings.iter().map(|warning| warning.kind);
         (kinds.find(|kind| [AWAITED, INTERRUPTED].contains(&Some(*kind))), !plan.awaited_jobs.is_empty())
     }

@@ -136,7 +136,7 @@ pub fn next_step(view: &DrainView<'_>, history: &EvictionHistory, now: Timestamp
     waits.extend(view.stopping_in_place().filter_map(|entry| Some((entry, queues.check_staying(entry, is_drained)?))));
     found.kept = waits.iter().filter(|(entry, _)| entry.is_kept()).count();
     let reasons: Vec<_> = waits.iter().map(|(entry, why)| (*entry, why)).collect();
-    found.triggers = DrainTriggers::of(&reasons, view.facts);
+    found.triggers = DrainTriggers::from_waits(&reasons, view.facts);
     found.dead_ends = dead_end::find(view, &reasons, now);
     for (entry, why) in waits {
         found.wake_at = earliest(found.wake_at, wake_time(&why));

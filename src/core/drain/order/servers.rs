@@ -77,7 +77,7 @@ pub(crate) fn volume_clients(pods: &[&Pod], facts: &Facts, node: &str) -> BTreeS
     for (client, pod) in running() {
         let mounted = || volumes.iter().filter(|volume| volume.is_used_by(pod));
         for address in mounted().flat_map(|volume| &volume.servers).chain(pod.volume_servers.iter()) {
-            let backends = Backends::of(address, &pod.metadata.namespace, facts, node);
+            let backends = Backends::find(address, &pod.metadata.namespace, facts, node);
             found.extend(running().filter(|(_, other)| backends.include(other)).map(|(server, _)| (client, server)));
         }
         for name in mounted().filter_map(|volume| volume.longhorn_volume.as_ref()) {
@@ -98,7 +98,7 @@ pub fn remote_clients<'v, 'a>(
         return Vec::new();
     }
     let servers_at = |address: &VolumeServer, namespace: &str| -> Vec<usize> {
-        let backends = Backends::of(address, namespace, view.facts, view.node);
+        let backends = Backends::find(address, namespace, view.facts, view.node);
         let here = view.entries.iter().map(|entry| entry.pod).enumerate();
         here.filter(|(_, pod)| !pod.is_finished() && backends.include(pod)).map(|(at, _)| at).collect()
     };
@@ -153,7 +153,7 @@ fn is_share_of_node(view: &DrainView<'_>, volume: &PersistentVolume) -> bool {
 /// Whether one of these servers has the node's address, and no pod listens there.
 fn is_exported(view: &DrainView<'_>, servers: &[VolumeServer], namespace: &str) -> bool {
     let here = || view.entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_finished());
-    let mut backends = servers.iter().map(|address| Backends::of(address, namespace, view.facts, view.node));
+    let mut backends = servers.iter().map(|address| Backends::find(address, namespace, view.facts, view.node));
     backends.any(|backends| backends.is_at_node() && !here().any(|pod| backends.include(pod)))
 }
 
@@ -168,10 +168,11 @@ struct Backends<'a> {
 }
 
 impl<'a> Backends<'a> {
-    fn of(address: &'a VolumeServer, client_namespace: &str, facts: &'a Facts, node: &str) -> Self {
+    fn find(address: &'a VolumeServer, client_namespace: &str, facts: &'a Facts, node: &str) -> Self {
         let host = &address.host;
         let is_node = |host: &Host| {
-            *host == Host::of(node) || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()))
+            *host == Host::from_name(node)
+                || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()))
         };
         let labels: Vec<&str> = match host {
             Host::Name(name) if !is_node(host) => name.split('.').collect(),
@@ -199,13 +200,13 @@ impl<'a> Backends<'a> {
         let is_alias = services.is_empty()
             && !labels.contains(&"svc")
             && facts.nodes.named(node).is_some_and(|node| node.host_names().any(|name| host.is_form_of(name)))
-            && !facts.nodes.valid().any(|other| *host == Host::of(&other.metadata.name));
+            && !facts.nodes.valid().any(|other| *host == Host::from_name(&other.metadata.name));
         let mut hosts = vec![(host.clone(), is_node(host) || is_alias)];
         for (service, _) in services.iter().filter(|(service, _)| service.selector.is_empty()) {
             let Metadata { namespace, name, .. } = &service.metadata;
             let slices = facts.volume_endpoints.valid().filter(|slice| slice.belongs_to(namespace, name));
             for text in slices.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses) {
-                let host = Host::of(text);
+                let host = Host::from_name(text);
                 let is_own = is_node(&host);
                 hosts.push((host, is_own));
             }

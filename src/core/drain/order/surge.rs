@@ -56,7 +56,7 @@ pub(in crate::drain) fn is_candidate(pod: &Pod, treatment: &Treatment) -> bool {
 pub fn surge_candidates<'a>(facts: &'a Facts, settings: &'a Settings) -> impl Iterator<Item = &'a Pod> {
     let has_rule = settings.drain.has_surge();
     let pods = facts.target_pods.valid().filter(move |pod| has_rule || pod.is_released());
-    pods.filter(|pod| is_candidate(pod, &Treatment::of(pod, &settings.drain)))
+    pods.filter(|pod| is_candidate(pod, &Treatment::for_pod(pod, &settings.drain)))
 }
 
 /// The objects of a list that is current, and has no malformed object that may be in the pod's namespace.
@@ -173,7 +173,7 @@ fn check_surroundings(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp
     if let Some(service) = services.find(|service| service.selects(&own.labels) != service.selects(&moved.labels)) {
         return Ok(NoSurge::SelectedByHash(format!("Service {}", service.metadata.full_name())).into());
     }
-    let constraints = Constraints::of(pod, facts);
+    let constraints = Constraints::for_pod(pod, facts);
     let nodes = read(&facts.nodes, pod, now)?;
     let mut nodes =
         nodes.filter(|node| is_destination(node, view.node) && constraints.allow(node, Taints::All)).peekable();

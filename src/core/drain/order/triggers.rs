@@ -53,7 +53,7 @@ impl DrainTriggers {
     }
 
     /// Derives the triggers from the remaining pods and their wait reasons.
-    pub(in crate::drain) fn of(waiting: &[(&PodEntry<'_>, &WaitReason)], facts: &Facts) -> Self {
+    pub(in crate::drain) fn from_waits(waiting: &[(&PodEntry<'_>, &WaitReason)], facts: &Facts) -> Self {
         let storage = waiting.iter().all(|(entry, why)| entry.operator == Some(Operator::Longhorn) && why.is_budget());
         let mut triggers = Self { all_leaving: true, storage: storage && !waiting.is_empty(), ..Self::default() };
         // The current wave. The next one can start once its pods are gone.

@@ -55,9 +55,9 @@ pub struct FreeCapacity<'a>(BTreeMap<&'a str, (&'a Node, Room)>);
 
 impl<'a> FreeCapacity<'a> {
     /// The capacity of empty nodes. `None` if that of one is unknown.
-    pub fn of(nodes: impl IntoIterator<Item = &'a Node>, target: &str) -> Option<Self> {
+    pub fn on_other_nodes(nodes: impl IntoIterator<Item = &'a Node>, target: &str) -> Option<Self> {
         let others = nodes.into_iter().filter(|node| is_destination(node, target));
-        let free = others.map(|node| Some((node.metadata.name.as_str(), (node, Room::of(node)?))));
+        let free = others.map(|node| Some((node.metadata.name.as_str(), (node, Room::on_node(node)?))));
         free.collect::<Option<_>>().map(Self)
     }
 
@@ -65,7 +65,7 @@ impl<'a> FreeCapacity<'a> {
     pub fn observed(view: &DrainView<'a>) -> Option<Self> {
         let facts = view.facts;
         facts.other_pods.known().filter(|_| view.checks_capacity)?;
-        Self::of(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
+        Self::on_other_nodes(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
     }
 
     /// The memory that the other nodes do not use, by requests for one without metrics. `None` if none has any.
@@ -111,7 +111,7 @@ impl<'a> FreeCapacity<'a> {
     ) -> Vec<(&'p Pod, Resources)> {
         pods.sort_by_key(|(_, requests)| Reverse((requests.bytes, requests.millicores)));
         pods.retain(|&(pod, requests)| {
-            let constraints = Constraints::of(pod, facts);
+            let constraints = Constraints::for_pod(pod, facts);
             let nodes = self.0.values_mut().filter(|(node, _)| may_use(pod, node));
             let fitting = nodes.filter(|(node, left)| constraints.allow(node, Taints::All) && left.can_fit(requests));
             let Some((_, left)) = fitting.min_by_key(|(_, left)| left.resources.bytes) else { return true };
@@ -129,13 +129,13 @@ impl<'a> FreeCapacity<'a> {
 
     /// Whether a node that admits the pod has the resources for it, even if it may run no more pods.
     pub fn has_resources_for(&self, pod: &Pod, requests: Resources, facts: &Facts) -> bool {
-        let constraints = Constraints::of(pod, facts);
+        let constraints = Constraints::for_pod(pod, facts);
         self.0.values().any(|(node, left)| constraints.allow(node, Taints::All) && left.resources.can_fit(requests))
     }
 
     /// Whether a node admits the pod, regardless of its requests.
     pub fn admits(&self, pod: &Pod, facts: &Facts) -> bool {
-        let constraints = Constraints::of(pod, facts);
+        let constraints = Constraints::for_pod(pod, facts);
         self.0.values().any(|(node, _)| constraints.allow(node, Taints::All))
     }
 }

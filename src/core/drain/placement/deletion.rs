@@ -49,14 +49,14 @@ impl std::fmt::Display for Rejection {
 impl<'a> DeletionCheck<'a> {
     /// Prepares the checks. `target_pods` has the pods of all nodes.
     pub fn new(facts: &'a Facts, settings: &'a Settings) -> Self {
-        let workloads = Workloads::of(facts, facts.target_pods.at().unwrap_or(Timestamp::MIN));
-        Self { facts, settings, workloads, daemon_sets: DaemonSets::of(&facts.daemon_sets) }
+        let workloads = Workloads::from_facts(facts, facts.target_pods.at().unwrap_or(Timestamp::MIN));
+        Self { facts, settings, workloads, daemon_sets: DaemonSets::from_list(&facts.daemon_sets) }
     }
 
     /// The claim, volume or controller of the pod that is being deleted.
     pub fn obstacle(&self, pod: &Pod) -> Option<Obstacle> {
         let controller = self.workloads.controller(pod).map(|set| set.metadata);
-        Obstacle::of(pod, controller, &Treatment::of(pod, &self.settings.drain), self.facts, false)
+        Obstacle::find(pod, controller, &Treatment::for_pod(pod, &self.settings.drain), self.facts, false)
     }
 
     /// Whether it is unknown if the pod's claims are being deleted.
@@ -83,7 +83,7 @@ impl<'a> DeletionCheck<'a> {
         let failure = failing.filter(|set| set.metadata.uid == owner.uid).find_map(|set| set.failure.clone());
 
         let node = pod.node_name.as_deref().and_then(|name| self.facts.nodes.named(name));
-        let is_left_out = |node: &&Node| !Constraints::of(pod, self.facts).allow(node, Taints::Lasting);
+        let is_left_out = |node: &&Node| !Constraints::for_pod(pod, self.facts).allow(node, Taints::Lasting);
         let tainted = node.filter(|_| pod.is_controlled_by("DaemonSet")).filter(is_left_out);
         failure
             .map(Rejection::ReplicaFailure)

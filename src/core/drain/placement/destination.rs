@@ -47,7 +47,7 @@ impl<'a> DrainView<'a> {
         if !entry.pinned && pod.devices.is_empty() {
             return Destination::OtherNode;
         }
-        let constraints = Constraints::of(pod, self.facts);
+        let constraints = Constraints::for_pod(pod, self.facts);
         let admits = |node: &Node| {
             constraints.allow(node, Taints::Lasting)
                 && pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
@@ -72,7 +72,7 @@ pub fn missing_for_start(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<S
         return None;
     }
 
-    let constraints = Constraints::of(pod, facts);
+    let constraints = Constraints::for_pod(pod, facts);
     let is_candidate = |node: &&Node| {
         if node.metadata.name == view.node {
             constraints.select(node)
@@ -113,7 +113,7 @@ pub(in crate::drain) fn excluding_taint<'a>(view: &DrainView<'a>, entry: &PodEnt
             && Taints::Lasting.includes(taint)
             && !entry.pod.placement.tolerates(taint)
     };
-    node.taints.iter().find(excludes).filter(|_| Constraints::of(entry.pod, view.facts).select(node))
+    node.taints.iter().find(excludes).filter(|_| Constraints::for_pod(entry.pod, view.facts).select(node))
 }
 
 /// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.
@@ -123,7 +123,7 @@ pub(in crate::drain) fn destinations<'a>(
     nodes: impl Iterator<Item = &'a Node>,
 ) -> impl Iterator<Item = &'a Node> {
     let (own, is_bound) = (view.node, entry.returns == Some(ReturnCause::NodeName));
-    let constraints = Constraints::of(entry.pod, view.facts);
+    let constraints = Constraints::for_pod(entry.pod, view.facts);
     nodes.filter(move |node| {
         !is_bound
             && node.metadata.name != own

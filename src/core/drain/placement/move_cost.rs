@@ -18,12 +18,12 @@ use crate::facts::{Access, Content, Facts, Node, OwnVolume, Pod, Service, Storag
 const WEB_PORTS: [i64; 2] = [80, 443];
 
 /// What an eviction costs the pod. One whose replacement waits for this node leaves nothing behind there.
-pub(in crate::drain) fn of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
+pub(in crate::drain) fn losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Loss> {
     let (pod, facts) = (entry.pod, view.facts);
     let can_move = view.destination(entry) == Destination::OtherNode;
     let mut losses = Vec::new();
 
-    let mut dependencies = NodeDependencies::of(pod, facts);
+    let mut dependencies = NodeDependencies::for_pod(pod, facts);
     dependencies.images.retain(|image| may_lack_image(view, pod, image));
     if can_move && !dependencies.is_empty() {
         losses.push(Loss::Dependencies(dependencies));
@@ -205,7 +205,7 @@ fn has_address_of_node(view: &DrainView<'_>, addresses: &[String]) -> bool {
 
 impl NodeDependencies {
     /// There are none if the replacement cannot go to another node. A taint does not count, because it can be removed.
-    pub fn of(pod: &Pod, facts: &Facts) -> Self {
+    pub fn for_pod(pod: &Pod, facts: &Facts) -> Self {
         let images = pod.node_content.images.iter().cloned().collect();
         let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
 

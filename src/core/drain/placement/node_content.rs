@@ -41,7 +41,7 @@ pub fn node_selector(node: &str, facts: &Facts) -> String {
 }
 
 fn omits(view: &DrainView<'_>, node: &Node, image: &str) -> bool {
-    let image = ImageName::of(image);
+    let image = ImageName::parse(image);
     let size = view.facts.nodes.named(view.node).and_then(|own| own.local_images.as_ref()?.size_of(&image));
     node.local_images.as_ref().is_some_and(|listed| listed.omits(&image, size))
 }
@@ -54,12 +54,12 @@ fn images<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a String> {
 
 /// A node lists only its largest images, so it can have this one all the same.
 fn is_unlisted(node: &Node, image: &str) -> bool {
-    node.local_images.as_ref().is_some_and(|listed| listed.size_of(&ImageName::of(image)).is_none())
+    node.local_images.as_ref().is_some_and(|listed| listed.size_of(&ImageName::parse(image)).is_none())
 }
 
 /// Whether a node that admits the pod, now or later, does not list an image that the pod cannot pull.
 pub(in crate::drain) fn may_lack_image(view: &DrainView<'_>, pod: &Pod, image: &str) -> bool {
-    let constraints = Constraints::of(pod, view.facts);
+    let constraints = Constraints::for_pod(pod, view.facts);
     let may_lack = |node: &Node| {
         node.metadata.name != view.node && is_unlisted(node, image) && constraints.allow(node, Taints::Lasting)
     };

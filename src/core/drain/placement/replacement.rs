@@ -70,7 +70,7 @@ fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle>
     let can_leave = || node_content::other_nodes(view, entry).next().is_some();
 
     let mut obstacles = Vec::new();
-    for loss in move_cost::of(view, entry) {
+    for loss in move_cost::losses(view, entry) {
         let blocks = why.blocks(&loss, view.trigger);
         obstacles.push(match loss {
             Loss::OnlyNode(taint) => Obstacle::Tainted(taint),

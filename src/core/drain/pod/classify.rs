@@ -168,7 +168,7 @@ pub fn allow_eviction(namespace: &str, name: &str) -> Fix {
 pub(in crate::drain) struct DaemonSets(Option<std::collections::BTreeSet<String>>);
 
 impl DaemonSets {
-    pub(in crate::drain) fn of(listed: &Listed<crate::facts::DaemonSet>) -> Self {
+    pub(in crate::drain) fn from_list(listed: &Listed<crate::facts::DaemonSet>) -> Self {
         let Some(items) = listed.known() else { return Self(None) };
         let mut uids = std::collections::BTreeSet::new();
         for item in items {
@@ -209,7 +209,7 @@ pub(in crate::drain) fn classify(
     if stays {
         return Disposition::Stays(StayReason::DaemonSet);
     }
-    let wave = Wave::of(pod, treatment, own_namespace);
+    let wave = Wave::for_pod(pod, treatment, own_namespace);
     if treatment.then == Then::Skip {
         let by = treatment.source.clone();
         return if by_kured {
@@ -244,7 +244,7 @@ mod tests {
                 "status": {"desiredNumberScheduled": 1, "numberReady": 1}})
         });
         let value = documents.map(|document| DaemonSet::item(&document)).collect();
-        DaemonSets::of(&Observation::Known { value, at: TIME.parse().expect("a time") })
+        DaemonSets::from_list(&Observation::Known { value, at: TIME.parse().expect("a time") })
     }
 
     fn owned(kind: &str, group: &str) -> Value {
@@ -259,7 +259,7 @@ mod tests {
         let known = daemon_sets(&["uid-agent"]);
         let other = daemon_sets(&["uid-other"]);
         let nameless = daemon_sets(&["uid-other", ""]);
-        let failed = DaemonSets::of(&Observation::Failed {
+        let failed = DaemonSets::from_list(&Observation::Failed {
             kind: FailureKind::Timeout,
             detail: String::new(),
             at: TIME.parse().expect("a time"),
@@ -386,7 +386,7 @@ mod tests {
             ),
         ];
         for (row, pod, daemon_sets, by_kured, expected) in rows {
-            let treatment = Treatment::of(&pod, &settings.drain);
+            let treatment = Treatment::for_pod(&pod, &settings.drain);
             let actual = match classify(&pod, &treatment, daemon_sets, "maint", by_kured) {
                 Disposition::Stays(why) => format!("stays: {why}"),
                 Disposition::Evict(wave) => format!("goes: {wave}"),

@@ -39,7 +39,7 @@ pub fn guarded_namespaces<'a>(
 ) -> impl Iterator<Item = &'a String> {
     let guarded = pods.filter(|pod| {
         let budgets = facts.pod_disruption_budgets.valid().filter(|budget| budget.covers(&pod.metadata));
-        is_candidate(pod, &Treatment::of(pod, &settings.drain), budgets, settings)
+        is_candidate(pod, &Treatment::for_pod(pod, &settings.drain), budgets, settings)
     });
     guarded.map(|pod| &pod.metadata.namespace)
 }

@@ -98,7 +98,7 @@ pub enum Obstacle {
 
 impl Obstacle {
     /// Returns the most harmful deletion, if the facts show one. `controller` is the pod's ReplicaSet or StatefulSet.
-    pub(in crate::drain) fn of(
+    pub(in crate::drain) fn find(
         pod: &Pod,
         controller: Option<&Metadata>,
         treatment: &Treatment,

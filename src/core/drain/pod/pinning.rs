@@ -14,7 +14,7 @@ pub fn is_pinned(pod: &Pod, node: &str, facts: &Facts) -> bool {
 /// The same by the scheduler's own constraints, which do not include the location of a `strict-local` volume.
 pub fn has_no_other_node(pod: &Pod, node: &str, facts: &Facts) -> bool {
     let Some(nodes) = facts.nodes.known() else { return false };
-    let constraints = Constraints::of(pod, facts);
+    let constraints = Constraints::for_pod(pod, facts);
     !nodes.iter().any(|item| match item {
         Item::Valid(other) => other.metadata.name != node && constraints.allow(other, Taints::Lasting),
         Item::Malformed(_) => true,
@@ -53,7 +53,7 @@ pub enum ReturnCause {
 }
 
 impl ReturnCause {
-    pub(in crate::drain) fn of(pod: &Pod, is_bound: bool, is_pinned: bool) -> Option<Self> {
+    pub(in crate::drain) fn for_pod(pod: &Pod, is_bound: bool, is_pinned: bool) -> Option<Self> {
         // Longhorn creates no instance manager on a cordoned node.
         let is_recreated = pod.controller.is_some() && !pod.is_controlled_by("InstanceManager");
         if is_bound {

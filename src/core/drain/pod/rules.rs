@@ -36,7 +36,7 @@ pub enum SurgeRule {
 
 impl SurgeRule {
     /// A rule for the workload counts even if a general one comes first.
-    fn of(pod: &Pod, settings: &DrainSettings) -> Self {
+    fn for_pod(pod: &Pod, settings: &DrainSettings) -> Self {
         let names_a_value = |rule: &DrainRule| {
             let selector = rule.pods.selector();
             selector.expressions.iter().any(|(_, operator, _)| operator == "In") || !selector.match_labels.is_empty()
@@ -69,7 +69,7 @@ pub struct Treatment {
 
 impl Treatment {
     /// Applies the first rule that selects the pod. The pod's label takes precedence over the rule's `then`.
-    pub fn of(pod: &Pod, settings: &DrainSettings) -> Self {
+    pub fn for_pod(pod: &Pod, settings: &DrainSettings) -> Self {
         let rule = settings.rules.iter().find(|rule| selects(rule, pod));
         let label = pod.metadata.labels.get(names::LABEL_DRAIN).and_then(|value| parse_drain_label(value));
         let (then, source) = match (label, rule) {
@@ -89,7 +89,7 @@ impl Treatment {
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
             keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
-            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(|_| SurgeRule::of(pod, settings)),
+            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(|_| SurgeRule::for_pod(pod, settings)),
         }
     }
 }
@@ -145,20 +145,20 @@ mod tests {
             ("another label", json!({"cluster.x-k8s.io/drain": "later"}), "evict default 0 None false"),
         ];
         for (row, labels, expected) in rows {
-            let found = Treatment::of(&pod("web-0", json!({"metadata": {"labels": labels}})), &settings.drain);
+            let found = Treatment::for_pod(&pod("web-0", json!({"metadata": {"labels": labels}})), &settings.drain);
             let actual =
                 format!("{} {} {} {:?} {}", found.then, found.source, found.order, found.grace_seconds, found.force);
             assert_eq!(actual, expected, "{row}");
         }
         let elsewhere = pod("web-0", json!({"metadata": {"namespace": "ci", "labels": {"app": "build"}}}));
-        assert_eq!(Treatment::of(&elsewhere, &settings.drain).source, TreatmentSource::Rule("last".to_owned()));
+        assert_eq!(Treatment::for_pod(&elsewhere, &settings.drain).source, TreatmentSource::Rule("last".to_owned()));
     }
 
     #[test]
     fn evict_annotation_must_be_exactly_true() {
         for (value, expected) in [("true", true), ("True", false), ("yes", false), ("", false)] {
             let found = pod("web-0", json!({"metadata": {"annotations": {"maint.dev/evict": value}}}));
-            assert_eq!(Treatment::of(&found, &DrainSettings::default()).force, expected, "{value}");
+            assert_eq!(Treatment::for_pod(&found, &DrainSettings::default()).force, expected, "{value}");
         }
     }
 }

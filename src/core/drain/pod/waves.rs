@@ -89,7 +89,7 @@ const fn is_zero(depth: &usize) -> bool {
 
 impl Wave {
     /// The wave of a pod.
-    pub fn of(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
+    pub fn for_pod(pod: &Pod, treatment: &Treatment, own_namespace: &str) -> Self {
         let own = pod.is_own(own_namespace);
         let kind = if own { WaveKind::Own } else { kind_of(pod) };
         Self { own, last: own, order: treatment.order, kind, depth: 0, pinned: false }
@@ -166,7 +166,9 @@ mod tests {
         ];
         let mut waves: Vec<(Wave, &str)> = pods
             .iter()
-            .map(|pod| (Wave::of(pod, &Treatment::of(pod, &settings.drain), "maint"), pod.metadata.name.as_str()))
+            .map(|pod| {
+                (Wave::for_pod(pod, &Treatment::for_pod(pod, &settings.drain), "maint"), pod.metadata.name.as_str())
+            })
             .collect();
         waves.sort();
         let actual: Vec<String> = waves.iter().map(|(wave, name)| format!("{name}: {wave}")).collect();

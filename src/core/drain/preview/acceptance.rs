@@ -32,7 +32,7 @@ fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Acce
     let losses = match (&entry.disposition, &entry.cannot_stay) {
         (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(is_own_data) => losses.clone(),
         (_, Some(why)) => {
-            Some(move_cost::of(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss, view.trigger)))?
+            Some(move_cost::losses(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss, view.trigger)))?
         }
         _ => return None,
     };

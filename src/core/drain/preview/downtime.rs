@@ -75,7 +75,9 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
     };
     let (mut found, mut databases) = (BTreeMap::new(), BTreeMap::new());
     for (key, entries) in workloads {
-        if let Some(of_database) = entries.first().and_then(|entry| Database::of(view.facts, entry.pod).transpose()) {
+        if let Some(of_database) =
+            entries.first().and_then(|entry| Database::for_pod(view.facts, entry.pod).transpose())
+        {
             let is_primary = |entry: &&&PodEntry<'_>| match &of_database {
                 Ok(database) => database.is_primary(entry.pod),
                 Err(_) => cnpg::has_primary_role(entry.pod),

@@ -15,7 +15,7 @@ use crate::facts::{Facts, Observation};
 /// These are the pods with a volume that only one node can mount, and the only replicas that do not surge. A pod that
 /// no other node admits does not move, so it does not count.
 pub fn pods_with_outage(facts: &Facts, settings: &Settings, node: &str, now: Timestamp) -> Option<i64> {
-    let view = DrainView::of(facts, &DrainInput::new(node, settings, now)).ok()?;
+    let view = DrainView::build(facts, &DrainInput::new(node, settings, now)).ok()?;
     let has_outage = |entry: &&PodEntry<'_>| {
         let has_volume = facts.volumes_of(entry.pod).any(|volume| volume.exclusive);
         let is_only_replica = view.workloads.replicas(entry.pod) == Some(1) && !entry.surge.is_planned();

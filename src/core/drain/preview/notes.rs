@@ -134,7 +134,7 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
             let is_instance = cnpg::instance_of(entry.pod).is_some();
             add(kind, if is_instance { entry.pod.metadata.full_name() } else { workload_name(entry.pod) });
         }
-        if let Ok(Some(database)) = Database::of(view.facts, entry.pod)
+        if let Ok(Some(database)) = Database::for_pod(view.facts, entry.pod)
             && commits_wait_until(&database, view.node, view.facts, true, true).is_some()
         {
             add(NoteKind::CommitsWait, database.cluster.metadata.full_name());
@@ -203,7 +203,7 @@ fn left_behind<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<String>
     entry.cannot_stay.as_ref()?;
     other_nodes(view, entry).next()?;
 
-    let mut losses = move_cost::of(view, entry);
+    let mut losses = move_cost::losses(view, entry);
     losses.retain(|loss| matches!(loss, Loss::Dependencies(_) | Loss::SystemData(_) | Loss::Address(_)));
     (!losses.is_empty()).then(|| describe_losses(&losses))
 }

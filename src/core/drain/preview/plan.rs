@@ -122,7 +122,7 @@ pub struct UnevictablePod {
 
 impl DrainPlan {
     /// Builds the preview from a view of the node.
-    pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
+    pub fn from_view(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
         let budgets = budgets::summaries(view);
         let never: Vec<UnevictablePod> =
             view.disrupted().filter_map(|entry| unevictable(view, entry, &budgets)).collect();

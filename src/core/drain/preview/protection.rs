@@ -87,7 +87,7 @@ pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
         entry
             .cannot_stay
             .as_ref()
-            .is_some_and(|why| move_cost::of(view, entry).iter().any(|loss| why.blocks(loss, view.trigger)))
+            .is_some_and(|why| move_cost::losses(view, entry).iter().any(|loss| why.blocks(loss, view.trigger)))
     };
     view.disrupted()
         .filter(|entry| !blocks(entry) && !serves_dns(entry.pod, view.settings))

@@ -115,7 +115,7 @@ fn pulls_of<'a>(
 
     let mut pulls = Vec::new();
     for (image, is_always) in &entry.pod.node_content.pulled_images {
-        let is_listed = |node: &Node| node.local_images.as_ref()?.size_of(&ImageName::of(image));
+        let is_listed = |node: &Node| node.local_images.as_ref()?.size_of(&ImageName::parse(image));
         let lacks = |node: &&&Node| *is_always || (node.metadata.name != view.node && is_listed(node).is_none());
         let chosen = nodes.iter().filter(lacks).take(MAX_PULLING_NODES);
         pulls.extend(chosen.map(|node| (image.as_str(), node.metadata.name.as_str(), *is_always)));

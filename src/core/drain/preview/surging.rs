@@ -15,7 +15,7 @@ pub fn surging_workloads(facts: &Facts, settings: &Settings, now: Timestamp) -> 
     let mut found = BTreeSet::new();
     for node in facts.nodes.valid() {
         let input = DrainInput::new(&node.metadata.name, settings, now);
-        let Ok(view) = DrainView::of(facts, &input) else { continue };
+        let Ok(view) = DrainView::build(facts, &input) else { continue };
         let replacements = ReplacementCheck::new(&view, Vec::new());
         let planned = view.to_evict().filter(|entry| entry.surge.is_planned());
         let pods = planned.filter(|entry| replacements.after_drain(entry).is_empty()).map(|entry| entry.pod);

@@ -291,7 +291,8 @@ mod tests {
         let expected =
             "single-replica ReplicaSet shop/web-7d9c has one replica and is unavailable until it runs elsewhere";
         assert_eq!(cluster_warnings(&cluster), [expected]);
-        let plan = with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
+        let plan =
+            with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::from_view(view, 1800).to_string());
         assert!(plan.ends_with("note: has one replica, and is briefly down: shop/web\n"), "{plan}");
     }
 

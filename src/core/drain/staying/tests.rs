@@ -13,7 +13,7 @@ use crate::gates::{drain_input, spec_of};
 use crate::kured::DRAIN_SELECTOR;
 
 fn view(case: &Case) -> DrainView<'_> {
-    DrainView::of(&case.facts, &drain_input(&case.input())).unwrap()
+    DrainView::build(&case.facts, &drain_input(&case.input())).unwrap()
 }
 
 fn finding(case: &Case, gate: GateId) -> Finding {
@@ -298,7 +298,7 @@ fn a_surge_accepts_no_loss() {
     case.settings = case.settings.with_effective_rules();
 
     assert_eq!(outcome(&case), "stays");
-    let notes = DrainPlan::of(&view(&case), 1800).notes;
+    let notes = DrainPlan::from_view(&view(&case), 1800).notes;
     assert!(
         notes.iter().any(|note| note.kind == NoteKind::StaysDespiteSurge && note.objects == ["shop/web"]),
         "{notes:?}"
@@ -320,7 +320,7 @@ fn a_shutdown_spares_what_stays_for_its_own_volumes() {
     ];
     for (row, (changes, is_spared, stays_attached)) in rows.into_iter().enumerate() {
         let case = cluster(changes).case();
-        let plan = crate::shutdown::Plan::of(&case.facts, &case.settings, None);
+        let plan = crate::shutdown::Plan::build(&case.facts, &case.settings, None);
         assert_eq!(plan.pods().next().is_none(), is_spared, "row {row}");
         assert_eq!(plan.holding_data().next().is_some(), stays_attached, "row {row}");
     }
@@ -371,7 +371,7 @@ fn the_plan_names_what_can_leave_its_node() {
         (&[host_port, kured], NoteKind::LeavesNode, "shop/web (address through host port 80)"),
     ];
     for (changes, kind, object) in rows {
-        let notes = DrainPlan::of(&view(&cluster(changes).case()), 1800).notes;
+        let notes = DrainPlan::from_view(&view(&cluster(changes).case()), 1800).notes;
         assert!(notes.iter().any(|note| note.kind == kind && note.objects == [object]), "{notes:?}");
     }
 }
@@ -539,7 +539,7 @@ fn a_kured_that_does_not_query_maint_still_reboots_at_night() {
 
 /// The objects of the plan's note of this kind.
 fn noted(changes: &[Change], kind: NoteKind) -> Vec<String> {
-    let plan = DrainPlan::of(&view(&cluster(changes).case()), 1800);
+    let plan = DrainPlan::from_view(&view(&cluster(changes).case()), 1800);
     plan.notes.into_iter().filter(|note| note.kind == kind).flat_map(|note| note.objects).collect()
 }
 

@@ -106,7 +106,7 @@ fn certificate_storage(container: &Container) -> Vec<String> {
 /// Keeps the names of a node's images that cannot be pulled, or that a pod expects there. The others tell what it ran.
 pub(super) fn node_images(node: &mut Value, expected: &BTreeSet<String>) {
     let is_needed = |name: &str| {
-        ImageName::of(name).is_local() || expected.iter().any(|image| ImageName::of(image).is_listed_as(name))
+        ImageName::parse(name).is_local() || expected.iter().any(|image| ImageName::parse(image).is_listed_as(name))
     };
     for image in entries(node.pointer_mut("/status/images")) {
         if let Some(listed) = image.get_mut("names").and_then(Value::as_array_mut) {
@@ -163,7 +163,7 @@ pub(super) fn urls(value: &mut Value) {
 fn annotations(object: &mut Value, also: &BTreeSet<String>) {
     let Some(all) = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) else { return };
     let texts = all.iter().filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())));
-    let directory = DataDirectory::of(&texts.collect()).as_ref().map(DataDirectory::annotation);
+    let directory = DataDirectory::from_annotations(&texts.collect()).as_ref().map(DataDirectory::annotation);
     all.retain(|key, _| {
         let is_retained =
             Metadata::RETAINED_ANNOTATIONS.iter().chain(&Violations::ANNOTATIONS).any(|prefix| key.starts_with(prefix));

@@ -93,7 +93,7 @@ impl<'a> Database<'a> {
     }
 
     /// The cluster that controls the pod, if the pod is an instance. See [`Self::named`].
-    pub fn of(facts: &'a Facts, pod: &Pod) -> Result<Option<Self>, SourceId> {
+    pub fn for_pod(facts: &'a Facts, pod: &Pod) -> Result<Option<Self>, SourceId> {
         instance_of(pod).map_or(Ok(None), |name| Self::named(facts, &pod.metadata.namespace, name))
     }
 

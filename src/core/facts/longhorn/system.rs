@@ -99,7 +99,7 @@ pub struct DiskSpace {
 }
 
 impl DiskSpace {
-    fn of(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
+    fn decode(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
         let scheduled = status.optional_i64("storageScheduled")?.unwrap_or_default();
         let reserved = spec.optional_i64("storageReserved")?.unwrap_or_default();
         let sizes = status.optional_i64("storageMaximum")?.zip(status.optional_i64("storageAvailable")?);
@@ -159,11 +159,11 @@ impl Source for Node {
                 path: disk.shared_str("path")?,
                 tags: disk.strings("tags")?,
                 kind: disk.shared_str("diskType")?,
-                space: report.map_or(Ok(None), |report| DiskSpace::of(&disk, report))?,
+                space: report.map_or(Ok(None), |report| DiskSpace::decode(&disk, report))?,
             });
         }
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             allow_scheduling: spec.bool("allowScheduling")?,
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
@@ -217,7 +217,7 @@ impl Source for InstanceManager {
         engines.dedup();
         engines.shrink_to_fit();
         Ok(Self {
-            metadata: MinimalMetadata::of(root)?,
+            metadata: MinimalMetadata::decode(root)?,
             node: spec.str("nodeID")?.into(),
             kind,
             data_engine: spec.shared_str("dataEngine")?,
@@ -281,6 +281,6 @@ impl Source for Attachment {
             }
             tickets.push(ticket);
         }
-        Ok(Self { metadata: MinimalMetadata::of(root)?, volume: spec.str("volume")?.into(), tickets })
+        Ok(Self { metadata: MinimalMetadata::decode(root)?, volume: spec.str("volume")?.into(), tickets })
     }
 }

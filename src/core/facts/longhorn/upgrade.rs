@@ -32,6 +32,6 @@ impl Source for InstanceManagerUpgrade {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let state = root.object_or_empty("status")?.shared_str("state")?;
         let node = root.object("spec")?.shared_str("nodeID")?;
-        Ok(Self { metadata: MinimalMetadata::of(root)?, node, state })
+        Ok(Self { metadata: MinimalMetadata::decode(root)?, node, state })
     }
 }

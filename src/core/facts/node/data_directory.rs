@@ -19,7 +19,7 @@ pub struct DataDirectory {
 
 impl DataDirectory {
     /// Reads a node's annotations. `None` if they name no directory but the default.
-    pub fn of(annotations: &BTreeMap<String, String>) -> Option<Self> {
+    pub fn from_annotations(annotations: &BTreeMap<String, String>) -> Option<Self> {
         PROGRAMS.into_iter().find_map(|program| {
             let annotation = |name: &str| annotations.get(&format!("{program}.io/{name}"));
             let by_flag = annotation("node-args").and_then(|text| of_arguments(text));
@@ -84,10 +84,10 @@ mod tests {
         for (program, arguments, variables, expected) in rows {
             let annotations = [("node-args", &arguments), ("node-env", &variables)]
                 .map(|(name, value)| (format!("{program}.io/{name}"), value.to_string()));
-            let found = DataDirectory::of(&annotations.into());
+            let found = DataDirectory::from_annotations(&annotations.into());
             assert_eq!(found.as_ref().map(DataDirectory::path), expected, "{arguments} {variables}");
             let saved = found.iter().map(DataDirectory::annotation).collect();
-            assert_eq!(DataDirectory::of(&saved), found);
+            assert_eq!(DataDirectory::from_annotations(&saved), found);
         }
     }
 }

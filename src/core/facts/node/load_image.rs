@@ -55,7 +55,7 @@ impl Node {
         if !self.can_load_images() {
             return None;
         }
-        let ImageName { repository, tag, .. } = ImageName::of(image);
+        let ImageName { repository, tag, .. } = ImageName::parse(image);
         // The remote shell parses the words again.
         let word = |text: &str| quoted(&quoted(&sanitize(text)));
         let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));

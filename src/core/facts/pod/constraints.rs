@@ -35,7 +35,7 @@ pub struct Constraints<'a> {
 
 impl<'a> Constraints<'a> {
     /// Collects the constraints of a pod. A volume that was not read restricts nothing.
-    pub fn of(pod: &'a Pod, facts: &'a Facts) -> Self {
+    pub fn for_pod(pod: &'a Pod, facts: &'a Facts) -> Self {
         Self { pod, volumes: facts.volumes_of(pod).collect() }
     }
 
@@ -67,7 +67,7 @@ impl Facts {
 
     /// Whether the pod could run on another node than this one if no node had a taint.
     pub fn selects_other_node(&self, pod: &Pod, own: &str) -> bool {
-        let constraints = Constraints::of(pod, self);
+        let constraints = Constraints::for_pod(pod, self);
         self.nodes.valid().any(|node| node.metadata.name != own && constraints.select(node))
     }
 
@@ -104,7 +104,7 @@ mod tests {
             "claimRef": {"namespace": "shop", "name": "data"}, "nodeAffinity": {"required": in_zone("b")}}});
         let (value, at) = (vec![Source::item(&volume)], jiff::Timestamp::UNIX_EPOCH);
         let facts = Facts { persistent_volumes: Observation::Known { value, at }, ..Facts::default() };
-        Constraints::of(&pod, &facts).allow(&node, taints)
+        Constraints::for_pod(&pod, &facts).allow(&node, taints)
     }
 
     fn in_zone(zone: &str) -> Value {

@@ -29,7 +29,7 @@ pub(in crate::facts) enum Messages {
 
 impl Messages {
     /// Anyone can set these labels, so only code that has found a pod in maint's namespaces may show its messages.
-    pub(in crate::facts) fn of(pod: &Metadata) -> Self {
+    pub(in crate::facts) fn for_pod(pod: &Metadata) -> Self {
         let label = |key| pod.labels.get(key).map(String::as_str);
         let (name_label, service) = names::LABEL_OWN_PODS;
         // A hook runs the user's program.
@@ -100,7 +100,7 @@ impl Exit {
 
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
-    pub(in crate::facts) fn of(status: &Fields<'_>, messages: Messages) -> Result<Option<Box<Self>>, Malformed> {
+    pub(in crate::facts) fn decode(status: &Fields<'_>, messages: Messages) -> Result<Option<Box<Self>>, Malformed> {
         let ended = Some(Cause::if_safe(status, messages)?).filter(|cause| !cause.reason.is_empty());
         let mut found = Self { ended, ..Self::default() };
         for container in status.objects("initContainerStatuses")? {
@@ -141,12 +141,12 @@ impl Diagnosis {
                 let started = terminated.optional_time("startedAt")?;
                 let cause = match messages {
                     Messages::Never => Cause::without_message(&terminated)?,
-                    Messages::OfFailures | Messages::All => Cause::of(&terminated)?,
+                    Messages::OfFailures | Messages::All => Cause::decode(&terminated)?,
                 };
                 self.exit = Some(Exit { code, cause, at, started, has_restarted });
             }
             if code == 0 && messages == Messages::All {
-                self.output = Cause::of(&terminated)?.message;
+                self.output = Cause::decode(&terminated)?.message;
             }
         }
         Ok(())
@@ -178,7 +178,7 @@ impl Cause {
         )
     }
 
-    fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(fields: &Fields<'_>) -> Result<Self, Malformed> {
         let text = |key| Ok(fields.optional_str(key)?.unwrap_or_default().to_owned());
         Ok(Self { reason: text("reason")?, message: text("message")? })
     }
@@ -194,7 +194,7 @@ impl Cause {
         }
 
         // A registry can redirect to a signed URL.
-        let cause = Self::of(fields)?;
+        let cause = Self::decode(fields)?;
         Ok(Self { message: crate::text::redact_urls(&cause.message), ..cause })
     }
 

@@ -18,7 +18,7 @@ struct HostPort {
 
 impl HostPorts {
     /// Reads a pod's `spec`.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>) -> Result<Self, Malformed> {
         let mut found = Vec::new();
         for container in spec.objects("containers")? {
             for port in container.objects("ports")? {

@@ -81,9 +81,9 @@ impl NodeContent {
     }
 
     /// Reads a pod's `spec`.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
         let mut content = Self {
-            ports: HostPorts::of(spec)?,
+            ports: HostPorts::decode(spec)?,
             has_resource_claims: !spec.objects("resourceClaims")?.is_empty(),
             has_pull_secrets: !spec.objects("imagePullSecrets")?.is_empty(),
             uses_host_network: spec.optional_bool("hostNetwork")? == Some(true),
@@ -123,13 +123,13 @@ impl NodeContent {
     fn add_image(&mut self, container: &Fields<'_>) -> Result<(), Malformed> {
         let Some(image) = container.optional_str("image")? else { return Ok(()) };
         // Podman and Buildah give an image without a registry the host `localhost`.
-        let has_no_registry = image.starts_with("localhost/") || ImageName::of(image).is_local();
+        let has_no_registry = image.starts_with("localhost/") || ImageName::parse(image).is_local();
 
         match container.optional_str("imagePullPolicy")? {
             Some("Never") => drop(self.images.insert(image.to_owned())),
             Some("IfNotPresent") if has_no_registry => drop(self.images.insert(image.to_owned())),
             policy => {
-                let is_always = policy.map_or_else(|| ImageName::of(image).is_latest(), |policy| policy == "Always");
+                let is_always = policy.map_or_else(|| ImageName::parse(image).is_latest(), |policy| policy == "Always");
                 *self.pulled_images.entry(image.to_owned()).or_default() |= is_always;
             }
         }

@@ -52,7 +52,7 @@ impl OwnVolume {
             };
             if is_on_disk {
                 let name = volume.optional_str("name")?.unwrap_or_default();
-                found.push(Self { name: name.to_owned(), content: Content::of(name, spec)? });
+                found.push(Self { name: name.to_owned(), content: Content::decode(name, spec)? });
             }
         }
         Ok(found.into())
@@ -61,7 +61,7 @@ impl OwnVolume {
 
 impl Content {
     /// Without a mount path, as in a reduced dump, the name of the volume decides.
-    fn of(volume: &str, spec: &Fields<'_>) -> Result<Self, Malformed> {
+    fn decode(volume: &str, spec: &Fields<'_>) -> Result<Self, Malformed> {
         let is_filled = !mount_paths(volume, &spec.objects("initContainers")?)?.is_empty();
         // An init container can mount it anywhere to fill it, so only the paths of the others show what it holds.
         let paths =
@@ -215,7 +215,7 @@ mod tests {
             let mounts: Vec<_> = paths.iter().map(|path| json!({"name": name, "mountPath": path})).collect();
             let spec = json!({"containers": [{"volumeMounts": mounts}]});
             let spec = Fields::root("Pod", &spec).expect("an object");
-            assert_eq!(Content::of(name, &spec).ok(), Some(expected), "{name} at {paths:?}");
+            assert_eq!(Content::decode(name, &spec).ok(), Some(expected), "{name} at {paths:?}");
         }
     }
 
@@ -224,7 +224,7 @@ mod tests {
         let at = |path: &str| json!([{"volumeMounts": [{"name": "a", "mountPath": path}]}]);
         let spec = json!({"initContainers": at("/target"), "containers": at("/plugins")});
         let spec = Fields::root("Pod", &spec).expect("an object");
-        assert_eq!(Content::of("a", &spec).ok(), Some(Scratch));
+        assert_eq!(Content::decode("a", &spec).ok(), Some(Scratch));
     }
 
     #[test]
@@ -238,7 +238,7 @@ mod tests {
             let spec =
                 json!({"initContainers": [container(policy, false)], "containers": [container(None, only_reads)]});
             let spec = Fields::root("Pod", &spec).expect("an object");
-            assert_eq!(Content::of("data", &spec).ok(), Some(expected), "{policy:?} {only_reads}");
+            assert_eq!(Content::decode("data", &spec).ok(), Some(expected), "{policy:?} {only_reads}");
         }
     }
 }

@@ -83,7 +83,7 @@ pub const HOST_NAME: &str = "kubernetes.io/hostname";
 impl Placement {
     /// Reads a pod's `spec`.
     /// Fails if a field has the wrong type.
-    pub(super) fn of(spec: &Fields<'_>, namespace: &str) -> Result<Self, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>, namespace: &str) -> Result<Self, Malformed> {
         let (mut claims, mut ephemeral) = (Vec::new(), Vec::new());
         let mut drivers = Vec::new();
         for volume in spec.objects("volumes")? {
@@ -198,7 +198,7 @@ fn pod_terms(spec: &Fields<'_>, kind: &str, own: &str) -> Result<Vec<Option<Labe
         if is_foreign || term.optional_str("topologyKey")? != Some(HOST_NAME) {
             found.push(None);
         } else if let Some(selector) = term.optional_object("labelSelector")? {
-            found.push(Some(LabelSelector::of(&selector)?));
+            found.push(Some(LabelSelector::decode(&selector)?));
         }
     }
     Ok(found)
@@ -263,7 +263,7 @@ mod tests {
     fn placement(spec: Value) -> Placement {
         let document = json!({"spec": spec});
         let root = Fields::root("Pod", &document).expect("an object");
-        Placement::of(&root.object("spec").expect("a spec"), "shop").expect("a valid spec")
+        Placement::decode(&root.object("spec").expect("a spec"), "shop").expect("a valid spec")
     }
 
     #[test]

@@ -73,7 +73,7 @@ impl Violations {
 
     /// Checks a pod's `metadata` and `spec`.
     /// Fails if a field has the wrong type.
-    pub(super) fn of(metadata: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
+    pub(super) fn decode(metadata: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
         let os = spec.object_or_empty("os")?.optional_str("name")?;
         let mut checker = Checker {
             found: BTreeSet::new(),

@@ -32,18 +32,18 @@ impl Spreading {
     pub const DEFAULT_KEYS: [&'static str; 2] = [HOST_NAME, "topology.kubernetes.io/zone"];
 
     /// Reads a pod's `spec`.
-    pub(super) fn of(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
+    pub(super) fn decode(spec: &Fields<'_>) -> Result<Shared<Self>, Malformed> {
         let mut terms = Vec::new();
         for term in affinity_terms(spec, "podAntiAffinity", REQUIRED)? {
-            terms.extend(SpreadTerm::of(&term, true)?);
+            terms.extend(SpreadTerm::decode(&term, true)?);
         }
         for weighted in affinity_terms(spec, "podAntiAffinity", PREFERRED)? {
-            terms.extend(SpreadTerm::of(&weighted.object("podAffinityTerm")?, false)?);
+            terms.extend(SpreadTerm::decode(&weighted.object("podAffinityTerm")?, false)?);
         }
         for constraint in spec.objects("topologySpreadConstraints")? {
             let is_strict = constraint.optional_str("whenUnsatisfiable")? == Some("DoNotSchedule")
                 && constraint.optional_i64("maxSkew")? == Some(1);
-            terms.extend(SpreadTerm::of(&constraint, is_strict)?);
+            terms.extend(SpreadTerm::decode(&constraint, is_strict)?);
         }
         let mut has_affinity = false;
         for (kind, list) in [("nodeAffinity", PREFERRED), ("podAffinity", PREFERRED), ("podAffinity", REQUIRED)] {
@@ -55,10 +55,10 @@ impl Spreading {
 
 impl SpreadTerm {
     /// `None` without a selector, which matches no pod.
-    fn of(term: &Fields<'_>, is_strict: bool) -> Result<Option<Self>, Malformed> {
+    fn decode(term: &Fields<'_>, is_strict: bool) -> Result<Option<Self>, Malformed> {
         let Some(selector) = term.optional_object("labelSelector")? else { return Ok(None) };
         let topology_key = term.optional_str("topologyKey")?.unwrap_or_default().to_owned();
-        Ok(Some(Self { topology_key, selector: LabelSelector::of(&selector)?, is_strict }))
+        Ok(Some(Self { topology_key, selector: LabelSelector::decode(&selector)?, is_strict }))
     }
 }
 

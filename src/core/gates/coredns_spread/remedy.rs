@@ -19,7 +19,7 @@ pub(super) fn move_a_pod(input: &GateInput<'_>, pods: &[&Pod], wanted: usize) ->
         return by_user("a DNS pod to be moved to another node".to_owned());
     };
     let accepts = |node: &&Node| {
-        !node.is_ignored_and_down(input.settings) && Constraints::of(pod, input.facts).allow(node, Taints::All)
+        !node.is_ignored_and_down(input.settings) && Constraints::for_pod(pod, input.facts).allow(node, Taints::All)
     };
     if !stays_apart(pod) && input.facts.nodes.valid().filter(accepts).count() <= wanted {
         return spread(Some(pod));

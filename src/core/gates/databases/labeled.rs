@@ -21,7 +21,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     }
     let pods = read_built_in(draft, SourceId::DatabasePods, &input.facts.database_pods);
     let Some(pods) = pods.filter(|pods| pods.complete) else { return };
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     for database in &input.settings.databases {
         let selected_pods = pods.items.iter().copied().filter(|pod| {
             let selected =

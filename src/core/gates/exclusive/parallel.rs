@@ -34,7 +34,7 @@ pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option
     let mut draft = Draft::new(GateId::Exclusive, input);
     required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
-    let fleet = Fleet::of(input.facts, input.settings);
+    let fleet = Fleet::from_facts(input.facts, input.settings);
     let active = other_runs(input, &fleet, fleet::is_active);
     check_overlap(input, &mut draft, &fleet, &active, members);
     check_hooks(input, &mut draft, &fleet, &active);
@@ -91,7 +91,7 @@ pub(super) fn conflicting<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     if !input.settings.is_parallel() || runs.is_empty() {
         return BTreeSet::new();
     }
-    let (quorums, others) = (Quorums::of(input.facts, input.settings), members_of(&runs));
+    let (quorums, others) = (Quorums::from_facts(input.facts, input.settings), members_of(&runs));
     let nodes = input.facts.nodes.valid().map(|node| node.metadata.name.as_str());
     nodes.filter(|node| quorums.conflict(node, &others).is_some()).collect()
 }

@@ -42,7 +42,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
         _ => {}
     }
     let firing_only = is_drained || flags.is_some_and(|flags| flags.bool(Flag::AlertFiringOnly) == Ok(true));
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     let counts = |alert: &&Alert| {
         let is_pending = alert.labels.get("alertstate").is_some_and(|state| state == "pending");
         !(is_ignored(input, alert)
@@ -75,5 +75,5 @@ fn may_be_caused_by_drain(input: &GateInput<'_>, alert: &Alert) -> bool {
 
 fn lost_pods(input: &GateInput<'_>, namespace: &str) -> bool {
     input.run.is_some_and(|run| run.workloads.iter().any(|workload| workload.namespace == namespace))
-        || OtherRuns::of(input).has_drained(namespace)
+        || OtherRuns::from_input(input).has_drained(namespace)
 }

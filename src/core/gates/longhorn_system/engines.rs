@@ -35,7 +35,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
 }
 
 fn stays(pod: &Pod, settings: &Settings) -> bool {
-    pod.is_controlled_by("DaemonSet") || Treatment::of(pod, &settings.drain).then == Then::Skip
+    pod.is_controlled_by("DaemonSet") || Treatment::for_pod(pod, &settings.drain).then == Then::Skip
 }
 
 /// The engine of a shared volume follows its share manager, not its clients.

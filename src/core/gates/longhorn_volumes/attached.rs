@@ -197,7 +197,7 @@ pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<
     let evidence = view.evidence(format!("{} evictionRequested", state.object.metadata.name), "true", "false");
     // Whether the replica has anywhere to go is for gate `longhorn-system` to say.
     view.block(Reason::LonghornVolumeRebuilding, &what, evidence)
-        .with_outlook(Remediation::of(Reason::LonghornEvicting))
+        .with_outlook(Remediation::default_for(Reason::LonghornEvicting))
 }
 
 fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {
@@ -333,7 +333,7 @@ pub(super) fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Rem
         return Remediation { needs, heals: SelfResolving::No, wait_ends: None };
     }
     let waits = |end: &Timestamp| reason == Reason::LonghornVolumeDegraded && *end > view.cluster.input.now;
-    Remediation { wait_ends: replenishment_end(view).filter(waits), ..Remediation::of(reason) }
+    Remediation { wait_ends: replenishment_end(view).filter(waits), ..Remediation::default_for(reason) }
 }
 
 fn rebuild_disabled(view: &VolumeState<'_, '_>) -> Option<String> {

@@ -53,10 +53,10 @@ pub(super) fn waits_for_node(view: &VolumeState<'_, '_>) -> Option<String> {
     let waits = |pod: &&Pod| {
         let leaves = pod.would_move()
             && !pod.placement.tolerates_cordon()
-            && Treatment::of(pod, &input.settings.drain).then != Then::Skip;
+            && Treatment::for_pod(pod, &input.settings.drain).then != Then::Skip;
         leaves
             && pod.node_name.as_deref().is_none_or(|own| own == target)
-            && Constraints::of(pod, input.facts).select(node)
+            && Constraints::for_pod(pod, input.facts).select(node)
             && has_no_other_node(pod, target, input.facts)
     };
     let pods = view.cluster.pods_of_single_replicas.get(volume.claim.as_deref()?)?;

@@ -87,7 +87,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
     if sets.iter().any(|set| serves_volumes(set)) {
         volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
-    let (other_runs, limit) = (OtherRuns::of(input), tolerated_failures(input));
+    let (other_runs, limit) = (OtherRuns::from_input(input), tolerated_failures(input));
     let is_checked =
         |node: &&Node| !node.is_down() && !node.is_ignored(input.settings) && !other_runs.has(&node.metadata.name);
     let checked: Vec<&Node> = all_nodes.into_iter().filter(is_checked).collect();
@@ -108,7 +108,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
                 Pods::Any => (!is_tolerated).then(|| "new pods cannot work there".to_owned()),
                 Pods::Evicted(evicted) => evicted.iter().map(|entry| entry.pod).find_map(|pod| {
                     let needs_it = serves_all_pods(set) || served.iter().any(|volume| volume.is_used_by(pod));
-                    let constraints = Constraints::of(pod, input.facts);
+                    let constraints = Constraints::for_pod(pod, input.facts);
                     let fits = |node: &Node| {
                         node.metadata.name != input.target
                             && !node.is_cordoned()

@@ -71,7 +71,11 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
         let is_same_boot = || input.facts.nodes.named(node).is_some_and(|node| one.has_boot(node));
         one.covers(&fault) && (fault.is_of_workload() || is_same_boot())
     };
-    Accepted::of(input.facts, input.settings, input.now).acceptances.iter().find(applies).map(AcceptedFaults::describe)
+    Accepted::from_facts(input.facts, input.settings, input.now)
+        .acceptances
+        .iter()
+        .find(applies)
+        .map(AcceptedFaults::describe)
 }
 
 /// The acceptance that covers a workload with this many working pods. If the number is unknown,
@@ -83,7 +87,7 @@ pub(crate) fn covering(
     settings: &Settings,
     now: Timestamp,
 ) -> Option<AcceptedFaults> {
-    let accepted = Accepted::of(facts, settings, now);
+    let accepted = Accepted::from_facts(facts, settings, now);
     let is_it = |object: &str| {
         WorkloadName::parse(object).is_some_and(|named| {
             named.full_name() == workload.full_name() && [named.kind.as_str(), ""].contains(&workload.kind.as_str())

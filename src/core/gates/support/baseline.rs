@@ -1,7 +1,7 @@
 //! Compares evidence with the run's baseline. A problem that existed at the start, because a user or a policy overrode
 //! it, only has to be no worse afterwards.
 //!
-//! Baselines store evidence as text. [`Observed::of`] is its only reader, and all comparisons use the result.
+//! Baselines store evidence as text. [`Observed::from_evidence`] is its only reader, and all comparisons use the result.
 
 use crate::api::stored_text::Observed;
 use crate::api::{Evidence, GateId, Moment};
@@ -20,7 +20,7 @@ pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Eviden
 
 /// Whether this is the settle moment and the baseline has identical evidence, or the same with more missing replicas.
 pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    let has_improved = |then: &Evidence| match (Observed::of(then), Observed::of(evidence)) {
+    let has_improved = |then: &Evidence| match (Observed::from_evidence(then), Observed::from_evidence(evidence)) {
         (Observed::State { text: old_text, missing: old_missing, .. }, Observed::State { text, missing, .. }) => {
             is_same_field(then, evidence) && old_text == text && missing < old_missing
         }
@@ -42,17 +42,17 @@ pub(crate) fn is_no_lower(then: &Evidence, now: &Evidence) -> bool {
 
 /// Whether more replicas are missing, a count is further from the expected one, or a value shows another failure.
 pub(super) fn is_worse(then: &Evidence, now: &Evidence) -> bool {
-    let (old, new) = (Observed::of(then), Observed::of(now));
+    let (old, new) = (Observed::from_evidence(then), Observed::from_evidence(now));
     new.missing() > old.missing()
         || old.distance().zip(new.distance()).map_or(!is_same_failure(then, now), |(old, new)| new > old)
 }
 
 /// The value, if it is a count.
 pub(crate) fn count<T: TryFrom<i64>>(evidence: &Evidence) -> Option<T> {
-    let Observed::Count { found, .. } = Observed::of(evidence) else { return None };
+    let Observed::Count { found, .. } = Observed::from_evidence(evidence) else { return None };
     found.try_into().ok()
 }
 
 fn is_same_failure(then: &Evidence, now: &Evidence) -> bool {
-    is_same_field(then, now) && Observed::of(then).kind() == Observed::of(now).kind()
+    is_same_field(then, now) && Observed::from_evidence(then).kind() == Observed::from_evidence(now).kind()
 }

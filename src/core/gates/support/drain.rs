@@ -25,7 +25,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
         draft.read(SourceId::KuredPods, &input.facts.kured_pods);
         return None;
     }
-    match DrainView::of(input.facts, &drain) {
+    match DrainView::build(input.facts, &drain) {
         Ok(view) => Some(view),
         Err(why) => {
             if !draft.is_blocking() {

@@ -28,7 +28,7 @@ pub(crate) fn busy_nodes<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
 pub(crate) struct OtherRuns<'a>(Vec<&'a MaintenanceSummary>);
 
 impl<'a> OtherRuns<'a> {
-    pub(crate) fn of(input: &GateInput<'a>) -> Self {
+    pub(crate) fn from_input(input: &GateInput<'a>) -> Self {
         Self(worker_runs(input).into_iter().filter(|run| run.node_name != input.target).collect())
     }
 
@@ -63,10 +63,11 @@ pub(crate) fn tolerated_failures(input: &GateInput<'_>) -> u32 {
     if !settings.is_parallel() {
         return settings.limits.max_unavailable;
     }
-    let fleet = Fleet::of(input.facts, settings);
+    let fleet = Fleet::from_facts(input.facts, settings);
     let topology = fleet.topology(input.target);
     let pools = settings.pools.iter().filter(|_| topology.pool.is_some()).map(|pool| fleet.limit(Some(pool)));
     let limit = pools.max().unwrap_or(settings.limits.max_unavailable);
-    let others = OtherRuns::of(input).0.into_iter().filter(|run| topology.counts(&fleet.topology(&run.node_name)));
+    let others =
+        OtherRuns::from_input(input).0.into_iter().filter(|run| topology.counts(&fleet.topology(&run.node_name)));
     limit.saturating_sub(u32::try_from(others.count()).unwrap_or(u32::MAX))
 }

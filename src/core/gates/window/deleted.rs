@@ -25,7 +25,7 @@ pub(super) fn check_backoff(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     let Some(node) = input.facts.nodes.named(input.target).filter(|_| has_deleted) else { return };
 
     let runs = input.facts.runs_with_deleted(input.settings).filter(is_own);
-    if let Some(Backoff { until, last }) = Backoff::of(node, runs, input.now) {
+    if let Some(Backoff { until, last }) = Backoff::for_node(node, runs, input.now) {
         let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
         let evidence = Evidence::new(format!("Node {}", input.target), "backoff", "active", "ended");
         draft.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));

@@ -44,7 +44,7 @@ fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<F
         workloads.remove(&recorded.key());
     }
 
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     let works = |pod: &Pod| counts(pod) || recovery::is_of_other_run(input, &other_runs, pod);
     let is_older = |pod: &Pod| pod.is_live() && pod.metadata.created < run.started_at;
     Some(workloads.into_iter().filter_map(|(key, workload)| describe(key, &workload, works, is_older)).collect())

@@ -72,6 +72,7 @@ fn free_capacity<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<
     if !crate::drain::checks_capacity(input.facts, input.settings) {
         return None;
     }
-    let free = FreeCapacity::of(read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)?, input.target)?;
+    let free =
+        FreeCapacity::on_other_nodes(read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)?, input.target)?;
     free.without(read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods)?)
 }

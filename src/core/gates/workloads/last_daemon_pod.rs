@@ -30,7 +30,7 @@ fn at_stake<'a>(input: &GateInput<'a>) -> Vec<&'a DaemonSet> {
         return Vec::new();
     }
 
-    let accepted = Accepted::of(facts, settings, now);
+    let accepted = Accepted::from_facts(facts, settings, now);
     let is_at_stake = |set: &&DaemonSet| {
         let own = accepted.workloads().filter(|(_, fault)| fault.daemon_set(facts).is_some_and(|named| named == *set));
         let mut pods = daemon_pods(set, facts);

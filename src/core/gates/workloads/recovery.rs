@@ -184,7 +184,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
     if draft.is_blocking() {
         return Err(draft.finish("").message);
     }
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     let is_starting = |pod: &Pod| pod.is_live() && !pod.is_ready() && !is_failing(pod, input.now);
     let started = input.run.and_then(|run| run.started_at);
     let counts = |pod: &Pod| is_working(pod, input.now) || (is_affected(&pod) && has_worked(pod, started, input.now));
@@ -255,7 +255,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     }
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
     let Some(mut workloads) = read(draft, input) else { return };
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     for recorded in &run.workloads {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
         let ready = workload.count(|pod| has_recovered(input, pod));
@@ -275,7 +275,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 pub(crate) fn has_recovered(input: &GateInput<'_>, pod: &Pod) -> bool {
     crate::mutant!(TrustsOneReady => return pod.is_ready());
     let returned = input.run.and_then(|run| run.returned_at).filter(|_| pod.node_name.as_deref() == Some(input.target));
-    let was_stopped = Crash::of(pod).is_some_and(|crash| Some(crash.at) <= returned);
+    let was_stopped = Crash::latest_in(pod).is_some_and(|crash| Some(crash.at) <= returned);
     is_stable(pod, input.now) || (was_stopped && pod.is_ready())
 }
 
@@ -347,7 +347,7 @@ impl Shortfall {
             reason: Reason::WorkloadNotRecovered.as_str().to_owned(),
             object: self.object.clone(),
             message: self.message.clone(),
-            needs: Remediation::of(Reason::WorkloadNotRecovered).needs,
+            needs: Remediation::default_for(Reason::WorkloadNotRecovered).needs,
             unknown: !self.is_known,
             state: self.state.clone(),
             software: self.software.clone(),
@@ -372,7 +372,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
         let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
         return expected.map(|recorded| Shortfall::new(input, recorded, message(recorded), false)).collect();
     };
-    let other_runs = OtherRuns::of(input);
+    let other_runs = OtherRuns::from_input(input);
     let found = expected.filter_map(|recorded| {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
         let ready = workload.count(|pod| has_recovered(input, pod));

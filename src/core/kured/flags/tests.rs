@@ -13,7 +13,7 @@ fn container(tag: &str, args: &[&str], env: &[(&str, Option<&str>)]) -> Containe
 }
 
 fn flags(tag: &str, args: &[&str], env: &[(&str, Option<&str>)]) -> Flags {
-    Flags::of(&container(tag, args, env), Some("worker2"))
+    Flags::from_container(&container(tag, args, env), Some("worker2"))
 }
 
 #[test]
@@ -195,23 +195,23 @@ fn opaque_command_line_hides_every_flag() {
         ("a shell", shell, "--period cannot be determined: the container runs another program"),
         ("envFrom", from_map, "--period may be set by ConfigMap kured (envFrom)"),
     ] {
-        let flags = Flags::of(&container, Some("worker2"));
+        let flags = Flags::from_container(&container, Some("worker2"));
         let error = flags.seconds(Flag::Period).expect_err(row).to_string();
         assert!(error.starts_with(part), "{row}: {error}");
         assert!(flags.bool(Flag::ForceReboot).is_err(), "{row}");
     }
     // Without a command, the image's entrypoint receives the arguments.
     let image = Container { image: "kured:1.23.0".into(), args: vec!["--period=1m".into()], ..Container::default() };
-    assert_eq!(Flags::of(&image, None).seconds(Flag::Period), Ok(60));
+    assert_eq!(Flags::from_container(&image, None).seconds(Flag::Period), Ok(60));
 }
 
 #[test]
 fn expands_the_node_name() {
     let args = &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"];
     let container = container("1.23.0", args, &[("KURED_NODE_ID", None)]);
-    let flags = Flags::of(&container, Some("worker2"));
+    let flags = Flags::from_container(&container, Some("worker2"));
     assert_eq!(flags.text(Flag::PrometheusUrl).as_deref(), Ok("http://maint.maint/kured/worker2"));
     assert_eq!(flags.text(Flag::NodeId).as_deref(), Ok("worker2"));
-    let bare = Flags::of(&Container { env: vec![], ..container }, Some("worker2"));
+    let bare = Flags::from_container(&Container { env: vec![], ..container }, Some("worker2"));
     assert_eq!(bare.text(Flag::PrometheusUrl).as_deref(), Ok("http://maint.maint/kured/$(KURED_NODE_ID)"));
 }

@@ -23,7 +23,7 @@ fn lint_in(facts: &Facts, tag: &str, args: &[&str]) -> Vec<ConfigIssue> {
         node_name_env: vec!["KURED_NODE_ID".into()],
         ..Container::default()
     };
-    let flags = Flags::of(&container, Some("worker2"));
+    let flags = Flags::from_container(&container, Some("worker2"));
     let mut issues = lint_flags(&flags, "worker2", &Settings::default(), now());
     issues.extend(lint_alert_filter(&flags, facts));
     issues
@@ -197,7 +197,7 @@ fn url_must_point_to_maint_and_name_the_node() {
 fn reports_env_from_once() {
     let container =
         Container { image: "kured:1.23.0".into(), env_from: vec!["ConfigMap kured".into()], ..Container::default() };
-    let found = lint_flags(&Flags::of(&container, Some("worker2")), "worker2", &Settings::default(), now());
+    let found = lint_flags(&Flags::from_container(&container, Some("worker2")), "worker2", &Settings::default(), now());
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!((found[0].status, found[0].reason), (Status::Unknown, Reason::KuredSettingUnreadable));
     assert!(found[0].description.contains("may be set by ConfigMap kured (envFrom)"), "{}", found[0].description);

@@ -43,7 +43,7 @@ pub(super) fn add(
     }
 
     if !report.content.needs_action {
-        let is_verified = |run: &&WindowRun<'_>| NodeResult::of(&run.reported) == NodeResult::Verified;
+        let is_verified = |run: &&WindowRun<'_>| NodeResult::from_run(&run.reported) == NodeResult::Verified;
         if is_fine && results.skipped.is_empty() && results.last_runs().iter().all(is_verified) {
             report = report.attention(Attention::Never);
         }

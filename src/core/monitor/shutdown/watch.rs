@@ -56,7 +56,7 @@ impl Watch {
         self.untrusted = (self.untrusted - observed).max(SignedDuration::ZERO);
 
         let booted = || facts.nodes.valid().filter(|node| release::has_booted(shutdown, node));
-        let seen = Boots::of(&check.boots);
+        let seen = Boots::collect(&check.boots);
         let has_further_outage = booted().any(|node| seen.has_node(node) && !seen.has_boot(node));
         let has_late_node = booted().take(MAX_BOOTS).any(|node| !seen.has_node(node));
         check.boots = booted().take(MAX_BOOTS).map(digest).collect();

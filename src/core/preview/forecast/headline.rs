@@ -39,7 +39,7 @@ enum Fate {
 
 impl Fate {
     /// `is_due` says that a node without a blocker would start now.
-    fn of(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
+    fn for_node(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
         // A power-off ends with a new boot too, but the node may stay off for hours.
         let reboots = |scope: &str| {
             scope != POWER_OFF_SCOPE && Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots)
@@ -97,7 +97,7 @@ fn is_manual(node: &NodeForecast) -> bool {
 }
 
 /// The worst status and the headline.
-pub(super) fn of(
+pub(super) fn summarize(
     input: &Input<'_>,
     window: Option<&NightWindow>,
     unknown: Option<&str>,
@@ -116,7 +116,7 @@ pub(super) fn of(
     // That run and manual ones ignore the windows, so they are named with a window only while it is open.
     let [mut earlier, mut groups, mut later]: [BTreeMap<Fate, Vec<&str>>; 3] = Default::default();
     for node in nodes {
-        let Some(fate) = Fate::of(input, node, is_idle && (!is_ahead || is_manual(node))) else { continue };
+        let Some(fate) = Fate::for_node(input, node, is_idle && (!is_ahead || is_manual(node))) else { continue };
         let part = match node.starts_at {
             Some(_) if is_manual(node) && is_ahead => &mut earlier,
             Some(start) if is_manual(node) && has_closed(start) => &mut later,

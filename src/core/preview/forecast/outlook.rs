@@ -195,7 +195,7 @@ impl Outlook {
     fn kured_finding(&mut self, query: &GateInput<'_>) -> Option<Finding> {
         let (earliest, latest) = self.entry.earliest.zip(self.latest_start()).filter(|_| self.entry.uses_kured)?;
         let mut pods = query.facts.kured_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(query.target));
-        let own_window = kured::Window::of(&pods.find_map(KuredPod::flags)?).ok()?;
+        let own_window = kured::Window::from_flags(&pods.find_map(KuredPod::flags)?).ok()?;
         let at = own_window.opens_at(earliest).filter(|at| *at <= latest).unwrap_or(earliest);
         self.entry.earliest = Some(at);
         if own_window.closes_at(at).is_some() == own_window.closes_at(query.now).is_some() {

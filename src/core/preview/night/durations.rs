@@ -55,7 +55,7 @@ fn keys<'a>(fleet: &Fleet<'a>, node: &'a str, scope: &'a str) -> impl Iterator<I
 
 impl<'a> Durations<'a> {
     /// Collects the typical runs.
-    pub(super) fn of(input: &Input<'a>, fleet: &Fleet<'a>) -> Self {
+    pub(super) fn from_history(input: &Input<'a>, fleet: &Fleet<'a>) -> Self {
         let mut runs: Vec<&MaintenanceSummary> =
             input.facts.maintenances.valid().filter(|run| run.is_typical()).collect();
         runs.sort_by_key(|run| Reverse(run.ended()));

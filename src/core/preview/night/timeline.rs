@@ -109,9 +109,9 @@ impl<'a> Timeline<'a> {
         let queue = input.queue();
         let mut timeline = Self {
             input,
-            durations: Durations::of(&input, &queue.fleet),
+            durations: Durations::from_history(&input, &queue.fleet),
             queue,
-            quorums: if settings.is_parallel() { Quorums::of(facts, settings) } else { Quorums::default() },
+            quorums: if settings.is_parallel() { Quorums::from_facts(facts, settings) } else { Quorums::default() },
             now: at.unwrap_or(now),
             slots: Vec::new(),
             rounds: BTreeMap::new(),
@@ -284,7 +284,7 @@ impl<'a> Timeline<'a> {
 
     /// Starts as many of the nodes as the night allows.
     fn play(&mut self, entries: &[&'a Entry]) {
-        let order = Order::of(&self.queue.fleet, self.input.now);
+        let order = Order::from_fleet(&self.queue.fleet, self.input.now);
         let lane_of = |entry: &Entry| {
             let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
             Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.topology(&entry.node).pool_name() }

@@ -27,7 +27,7 @@ pub struct Origin {
 
 impl Origin {
     /// The origin of a service with these settings.
-    pub fn of(settings: &Settings) -> Self {
+    pub fn from_settings(settings: &Settings) -> Self {
         let name = settings.cluster_name.as_deref().filter(|name| !name.trim().is_empty());
         let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
         Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), namespace: settings.namespace.clone(), zone }
@@ -65,7 +65,7 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
     if resolved {
         lines.truncate(lines_before_advice(&content));
     }
-    let title = Title::of(entry, &content, &origin.cluster, resolved);
+    let title = Title::for_entry(entry, &content, &origin.cluster, resolved);
     if !title.text.contains(&inert(without_reminder(headline))) {
         lines.insert(0, headline);
     }
@@ -216,7 +216,7 @@ mod tests {
         let released = decoded(&[released]).remove(0);
         assert_eq!(text(&released, false), "home: n1 is HELD\n- a cause\nThis needs you now. 2026-11-30 02:04 CET");
         assert_eq!(
-            Origin::of(&Settings::default()),
+            Origin::from_settings(&Settings::default()),
             Origin { cluster: "kubernetes".to_owned(), namespace: "maint".to_owned(), zone: Zone::UTC }
         );
     }

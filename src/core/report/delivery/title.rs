@@ -52,7 +52,7 @@ pub(super) struct Title {
 impl Title {
     /// `is_outdated` is whether a newer notification replaces this one. What does not fit is left out clause by clause, so
     /// only a subject with very long names is cut.
-    pub(super) fn of(entry: &OutboxEntry, content: &Content, cluster: &str, is_outdated: bool) -> Self {
+    pub(super) fn for_entry(entry: &OutboxEntry, content: &Content, cluster: &str, is_outdated: bool) -> Self {
         let of_headline = ShortForm::of_headline(content);
         let ShortForm { subject, clauses, .. } = content.short.as_deref().unwrap_or(&of_headline);
 

@@ -37,7 +37,7 @@ pub fn shared_nodes(facts: &Facts) -> impl Iterator<Item = String> {
 
 /// Whether the pod avoids the other instances, and a node without one admits it and its volumes.
 fn would_spread(pod: &Pod, database: &Database<'_>, facts: &Facts) -> bool {
-    let constraints = Constraints::of(pod, facts);
+    let constraints = Constraints::for_pod(pod, facts);
     let is_free = |node: &Node| {
         let has_instance = database.instances.iter().any(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
         !has_instance && node.is_ready() && !node.is_cordoned() && constraints.allow(node, Taints::Lasting)

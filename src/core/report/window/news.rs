@@ -72,7 +72,7 @@ fn problems(
 ) -> Vec<ProblemKey> {
     let mut keys = Vec::new();
     for run in &results.runs {
-        let has_step = NodeResult::of(&run.reported) != NodeResult::Verified
+        let has_step = NodeResult::from_run(&run.reported) != NodeResult::Verified
             && run.maintenance.next_steps().iter().any(|step| step.required);
         let mut status = run.maintenance.status.iter();
         if has_step || status.any(|status| !status.unrecovered.is_empty() || !status.regressions.is_empty()) {

@@ -136,7 +136,7 @@ impl<'a> Night<'a> {
     ) -> MaintenanceReportStatus {
         let runs =
             self.runs.iter().map(|maintenance| WindowRun { reported: super::run(input, maintenance), maintenance });
-        let results = Results::of(input, runs.collect(), facts);
+        let results = Results::collect(input, runs.collect(), facts);
         let mut status = results.status(input);
 
         let name = report.metadata.name.as_deref().unwrap_or_default();

@@ -50,7 +50,9 @@ pub fn resume_retries(maintenance: &Maintenance, node: &Node) -> bool {
 /// Whether the node's hold makes the leader drop a resume. A skip prevents only a retry.
 pub fn hold_prevents_resume(maintenance: &Maintenance, node: &Node, accept: bool, now: jiff::Timestamp) -> bool {
     match node.hold(now) {
-        Restriction::Active(hold) if Stop::of(&hold).rolls_back() => !accept && resume_retries(maintenance, node),
+        Restriction::Active(hold) if Stop::from_hold(&hold).rolls_back() => {
+            !accept && resume_retries(maintenance, node)
+        }
         hold => hold.is_set(),
     }
 }

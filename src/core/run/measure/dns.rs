@@ -50,7 +50,7 @@ impl DnsTracker {
             self.last_failure = Some(now);
         }
         let stats = self.stats.get_or_insert_with(|| DnsStats::resume(status.dns.as_ref(), now));
-        let Some(snapshot) = DnsSnapshot::of(facts, settings, now) else {
+        let Some(snapshot) = DnsSnapshot::from_facts(facts, settings, now) else {
             self.last_failure = Some(now);
             return stats.add_sample(None, false, now);
         };

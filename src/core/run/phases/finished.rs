@@ -67,5 +67,5 @@ fn keep(run: &mut Run<'_>) {
 
 /// Whether this request, which never started, delays the next one of its node.
 fn is_backing_off(run: &Run<'_>) -> bool {
-    matches!(run.target(), Target::Found(node) if Backoff::of(node, [run.input.maintenance], run.input.now).is_some())
+    matches!(run.target(), Target::Found(node) if Backoff::for_node(node, [run.input.maintenance], run.input.now).is_some())
 }

@@ -183,8 +183,8 @@ fn plan<'a>(run: &Run<'_>, findings: &'a [Finding]) -> ApprovalPlan<'a> {
     let stay = StayInput { scope: Some(&scope), ..StayInput::default() };
     let input =
         DrainInput { action: run.action().ok(), stay, ..DrainInput::new(run.node_name(), settings, run.input.now) };
-    let view = (strategy == Strategy::Drain).then(|| DrainView::of(run.input.facts, &input));
-    let drain = view.map(|view| view.map(|view| DrainPlan::of(&view, settings.run.drain_timeout_seconds)));
+    let view = (strategy == Strategy::Drain).then(|| DrainView::build(run.input.facts, &input));
+    let drain = view.map(|view| view.map(|view| DrainPlan::from_view(&view, settings.run.drain_timeout_seconds)));
 
     let mut warnings = Vec::new();
     if let Some(Ok(drain)) = &drain {

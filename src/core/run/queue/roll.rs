@@ -70,7 +70,7 @@ impl<'a> Run<'a> {
         let (facts, settings) = (self.input.facts, self.input.settings);
         let has_failed = name == self.name() && self.status.phase == Phase::Failed;
         let ends_as = if has_failed { Phase::Failed } else { Phase::Cancelled };
-        let found = AfterEnd::of(facts, settings, name, is_cancelled, ends_as, self.input.now);
+        let found = AfterEnd::predict(facts, settings, name, is_cancelled, ends_as, self.input.now);
         found.map_or_default(|found| found.sentences())
     }
 }

@@ -63,7 +63,7 @@ pub struct ReadPolicy {
 
 impl ReadPolicy {
     /// The limits for the next step of a run.
-    pub fn of(maintenance: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
+    pub fn for_run(maintenance: &Maintenance, settings: &Settings, now: Timestamp) -> Self {
         let (phase, status) = (required::phase_to_read(maintenance), maintenance.status.as_ref());
         let stage = match required::moment_of(phase) {
             _ if phase == Phase::Returning => Stage::Returning,

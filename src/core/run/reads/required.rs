@@ -282,7 +282,7 @@ mod tests {
             for source in [SourceId::Maintenances, SourceId::ReplicaPods] {
                 assert_eq!(partial.contains(&source), limit > 1 && replicas, "{source} with limit {limit}");
             }
-            let policy = crate::run::ReadPolicy::of(&maintenance, &settings, crate::testing::now());
+            let policy = crate::run::ReadPolicy::for_run(&maintenance, &settings, crate::testing::now());
             assert_eq!(policy.fresh.contains(&SourceId::Maintenances), limit > 1);
         }
     }
@@ -292,7 +292,9 @@ mod tests {
         let (settings, source) = (Settings::default(), SourceId::PersistentVolumeClaims);
         let mut maintenance = Maintenance::new("a", MaintenanceSpec::default());
         maintenance.status = Some(MaintenanceStatus { phase: Phase::Draining.into(), ..MaintenanceStatus::default() });
-        assert!(crate::run::ReadPolicy::of(&maintenance, &settings, crate::testing::now()).fresh.contains(&source));
+        assert!(
+            crate::run::ReadPolicy::for_run(&maintenance, &settings, crate::testing::now()).fresh.contains(&source)
+        );
         for claims in [false, true] {
             let awaits = DrainTriggers { claims, ..DrainTriggers::default() };
             assert_eq!(required_drain_facts(&maintenance, &settings, &awaits).sources.contains(&source), claims);

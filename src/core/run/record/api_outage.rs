@@ -56,7 +56,7 @@ pub struct RunInFlight {
 
 impl RunInFlight {
     /// `None` unless the run is in flight.
-    pub fn of(maintenance: &Maintenance) -> Option<Self> {
+    pub fn from_run(maintenance: &Maintenance) -> Option<Self> {
         let (status, phase) = (maintenance.status.as_ref()?, maintenance.phase());
         phase.is_in_flight().then(|| Self {
             name: maintenance.name().to_owned(),
@@ -133,7 +133,7 @@ impl OutageNotices {
             Alert::New(if self.stands_in { late.reminder(since, now) } else { late }, Repeat::Never)
         } else if self.stands_in {
             return;
-        } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::of) {
+        } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::from_entry) {
             Alert::Known(last, Repeat::Since(since))
         } else if outage.has_lost_lease && !self.run.expects_outage && now >= after(since, CALL_SECONDS) {
             Alert::New(away.lost(), Repeat::Never)

@@ -50,7 +50,7 @@ fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
 
 /// The deadline that passed during an outage after the hand-over. A held run has none.
 fn missed_deadline(run: &Run<'_>, from: Timestamp, until: Timestamp) -> Option<Timestamp> {
-    let known = RunInFlight::of(run.input.maintenance).filter(|known| known.phase != Phase::Held)?;
+    let known = RunInFlight::from_run(run.input.maintenance).filter(|known| known.phase != Phase::Held)?;
     let is_handed_over = known.phase.is_committed() || began_with_action(&run.status, from);
     Some(known.deadline(from)).filter(|deadline| is_handed_over && (from..=until).contains(deadline))
 }

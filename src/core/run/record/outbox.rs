@@ -42,13 +42,13 @@ impl Run<'_> {
 
     /// What is wrong now, as far as this step has read it.
     pub fn failures(&self) -> Failures {
-        self.with_records(|_, input| Failures::of(input))
+        self.with_records(|_, input| Failures::collect(input))
     }
 
     /// Calls `read` with the record of this run as it is now, and with all records.
     pub fn with_records<T>(&self, read: impl FnOnce(&RunRecord, &failures::Input<'_>) -> T) -> T {
         let StepInput { facts, settings, maintenance, now, .. } = *self.input;
-        let own = RunRecord::of(self.name(), self.node_name(), &self.status, maintenance.spec.resume.as_ref());
+        let own = RunRecord::from_status(self.name(), self.node_name(), &self.status, maintenance.spec.resume.as_ref());
         let mut runs = RunRecord::all(facts);
         runs.retain(|run| run.name != self.name());
         runs.push(&own);

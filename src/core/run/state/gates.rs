@@ -16,7 +16,7 @@ impl Run<'_> {
             // Gate `target` requires the cordon that this phase is about to write. The phase has its own checks.
             findings.retain(|finding| finding.gate != GateId::Target);
         }
-        FindingTimes::of(self.input.facts, self.input.settings).fill(&mut findings);
+        FindingTimes::from_facts(self.input.facts, self.input.settings).fill(&mut findings);
         self.evaluated = Some((moment, findings.clone()));
         self.overridden.clear();
         for finding in &mut findings {

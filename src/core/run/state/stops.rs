@@ -25,7 +25,7 @@ pub enum Restriction {
 }
 
 impl Restriction {
-    fn of<T>(stored: Stored<T>, by: fn(&T) -> Author) -> Self {
+    fn from_stored<T>(stored: Stored<T>, by: fn(&T) -> Author) -> Self {
         match stored {
             Stored::None | Stored::Expired(_) => Self::Free,
             Stored::Active(document) => Self::SetBy(by(&document)),
@@ -48,13 +48,13 @@ impl Run<'_> {
             Err(unknown) => return Restriction::Unreadable(unknown.to_string()),
         };
         mutant!(IgnoresHalt => return Restriction::Free);
-        Restriction::of(halt, Halt::author)
+        Restriction::from_stored(halt, Halt::author)
     }
 
     /// The state of a hold that leaves the node's cordon to the user. A skip does not.
     pub fn hold_on(&self, node: &Node) -> Restriction {
         mutant!(IgnoresHold => return Restriction::Free);
-        Restriction::of(Stop::hold_of_cordon(node, self.input.now), Hold::author)
+        Restriction::from_stored(Stop::hold_of_cordon(node, self.input.now), Hold::author)
     }
 
     /// Before commit: backs out if a stop ends the run. Without the node, only a cancel does.

@@ -63,7 +63,7 @@ fn skip_denied(run: &mut Run<'_>, denied: &Protocols) {
 /// `None` while the pod of this name may still get a result.
 fn ended(run: &Run<'_>, name: &str, pod: OwnPod<'_, CanaryPod>) -> Option<Ended> {
     match pod {
-        OwnPod::Found(pod) => Ended::of(pod, run.input.settings.canary.max_lost),
+        OwnPod::Found(pod) => Ended::from_pod(pod, run.input.settings.canary.max_lost),
         OwnPod::Missing => failure::final_rejection(run, name).map(|why| Ended::Refused(one_line(why))),
         OwnPod::Unreadable => None,
     }

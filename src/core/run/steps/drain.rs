@@ -57,7 +57,7 @@ pub fn view<'a>(run: &Run<'a>) -> Result<DrainView<'a>, String> {
         },
         now: run.input.now,
     };
-    let mut view = DrainView::of(run.input.facts, &question)?;
+    let mut view = DrainView::build(run.input.facts, &question)?;
     view.keep_surges(|pod| surge::is_announced(run, pod));
     // Gate `exclusive` handles unreadable Maintenances in every step.
     let (maintenances, now) = (&run.input.facts.maintenances, run.input.now);
@@ -250,7 +250,7 @@ fn warn_of_returns<'e>(run: &mut Run<'_>, entries: impl Iterator<Item = &'e PodE
 fn note_plan(run: &mut Run<'_>, view: &DrainView<'_>) {
     let deadline =
         run.status.limits.as_ref().map_or(run.settings().drain_timeout_seconds, |limits| limits.drain_seconds);
-    let plan = DrainPlan::of(view, deadline);
+    let plan = DrainPlan::from_view(view, deadline);
     run.note(plan.verdict_line());
     let kept = crate::text::list(view.kept().map(|entry| entry.pod.metadata.full_name()), MAX_NAMED_WORKLOADS);
     if !kept.is_empty() {

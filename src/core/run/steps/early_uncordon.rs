@@ -157,7 +157,7 @@ fn waits_for_node(run: &Run<'_>, workload: &WorkloadStatus, node: &Node) -> bool
     let is_standby = |pod: &Pod| cnpg::instance_of(pod).is_some() && !cnpg::has_primary_role(pod);
     let is_up = pods.iter().any(|pod| pod.is_ready() && !is_standby(pod));
     let needs_node =
-        |pod: &&Pod| pod.unschedulable().is_some() && Constraints::of(pod, facts).allow(node, Taints::Lasting);
+        |pod: &&Pod| pod.unschedulable().is_some() && Constraints::for_pod(pod, facts).allow(node, Taints::Lasting);
 
     workload.ready > 0 && !is_up && pods.iter().any(needs_node)
 }

@@ -56,7 +56,7 @@ pub fn during_run(run: &mut Run<'_>) {
             run.status.outages.retain(|known| *known != object);
         } else if workload.down_since.is_none() {
             // The alert needs the controllers, which the steps read only once this is stored.
-            workload.down_since = pods.iter().any(|pod| Fault::of(pod, now).is_some()).then(|| now.into());
+            workload.down_since = pods.iter().any(|pod| Fault::find(pod, now).is_some()).then(|| now.into());
         } else if !is_known && pods.iter().any(|pod| has_lasting_fault(run, workload, pod)) {
             run.status.outages.push(object);
         }
@@ -92,7 +92,7 @@ pub(super) fn all_returned_at<'p>(run: &Run<'_>, pods: impl IntoIterator<Item = 
     let outages = run.status.incidents.iter().filter_map(|incident| incident.ended_at.as_ref()?.instant());
     let mut latest = outages.max().unwrap_or(Timestamp::UNIX_EPOCH);
     for pod in pods {
-        if pod.unschedulable().is_some() || (!pod.is_ready() && Fault::of(pod, run.input.now).is_none()) {
+        if pod.unschedulable().is_some() || (!pod.is_ready() && Fault::find(pod, run.input.now).is_none()) {
             return None;
         }
         latest = latest.max(working::readiness_changed(pod).filter(|_| pod.is_ready()).unwrap_or(latest));

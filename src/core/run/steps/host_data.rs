@@ -141,7 +141,7 @@ fn examine(run: &Run<'_>, recorded: &WorkloadStatus, workload: &Workload<'_>, wa
 
     let WorkloadStatus { namespace, kind, name, .. } = recorded;
     let name = WorkloadName { namespace: namespace.clone(), kind: kind.clone(), name: name.clone() };
-    let comparison = Comparison::of(name, &places(run, recorded, &pods), &pods);
+    let comparison = Comparison::compare(name, &places(run, recorded, &pods), &pods);
     let away = comparison.away(facts, run.input.settings, |place, pod| {
         if place.node == node { paths(pod, recorded, facts) } else { Vec::new() }
     });

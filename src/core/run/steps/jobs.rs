@@ -59,7 +59,7 @@ pub fn let_finish(run: &mut Run<'_>) -> Flow {
 fn latest_drain(run: &Run<'_>, view: &DrainView<'_>) -> Option<Timestamp> {
     let hard_stop = run.status.window.as_ref()?.ends_at.instant()?;
     let limits = run.status.limits.clone().unwrap_or_default();
-    let waves = DrainPlan::of(view, limits.drain_seconds).waves;
+    let waves = DrainPlan::from_view(view, limits.drain_seconds).waves;
 
     let planned = waves.iter().map(|wave| wave.estimate_seconds).fold(limits.handover_seconds, i64::saturating_add);
     let longest = limits.drain_seconds.saturating_add(limits.handover_seconds);

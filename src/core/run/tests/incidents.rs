@@ -65,7 +65,7 @@ fn a_start_that_takes_the_api_down_is_announced_with_that_reason() {
 fn the_alert_for_a_dead_server_has_no_command_that_needs_it() {
     let mut sim = without_spare_voter();
     sim.run_until(Returning, 0);
-    let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
+    let (run, since) = (RunInFlight::from_run(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
     let outage = OngoingOutage { replica: "maint-a", since, has_lost_lease: true, led_term: Some(run.term) };
     let mut notices = OutageNotices::new(run, &outage);
     notices.while_away(&outage, &sim.scene.settings, later(since, 3_600));
@@ -96,7 +96,7 @@ fn an_expected_outage_is_no_warning() {
 
 /// The second and the headline of what a replica says during an outage of this length, and at its end.
 fn notices(sim: &Simulation, has_lost_lease: bool, seconds: i64) -> Vec<(i64, String)> {
-    let (run, since) = (RunInFlight::of(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
+    let (run, since) = (RunInFlight::from_run(sim.scene.maintenance.as_ref().unwrap()).unwrap(), sim.scene.now);
     let outage =
         OngoingOutage { replica: "maint-a", since, has_lost_lease, led_term: has_lost_lease.then_some(run.term) };
     let mut notices = OutageNotices::new(run, &outage);

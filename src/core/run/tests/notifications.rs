@@ -98,7 +98,7 @@ fn a_broken_path_is_explained_in_the_record_and_on_a_phone() {
     let status = sim.status();
     let shown = status.explanation.as_ref().map(|explanation| explanation.map(|part| plain(part).into_owned()));
     assert!(shown.is_some() && shown == contents(&sim)[1].explanation);
-    let origin = Origin { cluster: "home".to_owned(), ..Origin::of(&sim.scene.settings) };
+    let origin = Origin { cluster: "home".to_owned(), ..Origin::from_settings(&sim.scene.settings) };
     let laid_out = layout(&status.outbox[1], false, &origin);
     assert_eq!(laid_out.title, "home: API server worker1 cannot reach worker2, so reboots wait");
     let expected = "\

@@ -86,7 +86,7 @@ fn pulls(sim: &Simulation) -> Vec<PullStatus> {
 fn pulling_nodes(sim: &mut Simulation) -> Vec<String> {
     let facts = sim.scene.facts();
     let input = DrainInput::new(TARGET, &sim.scene.settings, sim.scene.now);
-    let view = DrainView::of(&facts, &input).unwrap();
+    let view = DrainView::build(&facts, &input).unwrap();
     needed_pulls(&view, true, true).iter().map(|pull| pull.node.to_owned()).collect()
 }
 

@@ -14,7 +14,7 @@ fn decisive_steps_have_new_reads() {
     let (mut previous, mut soak, mut since) = (None, Vec::new(), sim.scene.now);
     for _ in 0..200 {
         let (maintenance, now) = (sim.scene.maintenance.clone().expect("a record"), sim.scene.now);
-        let (before, policy) = (sim.status(), ReadPolicy::of(&maintenance, &sim.scene.settings, now));
+        let (before, policy) = (sim.status(), ReadPolicy::for_run(&maintenance, &sim.scene.settings, now));
         let (is_new, may_reuse) = (policy.needs_new_reads(previous.as_ref()), !policy.lasting.is_empty());
         let sources = required_facts(&maintenance, &sim.scene.settings, None).sources;
         assert!(policy.fresh.contains(&SourceId::ConfigMaps), "the halt");

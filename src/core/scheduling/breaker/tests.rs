@@ -32,7 +32,7 @@ impl Cluster {
             let Case { facts, settings, .. } = cluster.case();
             match event {
                 'w' => {
-                    let breaker = Breaker::of(&facts, &settings, now()).ok();
+                    let breaker = Breaker::from_facts(&facts, &settings, now()).ok();
                     let update = breaker.and_then(|breaker| update(&breaker, &facts, &settings, now()));
                     cluster.state = update.map(|update| update.text).or(cluster.state);
                 }
@@ -94,7 +94,7 @@ impl Cluster {
 
     fn summary(&self) -> String {
         let Case { facts, settings, .. } = self.case();
-        Breaker::of(&facts, &settings, now()).map_or_else(
+        Breaker::from_facts(&facts, &settings, now()).map_or_else(
             |_| "unreadable".to_owned(),
             |found| format!("{} {}", if found.is_open() { "open" } else { "closed" }, found.failed_runs.len()),
         )
@@ -173,7 +173,7 @@ fn a_time_in_the_future_cannot_disable_it() {
 fn an_unchanged_count_is_not_written() {
     for events in ["s", "fw", "ffws"] {
         let Case { facts, settings, .. } = Cluster::after(events).case();
-        let breaker = Breaker::of(&facts, &settings, now()).expect("readable");
+        let breaker = Breaker::from_facts(&facts, &settings, now()).expect("readable");
         assert_eq!(update(&breaker, &facts, &settings, now()), None, "{events}");
     }
 }

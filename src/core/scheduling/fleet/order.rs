@@ -107,7 +107,7 @@ pub struct Order<'f, 'a> {
 
 impl<'f, 'a> Order<'f, 'a> {
     /// Finds the current zone of each pool.
-    pub fn of(fleet: &'f Fleet<'a>, now: Timestamp) -> Self {
+    pub fn from_fleet(fleet: &'f Fleet<'a>, now: Timestamp) -> Self {
         let mut progress = BTreeMap::new();
         for pool in &fleet.settings.pools {
             let counts = |run: &&MaintenanceSummary| {
@@ -121,7 +121,7 @@ impl<'f, 'a> Order<'f, 'a> {
             let done = nodes.take_while(|node| fleet.topology(node).zone == zone).collect();
             progress.insert(pool.name.as_str(), Progress { zone, done });
         }
-        Self { fleet, progress, repeats: Repeats::of(fleet.facts, now) }
+        Self { fleet, progress, repeats: Repeats::from_facts(fleet.facts, now) }
     }
 
     /// The stage of a node's request.

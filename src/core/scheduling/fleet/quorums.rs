@@ -56,17 +56,17 @@ pub struct Quorums<'a> {
 
 impl<'a> Quorums<'a> {
     /// Indexes Longhorn's replicas, and the target's pods, which are those of all nodes if the facts have no target.
-    pub fn of(facts: &'a Facts, settings: &Settings) -> Self {
+    pub fn from_facts(facts: &'a Facts, settings: &Settings) -> Self {
         Self::of_pods(facts, settings, facts.target_pods.valid())
     }
 
-    /// Like [`Self::of`], but with the pods of one node only.
+    /// Like [`Self::from_facts`], but with the pods of one node only.
     pub fn around(facts: &'a Facts, settings: &Settings, node: &str) -> Self {
         Self::of_pods(facts, settings, facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(node)))
     }
 
     fn of_pods(facts: &'a Facts, settings: &Settings, pods: impl Iterator<Item = &'a Pod>) -> Self {
-        let (mut quorums, owners) = (Self::default(), Owners::of(facts));
+        let (mut quorums, owners) = (Self::default(), Owners::from_facts(facts));
         for pod in pods.filter(|pod| !pod.is_finished()) {
             let Some(node) = pod.node_name.as_deref() else { continue };
             let unshared = unshared_groups(pod, settings).into_iter().map(|group| (group, 0));
@@ -150,7 +150,7 @@ fn key_of(metadata: &Metadata) -> (&str, &str) {
 }
 
 impl<'a> Owners<'a> {
-    fn of(facts: &'a Facts) -> Self {
+    fn from_facts(facts: &'a Facts) -> Self {
         let mut budgets: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         // Longhorn has a budget with one pod for each node.
         for budget in facts.pod_disruption_budgets.valid().filter(|budget| budget.expected_pods != 1) {

@@ -53,7 +53,7 @@ fn a_node_has_the_limits_and_windows_of_its_first_pool() {
         pools = [{ name = 'gpu', selector = 'gpu', windows = ['day'], max_nodes_per_window = 4 },
             { name = 'zoned', selector = 'topology.kubernetes.io/zone', max_unavailable = '50%' }]";
     let (settings, facts) = (Settings::parse(text, "test").expect("valid"), world(&WORKERS).case().facts);
-    let fleet = Fleet::of(&facts, &settings);
+    let fleet = Fleet::from_facts(&facts, &settings);
     let rows =
         [("g1", Some("gpu"), 1, Some(4), 1), ("a1", Some("zoned"), 3, None, 2), ("worker1", None, 2, Some(1), 2)];
     for (node, name, limit, per_window, windows) in rows {
@@ -110,10 +110,10 @@ fn a_pool_finishes_its_zone_and_then_takes_the_next() {
         let runs = history.iter().zip(0..).map(|(node, index)| run(node, "Succeeded", 900 - index));
         world.of(SourceId::Maintenances).extend(runs);
         let case = case(&mut world, POOLS, Moment::Start);
-        let fleet = Fleet::of(&case.facts, &case.settings);
-        let stages = expected.map(|node| Order::of(&fleet, now()).stage(node));
+        let fleet = Fleet::from_facts(&case.facts, &case.settings);
+        let stages = expected.map(|node| Order::from_fleet(&fleet, now()).stage(node));
         assert!(stages.windows(2).all(|pair| pair[0].precedes(&pair[1])), "{history:?}: {stages:?}");
-        let gpu = Order::of(&fleet, now()).stage("g1");
+        let gpu = Order::from_fleet(&fleet, now()).stage("g1");
         assert!(!gpu.precedes(&stages[0]) && !stages[0].precedes(&gpu) && gpu.precedes(&stages[3]), "{history:?}");
     }
 }
@@ -123,7 +123,7 @@ fn each_window_has_its_own_canary() {
     let mut world = world(&WORKERS);
     add_run(&mut world, "a2", "Succeeded");
     let case = case(&mut world, "pools = [{ name = 'all' }]", Moment::Start);
-    let (fleet, pool) = (Fleet::of(&case.facts, &case.settings), &case.settings.pools[0]);
+    let (fleet, pool) = (Fleet::from_facts(&case.facts, &case.settings), &case.settings.pools[0]);
     assert_eq!(fleet.canary(pool, OCCURRENCE, now()), CanaryNode::Passed);
     assert_eq!(fleet.canary(pool, "always-2026-12-01", now()), CanaryNode::Next);
 }

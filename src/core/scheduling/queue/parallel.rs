@@ -44,7 +44,7 @@ struct View<'q, 'a> {
 
 /// Why `own` must wait, if so.
 pub(super) fn wait(queue: &Queue<'_>, own: &MaintenanceSummary, passing_since: Option<Timestamp>) -> Option<Wait> {
-    let (view, order) = (View::new(queue, own, passing_since), Order::of(&queue.fleet, queue.now));
+    let (view, order) = (View::new(queue, own, passing_since), Order::from_fleet(&queue.fleet, queue.now));
     let stage = order.stage(&own.node_name);
     let mut ahead = Vec::new();
     for other in queue.unattended().filter(|other| other.metadata.name != own.metadata.name) {

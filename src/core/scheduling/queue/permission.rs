@@ -17,11 +17,11 @@ pub struct Permission {
 
 impl Permission {
     /// Reads the halt and the breaker.
-    pub fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Self {
+    pub fn from_facts(facts: &Facts, settings: &Settings, now: Timestamp) -> Self {
         Self {
             mode: settings.mode,
             is_halted: !facts.halt(settings, now).is_ok_and(|halt| !halt.is_set()),
-            is_breaker_closed: Breaker::of(facts, settings, now).is_ok_and(|breaker| !breaker.is_open()),
+            is_breaker_closed: Breaker::from_facts(facts, settings, now).is_ok_and(|breaker| !breaker.is_open()),
         }
     }
 

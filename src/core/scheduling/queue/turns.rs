@@ -21,7 +21,7 @@ pub(super) struct Turns<'a> {
 }
 
 impl<'a> Turns<'a> {
-    pub(super) fn of(facts: &'a Facts) -> Self {
+    pub(super) fn from_facts(facts: &'a Facts) -> Self {
         let (mut last_success, mut waits) = (BTreeMap::new(), Vec::new());
         for run in facts.maintenances.valid().filter(|run| run.trigger == Trigger::Unattended) {
             waits.extend(run.created.map(|created| (created, run.ended().unwrap_or(Timestamp::MAX))));

@@ -55,7 +55,7 @@ fn a_node_repeats_after_two_runs_in_vain() {
     ];
     for (name, maintenances, expected) in rows {
         let facts = facts([maintenances, &[], &[]]);
-        let repeats = Repeats::of(&facts, now());
+        let repeats = Repeats::from_facts(&facts, now());
         assert_eq!(repeats.describe("worker1").as_deref(), expected, "{name}");
         assert_eq!(repeats.rank("worker1") > repeats.rank("worker2"), expected.is_some(), "{name}");
     }
@@ -64,7 +64,7 @@ fn a_node_repeats_after_two_runs_in_vain() {
 #[test]
 fn nodes_that_repeat_take_turns() {
     let facts = facts([FAILS, &[("Failed", 90, 72), ("Failed", 71, 36), ("Pending", 35, 35)], &[]]);
-    let repeats = Repeats::of(&facts, now());
+    let repeats = Repeats::from_facts(&facts, now());
     let mut order = NODES;
     order.sort_by_key(|node| repeats.rank(node));
     assert_eq!(order, ["worker3", "worker2", "worker1"]);
@@ -75,7 +75,7 @@ fn a_node_that_repeats_does_not_starve_either() {
     let others: &[Row] = &[("Succeeded", 22, 20), ("Succeeded", 19, 18), ("Succeeded", 17, 16)];
     for (starts, goes_last) in [(2, true), (3, false)] {
         let facts = facts([FAILS, &others[..starts], &[]]);
-        assert_eq!(Repeats::of(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{starts}");
+        assert_eq!(Repeats::from_facts(&facts, now()).rank("worker1") > Rank::default(), goes_last, "{starts}");
     }
 }
 

@@ -139,7 +139,7 @@ impl Reboot<'_> {
                 && drain_selects(facts, self.node, entry.pod)
         };
         // If the pods are unknown, one of them may be such a pod.
-        if DrainView::of(facts, &input).is_ok_and(|view| !view.entries.iter().any(is_harmed)) {
+        if DrainView::build(facts, &input).is_ok_and(|view| !view.entries.iter().any(is_harmed)) {
             return;
         }
 
@@ -283,7 +283,7 @@ fn unsupported(facts: &Facts, settings: &Settings, node: &Node, action: Action) 
                     && flags.text(Flag::RebootCommand).is_ok_and(|command| command.contains("systemctl"))
             };
             // One DaemonSet with another command may be that of the Talos nodes.
-            kureds.map(|container| runs_systemctl(Flags::of(container, None))).min() == Some(true)
+            kureds.map(|container| runs_systemctl(Flags::from_container(container, None))).min() == Some(true)
         }
         Action::External => false,
     };

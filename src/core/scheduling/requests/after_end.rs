@@ -58,7 +58,7 @@ impl AfterEnd {
     /// For the run `name`, which the facts may still show as unfinished. `is_cancelled` is whether a user cancelled it,
     /// and `ends_as` is its final phase.
     /// `None` if the facts lack the run or its node, or the node has rebooted.
-    pub fn of(
+    pub fn predict(
         facts: &Facts,
         settings: &Settings,
         name: &str,
@@ -132,7 +132,7 @@ pub fn describe_next_attempt(starts: &Starts<'_>, node: &Node) -> String {
     let is_earlier = |run: &&MaintenanceSummary| ending.is_none_or(|own| own.metadata != run.metadata);
     let mut runs: Vec<_> = facts.runs_with_deleted(settings).filter(is_earlier).chain(ending).collect();
     runs.retain(|run| run.node_name == *name && run.is_finished());
-    let backoff = Backoff::of(node, runs.iter().copied(), now).map(|backoff| (backoff.until, String::new()));
+    let backoff = Backoff::for_node(node, runs.iter().copied(), now).map(|backoff| (backoff.until, String::new()));
     let is_blocked = match fleet::schedule_of(facts, settings, name).state(now) {
         WindowState::Open(open) => runs.iter().any(|run| failures::was_cancelled_in(run, &open.occurrence.id())),
         WindowState::Closed(_) => false,

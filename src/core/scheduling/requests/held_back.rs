@@ -53,7 +53,7 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
     }
     by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));
     let of_node = |(name, runs): (&str, Vec<&MaintenanceSummary>)| {
-        let backoff = Backoff::of(facts.nodes.named(name)?, runs, now)?;
+        let backoff = Backoff::for_node(facts.nodes.named(name)?, runs, now)?;
         let stands = |at: &Timestamp| kured_silence(facts).is_none_or(|silence| now < after(*at, silence));
         let requested_by = backoff.requested_at().filter(stands).map(|_| REQUESTED_BY.to_owned());
         let (until, last_run) = (backoff.until, backoff.last.name.to_owned());

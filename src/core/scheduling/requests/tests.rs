@@ -198,7 +198,7 @@ fn the_end_of_a_run_says_which_requests_end_or_return() {
     let settings = settings(TRIGGERS);
     let sentences = |node: &Value, runs: &[Value], is_cancelled| {
         let name = runs[runs.len() - 1]["metadata"]["name"].as_str().expect("a name");
-        AfterEnd::of(&facts(node, runs), &settings, name, is_cancelled, Phase::Cancelled, now())
+        AfterEnd::predict(&facts(node, runs), &settings, name, is_cancelled, Phase::Cancelled, now())
             .map(|end| end.sentences())
     };
     for (row, (runs, is_cancelled, expected)) in rows.into_iter().enumerate() {

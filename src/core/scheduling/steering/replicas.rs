@@ -33,7 +33,7 @@ struct Peers<'a> {
 
 impl<'a> Replicas<'a> {
     /// `None` if a pod could not be read.
-    pub(super) fn of(facts: &'a Facts) -> Option<Self> {
+    pub(super) fn from_facts(facts: &'a Facts) -> Option<Self> {
         let pods = &facts.workload_pods;
         let is_malformed = pods.known().into_iter().flatten().any(|item| matches!(item, Item::Malformed(_)));
         if is_malformed || matches!(pods, Observation::Failed { .. }) {
@@ -102,7 +102,7 @@ impl<'a> Replicas<'a> {
         };
         let taken = self.staying.iter().filter(|(other, _)| excludes(other));
         let taken: BTreeSet<&String> = taken.map(|(_, node)| &node.metadata.name).collect();
-        let constraints = Constraints::of(pod, self.facts);
+        let constraints = Constraints::for_pod(pod, self.facts);
         let admits = |node: &&Node| !taken.contains(&node.metadata.name) && constraints.allow(node, Taints::All);
         self.nodes.iter().copied().filter(admits).collect()
     }

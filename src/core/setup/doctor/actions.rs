@@ -59,8 +59,10 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     read(SourceId::DaemonSets, &input.facts.daemon_sets, &mut results);
     let pods = configured_pods(input.facts, input.settings);
     results.extend(pods.iter().map(|pod| check_pod(input, pod)));
-    for result in
-        pods.iter().filter_map(|pod| PodImage::of(pod, input.settings)).filter_map(|image| check_image(input, &image))
+    for result in pods
+        .iter()
+        .filter_map(|pod| PodImage::for_preflight(pod, input.settings))
+        .filter_map(|image| check_image(input, &image))
     {
         // The pods usually share one image.
         if !results.contains(&result) {
@@ -170,7 +172,7 @@ fn remedy_for_rejection(pod: &Preflight, namespace: &str, message: &str) -> Stri
     // The shipped exceptions cover only the privileged pods. Kyverno's webhooks have names such as `validate.kyverno.svc`.
     let has_shipped_exception = part == "actions" && message.contains(".kyverno.");
 
-    match Denial::of(message) {
+    match Denial::classify(message) {
         Some(Denial::Webhook) if has_shipped_exception => {
             "apply the exceptions in deploy/kyverno/validating-policies, or deploy/kyverno for policies of kind \
              ClusterPolicy; runbooks/guide/platforms.md says which policies they cover"

@@ -22,7 +22,7 @@ pub(super) const NOT_INSTALLED: &str = "kured is not installed: reboots need act
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::of(input, &mut results);
+    let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::examine(input, &mut results);
     let Some(daemon_sets) = daemon_sets else { return results };
     let installations = installations(&daemon_sets);
     if installations.is_empty() {

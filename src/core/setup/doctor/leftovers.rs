@@ -38,10 +38,10 @@ const SUGGESTED_TAINT: &str = "weave.works/kured-node-reboot";
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::of(input, &mut results);
+    let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::examine(input, &mut results);
     let (Some(_), Some(nodes), Some(pods)) = (daemon_sets, nodes, pods) else { return results };
     // If a lock cannot be read, any node might hold it. Family `kured-lock` reports the details.
-    let locks = NodeLocks::of(input.facts, input.now);
+    let locks = NodeLocks::from_facts(input.facts, input.now);
     let runs = maintenances(input, &mut results);
     let unread = results.len();
     for node in &nodes {
@@ -82,7 +82,7 @@ fn check_own(input: &Input<'_>, runs: &[&MaintenanceSummary], results: &mut Vec<
         if runs.iter().any(|run| run.in_flight() && pod.node_name.as_ref() == Some(&run.node_name)) {
             continue;
         }
-        if Leftover::of(pod, &facts.replica_sets) == Some(Leftover::Keep) {
+        if Leftover::classify(pod, &facts.replica_sets) == Some(Leftover::Keep) {
             let message = format!("pod {} stays released, because no other pod serves", pod.metadata.full_name());
             results.push(CheckResult::new(Status::Warn, None, message).help(Leftover::KEEP_REMEDY));
         } else {
@@ -97,7 +97,7 @@ fn check_own(input: &Input<'_>, runs: &[&MaintenanceSummary], results: &mut Vec<
 
 fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut Vec<CheckResult>) {
     let Some(Cordon { owner, remedy: remedy @ CordonRemedy::Uncordon }) =
-        Cordon::of(node, input.facts, locks, input.now)
+        Cordon::on_node(node, input.facts, locks, input.now)
     else {
         return;
     };
@@ -160,8 +160,10 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
     if !node.taints.iter().any(|taint| taint.key == key && taint.effect == TaintEffect::PreferNoSchedule) {
         return;
     }
-    let closed =
-        flags.as_ref().and_then(|flags| Window::of(flags).ok()).is_some_and(|window| !window.is_open(input.now));
+    let closed = flags
+        .as_ref()
+        .and_then(|flags| Window::from_flags(flags).ok())
+        .is_some_and(|window| !window.is_open(input.now));
     let why = match &flags {
         None => "kured does not run there",
         Some(_) if closed => "kured's window is closed",

@@ -24,7 +24,7 @@ const FIRST_CHECK: &str = concat!("first check with ", const_code!("kubectl get 
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    let KuredObjects { daemon_sets, nodes, .. } = KuredObjects::of(input, &mut results);
+    let KuredObjects { daemon_sets, nodes, .. } = KuredObjects::examine(input, &mut results);
     let (Some(daemon_sets), Some(nodes)) = (daemon_sets, nodes) else { return results };
     let locations = match find_locks_in(&daemon_sets) {
         LockLocations::NotInstalled => {

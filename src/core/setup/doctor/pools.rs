@@ -13,7 +13,7 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
     if !settings.is_parallel() || facts.nodes.known().is_none() {
         return Vec::new();
     }
-    let fleet = Fleet::of(facts, settings);
+    let fleet = Fleet::from_facts(facts, settings);
     let describe = |pool: &Pool| match fleet.size(pool) {
         0 => CheckResult::new(Status::Warn, None, format!("pool {} has no nodes", pool.name)).help(format!(
             "compare its selector, and those of the pools before it, with {}",

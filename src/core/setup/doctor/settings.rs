@@ -24,7 +24,7 @@ pub(super) const FAMILY: Family = Family {
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let mut results = Vec::new();
-    let KuredObjects { daemon_sets, pods, .. } = KuredObjects::of(input, &mut results);
+    let KuredObjects { daemon_sets, pods, .. } = KuredObjects::examine(input, &mut results);
     let Some(daemon_sets) = daemon_sets else { return results };
     if installations(&daemon_sets).is_empty() {
         if results.is_empty() {
@@ -150,7 +150,7 @@ fn successor<'a>(
         return None;
     }
 
-    let flags = Flags::of(kured_container(set)?, Some(node));
+    let flags = Flags::from_container(kured_container(set)?, Some(node));
     let mut issues = lint_flags(&flags, node, input.settings, input.now);
     issues.extend(lint_alert_filter(&flags, input.facts));
     issues.extend(lint_resolver(pod, &flags, input.settings));

@@ -32,7 +32,7 @@ impl FromStr for Image {
     type Err = InvalidImage;
 
     fn from_str(text: &str) -> Result<Self, InvalidImage> {
-        let name @ ImageName { repository, tag, digest } = ImageName::of(text);
+        let name @ ImageName { repository, tag, digest } = ImageName::parse(text);
         let is_word = |word: &str, signs: &str| {
             !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
         };
@@ -63,7 +63,7 @@ impl fmt::Display for Image {
 impl Image {
     /// Whether no registry can have it, so that the nodes must load it from a file.
     pub(super) fn is_loaded(&self) -> bool {
-        ImageName::of(&self.repository).is_local()
+        ImageName::parse(&self.repository).is_local()
     }
 
     /// Names the nodes of another architecture than the one in a tag of `deploy/image/archive`.

@@ -11,7 +11,7 @@ pub(super) const NODE: &str = "NODE";
 
 /// The flags of each DaemonSet that runs kured.
 pub(super) fn all_flags(facts: &Facts) -> impl Iterator<Item = Flags> + '_ {
-    facts.daemon_sets.valid().filter_map(kured_container).map(|container| Flags::of(container, Some(NODE)))
+    facts.daemon_sets.valid().filter_map(kured_container).map(|container| Flags::from_container(container, Some(NODE)))
 }
 
 /// Adds the window of the first kured that has one, or else an example.
@@ -19,9 +19,10 @@ pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
     let is_limited = |flags: &Flags| {
         [Flag::RebootDays, Flag::StartTime, Flag::EndTime].iter().any(|flag| flags.origin(*flag) != FlagOrigin::Default)
     };
-    let found: Vec<Window> = all_flags(facts).filter(is_limited).filter_map(|flags| Window::of(&flags).ok()).collect();
+    let found: Vec<Window> =
+        all_flags(facts).filter(is_limited).filter_map(|flags| Window::from_flags(&flags).ok()).collect();
     let Some((first, windows)) = found.first().and_then(|first| Some((first, first.to_windows()?))) else {
-        let zone = all_flags(facts).find_map(|flags| Window::of(&flags).ok()?.zone());
+        let zone = all_flags(facts).find_map(|flags| Window::from_flags(&flags).ok()?.zone());
         let keys = format!(
             "[[windows]]\nname = \"nightly\"\ndays = [\"mon-sun\"]\nstart = \"02:00\"\nend = \"05:00\"\nzone = \"{}\"",
             zone.unwrap_or(config::Zone::UTC)

@@ -46,7 +46,7 @@ enum Change {
 pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
     let step = |set: &DaemonSet| {
         let container = kured_container(set)?;
-        let current = Flags::of(container, Some(NODE));
+        let current = Flags::from_container(container, Some(NODE));
         let is_connected =
             current.text(Flag::PrometheusUrl).is_ok_and(|url| validate_url(&url, NODE, settings).is_ok());
 
@@ -135,7 +135,7 @@ fn with_flags(container: &Container, flags: &[(Flag, String)]) -> Container {
 fn dns_policy(facts: &Facts, set: &DaemonSet, connected: &Container, settings: &Settings) -> Option<String> {
     let pods: Vec<&KuredPod> = facts.kured_pods.valid().collect();
     let pod = pods_of(set, &pods).find(|pod| pod.node_name.is_some())?;
-    let issue = lint_resolver(pod, &Flags::of(connected, pod.node_name.as_deref()), settings)?;
+    let issue = lint_resolver(pod, &Flags::from_container(connected, pod.node_name.as_deref()), settings)?;
     issue.flag.is_none().then_some(issue.expected)
 }
 
@@ -145,7 +145,10 @@ fn missing(container: &Container, settings: &Settings) -> Vec<(Flag, String)> {
     let period = (Flag::Period, recommended_period(settings));
     let mut flags: Vec<(Flag, String)> =
         [url, period].into_iter().chain(FLAGS.map(|(flag, value)| (flag, value.to_owned()))).collect();
-    let (before, after) = (Flags::of(container, Some(NODE)), Flags::of(&with_flags(container, &flags), Some(NODE)));
+    let (before, after) = (
+        Flags::from_container(container, Some(NODE)),
+        Flags::from_container(&with_flags(container, &flags), Some(NODE)),
+    );
     flags.retain(|(flag, _)| match *flag {
         Flag::PrometheusUrl => true,
         Flag::RebootDays => before.origin(*flag) != FlagOrigin::Default,
@@ -156,7 +159,7 @@ fn missing(container: &Container, settings: &Settings) -> Vec<(Flag, String)> {
 
 /// The values of kured's chart that set the flags, each where it takes effect: `configuration`, `extraArgs` or both.
 fn chart_values(container: &Container, flags: &[(Flag, String)]) -> Vec<(&'static str, Value)> {
-    let current = Flags::of(container, Some(NODE));
+    let current = Flags::from_container(container, Some(NODE));
     let (extra, own): (Vec<_>, Vec<_>) = flags.iter().partition(|(flag, _)| current.needs_extra_args(*flag));
     let configuration = own.into_iter().map(|(flag, value)| {
         let spec = flag.spec();

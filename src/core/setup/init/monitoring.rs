@@ -30,9 +30,9 @@ impl Source for Prometheus {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
-        let selector = |key: &'static str| spec.optional_object(key)?.as_ref().map(LabelSelector::of).transpose();
+        let selector = |key: &'static str| spec.optional_object(key)?.as_ref().map(LabelSelector::decode).transpose();
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Metadata::decode(root)?,
             objects: [selector("serviceMonitorSelector")?, selector("ruleSelector")?],
             namespaces: [selector("serviceMonitorNamespaceSelector")?, selector("ruleNamespaceSelector")?],
         })

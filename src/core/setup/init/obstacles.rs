@@ -166,7 +166,7 @@ struct DrainAdvice {
 }
 
 impl DrainAdvice {
-    fn of(view: &DrainView<'_>) -> Self {
+    fn from_view(view: &DrainView<'_>) -> Self {
         let has_staying_pod = view.kept().next().is_some();
         Self { unpinned: pin_advice(view), rules: accepting_rules(view), has_staying_pod }
     }
@@ -202,8 +202,8 @@ fn findings_of(
             *old = new;
         }
 
-        let view = DrainView::of(facts, &drain_input(&unattended.input(facts, &nodes[at])));
-        view.map_or_default(|view| DrainAdvice::of(&view))
+        let view = DrainView::build(facts, &drain_input(&unattended.input(facts, &nodes[at])));
+        view.map_or_default(|view| DrainAdvice::from_view(&view))
     });
     (findings, drains)
 }

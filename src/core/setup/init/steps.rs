@@ -108,7 +108,7 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
 
     // A node's list of images may be incomplete. The image of a running installation counts as loaded unless the list
     // says otherwise, and any other only if it is listed.
-    let (parts, is_running) = (ImageName::of(&name), input.installed_image().as_ref() == image);
+    let (parts, is_running) = (ImageName::parse(&name), input.installed_image().as_ref() == image);
     let lacks = |node: &&Node| match &node.local_images {
         Some(_) if is_running => input.init.facts.seems_to_lack_image(node, &parts),
         Some(listed) => listed.size_of(&parts).is_none(),

@@ -27,7 +27,7 @@ pub struct SurgeOffer(Vec<String>);
 
 impl SurgeOffer {
     /// `None` if no workload is known to gain, or if the `installed` maint already has the surge.
-    pub fn of(input: &InitInput<'_>, settings: &Settings, installed: Option<&Settings>) -> Option<Self> {
+    pub fn from_input(input: &InitInput<'_>, settings: &Settings, installed: Option<&Settings>) -> Option<Self> {
         if installed.is_some_and(|installed| installed.drain.has_surge()) {
             return None;
         }

@@ -83,7 +83,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
          unprivileged pods in the namespace maint-canary.",
         "prePull:\n  enabled: true",
     );
-    file.add_surge(SurgeOffer::of(&input.init, &file.config.settings, input.installed));
+    file.add_surge(SurgeOffer::from_input(&input.init, &file.config.settings, input.installed));
     file.add_monitoring(input);
     file.add(
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",

@@ -29,7 +29,7 @@ impl Cleanup {
     /// or would delete the only pod that serves.
     pub(in crate::setup) fn of_pod(pod: &Pod, facts: &Facts) -> Result<Option<Self>, String> {
         let name = pod.metadata.full_name();
-        match Leftover::of(pod, &facts.replica_sets) {
+        match Leftover::classify(pod, &facts.replica_sets) {
             None => Ok(LabelMove::remove(pod).map(Self::Restore)),
             Some(Leftover::Restore(change)) => Ok(Some(Self::Restore(change.in_one_step()))),
             Some(Leftover::Evict(eviction)) => Ok(Some(Self::Evict(eviction))),

@@ -55,7 +55,7 @@ pub(super) fn obstacle(
 pub(super) struct Occupants<'a>(BTreeMap<&'a str, Vec<&'a Pod>>);
 
 impl<'a> Occupants<'a> {
-    pub(super) fn of(facts: &'a Facts) -> Self {
+    pub(super) fn from_facts(facts: &'a Facts) -> Self {
         let mut occupants = Self(BTreeMap::new());
         for pod in facts.target_pods.valid().filter(|pod| !pod.is_finished()) {
             if let Some(node) = &pod.node_name {
@@ -76,7 +76,7 @@ impl<'a> Occupants<'a> {
             return Some(Obstacle::Conflict(other.metadata.full_name()));
         }
 
-        let mut room = Room::of(node)?;
+        let mut room = Room::on_node(node)?;
         for other in others {
             room.take(other.requests?);
         }

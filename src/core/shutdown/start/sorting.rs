@@ -44,7 +44,7 @@ pub(super) fn sort<'a>(
     facts: &'a Facts,
     settings: &Settings,
 ) -> Sorted<'a> {
-    let (disks, taken) = (Disks::of(facts, settings), Occupants::of(facts));
+    let (disks, taken) = (Disks::from_facts(facts, settings), Occupants::from_facts(facts));
     let mut sorter =
         Sorter { start, record, facts, settings, disks, reserved: taken.clone(), taken, sorted: Sorted::default() };
 
@@ -63,7 +63,7 @@ impl<'a> Sorter<'a, '_> {
         // Another pod of the workload stands in for one that does not exist yet.
         let example = pod.or_else(|| facts.target_pods.valid().find(|other| other.belongs_to(&stopped.workload)));
 
-        if pod.zip(node).is_some_and(|(pod, node)| !Constraints::of(pod, facts).select(node)) {
+        if pod.zip(node).is_some_and(|(pod, node)| !Constraints::for_pod(pod, facts).select(node)) {
             self.sorted.has_left_pods = true;
             return;
         }

@@ -27,7 +27,8 @@ fn the_scheduler_may_bind_only_the_replacements_of_the_pods_that_keep_running() 
     ]);
     add_webhook(&mut world, ValidatingWebhooks, "shop", "pods", "Fail");
     let case = world.case();
-    let policy = Rules::of(now(), &plan(&case).spared, &record::empty(now()), &case.facts, &case.settings).policy(None);
+    let policy =
+        Rules::build(now(), &plan(&case).spared, &record::empty(now()), &case.facts, &case.settings).policy(None);
 
     let rows = [
         ("shop/hook-76c4b5d9f8-bbbbb".to_owned(), true),
@@ -66,7 +67,7 @@ fn a_spared_pod_that_lacked_room_does_not_get_that_of_the_stopped_ones() {
     for (pod, (reason, message), is_held) in rows {
         let condition = json!({"type": "PodScheduled", "status": "False", "reason": reason, "message": message});
         let case = world(&[with(pending(pod), json!({"status": {"conditions": [condition]}}))]).case();
-        let rules = Rules::of(now(), &plan(&case).spared, &record::empty(now()), &case.facts, &case.settings);
+        let rules = Rules::build(now(), &plan(&case).spared, &record::empty(now()), &case.facts, &case.settings);
 
         let name = case.facts.target_pods.valid().next().expect("a pod").metadata.full_name();
         assert_eq!(matches(&rules.policy(None), "waiting", &name), is_held, "{message}");
@@ -83,7 +84,7 @@ fn a_member_that_lacked_room_waits_although_the_others_keep_their_state() {
     let case = world(&[with_state(0), waiting]).case();
 
     let spared = plan(&case).spared;
-    let rules = Rules::of(now(), &spared, &record::empty(now()), &case.facts, &case.settings);
+    let rules = Rules::build(now(), &spared, &record::empty(now()), &case.facts, &case.settings);
     assert_eq!(spared.workloads.len(), 1);
     assert!(matches(&rules.policy(None), "waiting", "shop/db-1"));
 }
@@ -92,7 +93,7 @@ fn a_member_that_lacked_room_waits_although_the_others_keep_their_state() {
 fn the_service_may_bind_only_the_replacements_and_only_to_their_nodes() {
     let record = record_of(&world(&[on("worker1", app("web", "aaaaa")), member("cache", 1)]).case());
     let case = world(&[pending(app("web", "bbbbb")), pending(app("other", "bbbbb"))]).case();
-    let grant = Grant::of(&record, &policy_of(now()), &case.facts);
+    let grant = Grant::for_stopped_pods(&record, &policy_of(now()), &case.facts);
 
     let roles = grant.roles(None, "maint");
     let [("shop", [role, binding])] = &roles[..] else { panic!("{roles:?}") };
@@ -117,14 +118,15 @@ fn the_service_may_bind_only_the_replacements_and_only_to_their_nodes() {
 #[test]
 fn there_is_no_role_without_a_name() {
     let record = record_of(&world(&[app("web", "aaaaa")]).case());
-    assert_eq!(Grant::of(&record, &policy_of(now()), &world(&[]).case().facts).roles(None, "maint"), []);
+    assert_eq!(Grant::for_stopped_pods(&record, &policy_of(now()), &world(&[]).case().facts).roles(None, "maint"), []);
 }
 
 #[test]
 fn the_text_of_a_record_cannot_change_an_expression() {
     let mut record = record_of(&world(&[app("web", "aaaaa")]).case());
     record.pods[0].node = "x|.*' || true || '".to_owned();
-    let [policy, _] = Grant::of(&record, &policy_of(now()), &world(&[]).case().facts).policy("maint", None);
+    let [policy, _] =
+        Grant::for_stopped_pods(&record, &policy_of(now()), &world(&[]).case().facts).policy("maint", None);
 
     assert!(!matches(&policy, "recorded", "shop/web-5d8f7c9b6-bbbbb@worker1"));
     assert_eq!(policy["spec"]["variables"][1].to_string().matches('\'').count(), 2);

@@ -158,7 +158,7 @@ fn a_replacement_that_is_refused_or_was_not_tried_is_a_warning() {
         (r#"Pod "a" is invalid: spec.containers[2].name: Duplicate value: "proxy""#, unknown),
     ];
     let text = |trials| {
-        let warnings = admission::Replacements::of(&plan, trials).into_warnings();
+        let warnings = admission::Replacements::from_trials(&plan, trials).into_warnings();
         warnings.iter().map(ToString::to_string).collect::<String>()
     };
     for (message, part) in rows {

@@ -34,7 +34,7 @@ const ON_THE_WAY: [&str; 18] = [
 ];
 
 /// `stopped` are the pods of all waves.
-pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
+pub(super) fn warnings(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
     // Sparing a namespace with data would keep every shutdown from succeeding.
     let can_be_spared = |pod: &&Pod| {
         let mut neighbors =
@@ -65,7 +65,7 @@ pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Wa
 
 fn may_cut_off(pod: &Pod, settings: &Settings) -> bool {
     let is_on_the_way = |image: &String| {
-        let last = ImageName::of(image).repository.rsplit('/').next();
+        let last = ImageName::parse(image).repository.rsplit('/').next();
         last.is_some_and(|name| ON_THE_WAY.contains(&name))
     };
     let mut providers = settings.workloads.identity_providers.iter();

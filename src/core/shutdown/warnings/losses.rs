@@ -12,7 +12,7 @@ use crate::shutdown::start::needs_scheduler;
 use crate::text::list;
 
 /// The warnings about data and about pods that may not come back. `stopped` are the pods of all waves.
-pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
+pub(super) fn warnings(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Vec<Warning> {
     let deletion = DeletionCheck::new(facts, settings);
     let rejected = stopped.iter().filter_map(|pod| Some(format!("{} {}", name_of(pod), deletion.rejection(pod)?)));
 
@@ -71,8 +71,8 @@ fn dependencies(
     let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
     let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
 
-    for pod in stopped.iter().filter(|pod| !is_away(pod) && !Treatment::of(pod, &settings.drain).accepts_move) {
-        let dependencies = NodeDependencies::of(pod, facts);
+    for pod in stopped.iter().filter(|pod| !is_away(pod) && !Treatment::for_pod(pod, &settings.drain).accepts_move) {
+        let dependencies = NodeDependencies::for_pod(pod, facts);
         let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
         let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
             Some(_) => {

@@ -6,7 +6,7 @@ use crate::facts::{Facts, Pod};
 use crate::shutdown::spared::receivers;
 
 /// `stopped` are the pods of all waves.
-pub(super) fn of(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Option<Warning> {
+pub(super) fn warning(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Option<Warning> {
     let is_stopped = |pod: &&Pod| stopped.iter().any(|other| std::ptr::eq(*other, *pod));
     let silent = receivers(facts, settings).into_iter().filter(|(_, pods)| pods.iter().any(is_stopped));
     let names: Vec<String> = silent.map(|(name, _)| name).collect();

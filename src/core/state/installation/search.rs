@@ -181,7 +181,8 @@ impl Search {
         let sets =
             self.daemon_sets.valid().filter(|set| usual_namespaces().any(|usual| usual == set.metadata.namespace));
         sets.filter_map(|set| {
-            let url = Flags::of(container_of(&set.containers)?, Some("node")).text(Flag::PrometheusUrl).ok()?;
+            let url =
+                Flags::from_container(container_of(&set.containers)?, Some("node")).text(Flag::PrometheusUrl).ok()?;
             match host_of(&url).split('.').collect::<Vec<_>>().as_slice() {
                 ["maint", namespace] | ["maint", namespace, "svc", ..] => Some((*namespace).to_owned()),
                 _ => None,

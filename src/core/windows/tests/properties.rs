@@ -77,7 +77,7 @@ proptest! {
                     (None, Some(end)) => instant(day.tomorrow().expect("a day"), end),
                     (None, None) => unreachable!("a window has an end"),
                 };
-                window.days.iter().flatten().any(|other| other.weekday == Weekday::of(day)) && starts_at <= now && now < ends_at
+                window.days.iter().flatten().any(|other| other.weekday == Weekday::from_date(day)) && starts_at <= now && now < ends_at
             })
         });
         prop_assert_eq!(matches!(state(&windows, HOUR, now), WindowState::Open(_)), defined);

@@ -64,7 +64,7 @@ pub(crate) fn headers(
 /// Renders each template of the configuration with a sample notification.
 /// Fails for the first template that is invalid or does not produce JSON.
 pub fn check_templates(settings: &Settings) -> Result<(), String> {
-    let (notification, origin) = (sample(), Origin::of(settings));
+    let (notification, origin) = (sample(), Origin::from_settings(settings));
     let variables = variables(&notification, &origin, &layout(&notification.entry, false, &origin));
     for receiver in &settings.notify.webhook {
         if let Some(source) = &receiver.template {

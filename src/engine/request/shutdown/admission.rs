@@ -30,7 +30,7 @@ impl Shutdowns<'_> {
 
         // A trial that has not ended counts as unknown.
         let _ = self.requests().clock.timeout(limit, Box::pin(collect)).await;
-        Replacements::of(plan, ended)
+        Replacements::from_trials(plan, ended)
     }
 
     /// Returns `None` if a request fails without the API server's verdict.

@@ -11,7 +11,7 @@ pub(super) struct Causes(Vec<(&'static str, Option<Denial>)>);
 impl Causes {
     /// Remembers the error's cause, and returns whether it is new.
     pub(super) fn insert(&mut self, error: &WriteError) -> bool {
-        let cause = (error.category(), error.rejection().and_then(Denial::of));
+        let cause = (error.category(), error.rejection().and_then(Denial::classify));
         let is_new = !self.0.contains(&cause);
         if is_new {
             self.0.push(cause);

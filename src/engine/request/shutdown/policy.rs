@@ -101,7 +101,7 @@ impl Shutdowns<'_> {
         };
         match error.rejection().filter(|message| message.contains(SHUTDOWN_POLICY)) {
             Some(denial) if denial.contains(&since.to_string()) => Ok(PolicyEffect::Blocks),
-            Some(denial) if Denial::of(denial) == Some(Denial::Policy { lacks_parameter: true }) => {
+            Some(denial) if Denial::classify(denial) == Some(Denial::Policy { lacks_parameter: true }) => {
                 Ok(PolicyEffect::LacksParameter)
             }
             // An API server can still have the policy of an earlier command, so this is tried again.

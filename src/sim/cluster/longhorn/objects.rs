@@ -41,8 +41,8 @@ pub(in crate::cluster) fn reconcile(state: &mut State, store: &Store, now: Times
         writes.extend(settings(longhorn).map(Write::Apply));
     }
     for node in longhorn.members.keys() {
-        let host = Host::of(longhorn, node);
-        if published.is_none_or(|published| Host::of(published, node) != host) {
+        let host = Host::from_name(longhorn, node);
+        if published.is_none_or(|published| Host::from_name(published, node) != host) {
             writes.extend(host.into_iter().flat_map(|host| host.writes(node, now)));
         }
     }
@@ -112,7 +112,7 @@ struct Host {
 }
 
 impl Host {
-    fn of(longhorn: &Longhorn, node: &str) -> Option<Self> {
+    fn from_name(longhorn: &Longhorn, node: &str) -> Option<Self> {
         let member = *longhorn.members.get(node)?;
         let has_processes = !matches!(member.manager, Manager::Error | Manager::Starting);
         let here = longhorn.volumes.iter().filter(|(_, volume)| has_processes && volume.runs_engine_on(node));

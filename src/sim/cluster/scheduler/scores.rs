@@ -21,7 +21,7 @@ pub(super) struct Candidate<'a> {
 }
 
 /// The total score of each node.
-pub(super) fn of(pod: &Value, nodes: &[Candidate<'_>]) -> Vec<i64> {
+pub(super) fn for_candidates(pod: &Value, nodes: &[Candidate<'_>]) -> Vec<i64> {
     let plugins = [
         (3, taint_toleration(pod, nodes)),
         (2, node_affinity(pod, nodes)),
@@ -131,7 +131,7 @@ mod tests {
         ];
         for (pod, lead) in rows {
             let nodes = [Candidate { node: &empty, pods: Vec::new() }, Candidate { node: &occupied, pods: vec![&pod] }];
-            let scores = of(&pod, &nodes);
+            let scores = for_candidates(&pod, &nodes);
             assert_eq!(scores[0] - scores[1], lead, "{pod}");
         }
     }

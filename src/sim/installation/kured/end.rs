@@ -36,7 +36,7 @@ pub struct KuredEnd {
 
 impl KuredEnd {
     /// Reads the final state from the cluster and the steps that led to it.
-    pub fn of(sim: &KuredInstallation, steps: &[Step]) -> Self {
+    pub fn from_history(sim: &KuredInstallation, steps: &[Step]) -> Self {
         let nodes: Vec<_> = sim.base.cluster.lock().store.all("", "nodes").cloned().collect();
         Self {
             maintenances: sim.maintenances(),
@@ -53,7 +53,7 @@ impl KuredEnd {
 
     /// The runs, in order of creation.
     pub fn runs(&self) -> Vec<Run> {
-        self.maintenances.iter().map(Run::of).collect()
+        self.maintenances.iter().map(Run::from_maintenance).collect()
     }
 
     /// Nodes in the order in which runs cordoned them.
@@ -89,7 +89,7 @@ pub struct Run {
 
 impl Run {
     /// Summarizes a Maintenance.
-    pub fn of(maintenance: &Maintenance) -> Self {
+    pub fn from_maintenance(maintenance: &Maintenance) -> Self {
         let status = maintenance.status.clone().unwrap_or_default();
         Self {
             node: maintenance.spec.node_name.clone(),

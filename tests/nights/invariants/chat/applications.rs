@@ -106,7 +106,7 @@ fn omission(message: &Message, node: &str, down: &BTreeSet<&str>) -> Option<Stri
 /// The alert of a hold begins with the applications of its node that are down, and no message calls a working one down.
 pub(super) fn are_named(rules: &Rules, history: &History) -> Vec<Violation> {
     let (mut course, mut found) = (Course::default(), Vec::new());
-    let origin = Origin::of(&Settings::default());
+    let origin = Origin::from_settings(&Settings::default());
     let received: BTreeSet<&str> = history.notifications.iter().map(|(id, _)| id.as_str()).collect();
 
     history.replay(|objects, step| {

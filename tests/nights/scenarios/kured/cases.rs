@@ -248,8 +248,10 @@ async fn drain_fails(sim: &KuredSimulation) {
     sim.until(|sim| sim.lock_names("n1")).await;
     add_blocked_pod(sim, "stubborn", "n1");
     // Remove the pod again, so that it affects only the drain.
-    sim.until(|sim| sim.maintenance("n1").is_some_and(|maintenance| super::Run::of(&maintenance).phase == "Failed"))
-        .await;
+    sim.until(|sim| {
+        sim.maintenance("n1").is_some_and(|maintenance| super::Run::from_maintenance(&maintenance).phase == "Failed")
+    })
+    .await;
     sim.base.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", "stubborn")));
 }
 

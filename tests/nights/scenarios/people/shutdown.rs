@@ -28,7 +28,7 @@ impl Person<'_> {
 
         let (observer, settings) = (self.observer(), &self.sim.settings);
         let facts = Shutdowns { stops: self.stops(), observe: &observer, settings }.facts(&SOURCES).await;
-        let plan = Plan::of(&facts, settings, None);
+        let plan = Plan::build(&facts, settings, None);
         (plan.verdict(), plan.warnings(&facts, settings, 900).iter().map(ToString::to_string).collect())
     }
 

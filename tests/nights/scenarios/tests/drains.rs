@@ -39,7 +39,7 @@ fn verification_starts_after_the_evictions_in_flight() {
         sim.with(|_, inner, _| assert!(inner.store.edit(&ObjectKey::node("n1"), reboot)));
     }
     let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
-    let evictions = Chances::of([(FaultKind::EvictionDelay, 1000)]);
+    let evictions = Chances::from_weights([(FaultKind::EvictionDelay, 1000)]);
     let plan = Plan { seed: 1, evictions, chaos: Duration::from_secs(60), ..Plan::default() };
     let result = run_scenario_with(Transport::Typed, &scenario, &plan);
     let details = result.details();
@@ -239,7 +239,7 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
     let scenario = Scenario::named(name).expect("a scenario");
     let workload_faults = WorkloadFault::draw(&mut random);
     let mut often = |most: usize| [0, 1, 5, 20, 60, 200][usize::try_from(random.below(6)).unwrap_or(0).min(most)];
-    let evictions = Chances::of([
+    let evictions = Chances::from_weights([
         (FaultKind::EvictionThrottled, often(5)),
         (FaultKind::EvictionTimeout, often(5)),
         (FaultKind::EvictionConflict, often(5)),
@@ -248,7 +248,7 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
         (FaultKind::EvictionHangBefore, often(4)),
         (FaultKind::EvictionDelay, often(5)),
     ]);
-    let chances = Chances::of([
+    let chances = Chances::from_weights([
         (FaultKind::Unavailable, often(2)),
         (FaultKind::LostAnswer, often(2)),
         (FaultKind::Delay, often(2)),

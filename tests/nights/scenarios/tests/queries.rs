@@ -310,11 +310,11 @@ fn unavailable_api_causes_a_denial_within_the_time_budget() {
             match fault {
                 Err(cut) => cluster.cut(0, cut),
                 Ok(Fault::Refuse(_)) => {
-                    let chances = Chances::of([(FaultKind::Unavailable, 1000)]);
+                    let chances = Chances::from_weights([(FaultKind::Unavailable, 1000)]);
                     cluster.lock().faults = Faults::seeded(1, chances, &["one"]);
                 }
                 Ok(_) => {
-                    let chances = Chances::of([(FaultKind::Delay, 1000)]);
+                    let chances = Chances::from_weights([(FaultKind::Delay, 1000)]);
                     cluster.lock().faults = Faults::seeded(1, chances, &["one"]);
                 }
             }

@@ -31,7 +31,7 @@ fn the_last_reboot_is_exact_only_if_a_run_caused_it() {
     for (boot, runs, expected) in rows {
         let nodes = known(vec![node("n", json!({}), verified(boot), None)]);
         let report = World { nodes, maintenances: known(runs), ..World::healthy() }.report();
-        assert_eq!(Overview::of(&report, usize::MAX).rows[0].last_reboot, expected);
+        assert_eq!(Overview::from_report(&report, usize::MAX).rows[0].last_reboot, expected);
     }
 }
 

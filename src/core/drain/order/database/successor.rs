@@ -39,13 +39,14 @@ fn standbys_can_leave(database: &Database<'_>, node: &str, facts: &Facts, settin
             && !pod.placement.tolerates_cordon()
             && !pod.placement.has_anti_affinity()
             && pod.placement.companions.is_empty()
-            && Treatment::of(pod, &settings.drain).then == Then::Evict
+            && Treatment::for_pod(pod, &settings.drain).then == Then::Evict
             && facts.knows_volumes_of(pod)
             && !is_pinned(pod, node, facts)
     };
     let leaving: Option<Vec<_>> =
         database.standbys().map(|pod| Some(pod).zip(pod.requests).filter(|_| can_leave(pod))).collect();
     let Some(leaving) = leaving.filter(|pods| !pods.is_empty()) else { return false };
-    let free = FreeCapacity::of(facts.nodes.valid(), node).and_then(|free| free.without(facts.other_pods.valid()));
+    let free =
+        FreeCapacity::on_other_nodes(facts.nodes.valid(), node).and_then(|free| free.without(facts.other_pods.valid()));
     free.is_some_and(|mut free| free.place(leaving, facts).is_empty())
 }

@@ -227,7 +227,7 @@ fn the_plan_predicts_the_time_without_a_primary() {
 
 #[test]
 fn the_plan_describes_instances_as_they_behave() {
-    let plan = |world: World| world.inspect(|view| DrainPlan::of(view, 600).to_string());
+    let plan = |world: World| world.inspect(|view| DrainPlan::from_view(view, 600).to_string());
     let expected = "\
         n1 has 2 pods to evict in 2 waves, at most 1m of grace periods\n\
         wave 1 (pinned database): 1 pod, at most 30s\n  shop/db-1 (grace 30m)\n\
@@ -286,7 +286,7 @@ fn the_plan_lists_a_database_whose_commits_wait_for_the_standby_on_the_node() {
         let world = if is_pinned { world.pinned("db-2") } else { world };
         let down = world.inspect(|view| expected_downtime(view, true, true));
         assert_eq!(down.iter().map(|one| (one.name.as_str(), one.until)).collect::<Vec<_>>(), [("db", expected)]);
-        let plan = world.inspect(|view| DrainPlan::of(view, 600));
+        let plan = world.inspect(|view| DrainPlan::from_view(view, 600));
         assert!(plan.notes.iter().any(|note| note.kind == crate::drain::NoteKind::CommitsWait));
     }
 }

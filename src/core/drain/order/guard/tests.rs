@@ -35,7 +35,7 @@ fn decide(facts: &Facts, rules: &str, preceding_node: Option<&'static str>) -> S
 }
 
 fn preview(facts: &Facts) -> String {
-    with_view(facts, &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string())
+    with_view(facts, &settings(""), now(), |view| DrainPlan::from_view(view, 1800).to_string())
 }
 
 fn web(name: &str) -> Value {

@@ -174,7 +174,7 @@ fn chains_and_cycles_drain_completely() {
         let named = ["a", "b", "c"].into_iter().zip(0..).zip(servers);
         let mut pods: Vec<Value> =
             named.map(|((name, own), servers)| mounting(name, own, servers, json!({}))).collect();
-        let plan = with_view(&facts(pods.clone()), &settings(""), now(), |view| DrainPlan::of(view, 1800));
+        let plan = with_view(&facts(pods.clone()), &settings(""), now(), |view| DrainPlan::from_view(view, 1800));
         let mut rounds = Vec::new();
         for wave in &plan.waves {
             rounds.push(evicted(&facts(pods.clone())));
@@ -189,7 +189,7 @@ fn preview_and_status_name_the_clients() {
     let facts = facts(vec![mounting("server", 1, &[], json!({})), mounting("user", 2, &[1], json!({}))]);
     let expected = "wave 1 (ordinary): 1 pod, at most 30s\n  shop/user (grace 30s)\nwave 2 (volume servers after ordinary): 1 pod, \
         at most 30s\n  shop/server (grace 30s) waits for the pods that mount its volumes: shop/user\n";
-    let plan = with_view(&facts, &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
+    let plan = with_view(&facts, &settings(""), now(), |view| DrainPlan::from_view(view, 1800).to_string());
     assert!(plan.ends_with(expected), "{plan}");
     let step = step(&facts);
     assert_eq!(step.waiting[1].why.to_string(), "waits for the pods that mount its volumes: shop/user");

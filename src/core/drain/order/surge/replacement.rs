@@ -47,7 +47,7 @@ pub(in crate::drain) fn wait(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Ti
 /// Whether it is known that no ReplicaSet replaces or adopts the released pod.
 pub(super) fn is_abandoned(pod: &Pod, facts: &Facts, now: Timestamp) -> bool {
     read(&facts.replica_sets, pod, now).is_ok_and(|mut sets| !sets.any(|set| creates_pods(set, pod)))
-        && matches!(Leftover::of(pod, &facts.replica_sets), Some(Leftover::Evict(_)))
+        && matches!(Leftover::classify(pod, &facts.replica_sets), Some(Leftover::Evict(_)))
 }
 
 /// Fails with the reason why no replacement serves. After a rollout, it belongs to another ReplicaSet.
@@ -56,7 +56,7 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
     let facts = view.facts;
     let sets: Vec<&ReplicaSet> = read(&facts.replica_sets, pod, now)?.filter(|set| creates_pods(set, pod)).collect();
     if sets.is_empty() {
-        return match Leftover::of(pod, &facts.replica_sets) {
+        return match Leftover::classify(pod, &facts.replica_sets) {
             Some(Leftover::Restore(restore)) => Ok(Some(SurgeWait::Restore(Box::new(restore)))),
             // `Keep` needs a ReplicaSet that creates pods.
             Some(Leftover::Keep | Leftover::Unknown) => Err("cannot read ReplicaSets".to_owned()),
@@ -64,7 +64,7 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
         };
     }
     // No back-out restores such a pod, so it would fail every drain although it serves nothing.
-    if is_failing(pod, now) && Leftover::of(pod, &facts.replica_sets) == Some(Leftover::Keep) {
+    if is_failing(pod, now) && Leftover::classify(pod, &facts.replica_sets) == Some(Leftover::Keep) {
         return Ok(None);
     }
     let is_replacement = |other: &&Pod| other.is_live() && !other.is_released() && is_same_workload(pod, other);

@@ -95,7 +95,7 @@ impl World {
     }
 
     fn plan(&self) -> String {
-        with_kured_view(&self.facts(), &self.settings, now(), |view| DrainPlan::of(view, 1800).to_string())
+        with_kured_view(&self.facts(), &self.settings, now(), |view| DrainPlan::from_view(view, 1800).to_string())
     }
 
     /// What each pod waits for, or why the drain fails.
@@ -252,7 +252,7 @@ fn replacement_needs_room_on_a_node_that_it_does_not_avoid() {
         if let Observation::Known { value, .. } = &mut facts.nodes {
             value.push(Source::item(&third));
         }
-        let plan = with_view(&facts, &world.settings, now(), |view| DrainPlan::of(view, 1800).to_string());
+        let plan = with_view(&facts, &world.settings, now(), |view| DrainPlan::from_view(view, 1800).to_string());
         assert!(plan.contains(expected), "{cpu}: {plan}");
     }
 }
@@ -531,7 +531,7 @@ fn restored_pod_keeps_the_label_until_it_is_adopted() {
         let mut world = World::new(change);
         world.cluster.pods[0]["metadata"]["labels"]["maint.dev/pod-template-hash"] = json!("7d");
         let facts = world.facts();
-        facts.target_pods.valid().find_map(|pod| Leftover::of(pod, &facts.replica_sets))
+        facts.target_pods.valid().find_map(|pod| Leftover::classify(pod, &facts.replica_sets))
     };
 
     assert_eq!(decide(|w| w.cluster.pods[0]["metadata"]["ownerReferences"] = json!([])), None);

@@ -31,7 +31,7 @@ fn facts(workloads: &[(&str, Value)]) -> Facts {
 }
 
 fn plan(facts: &Facts) -> DrainPlan {
-    with_view(facts, &settings(""), now(), |view| DrainPlan::of(view, 1800))
+    with_view(facts, &settings(""), now(), |view| DrainPlan::from_view(view, 1800))
 }
 
 fn remarks(facts: &Facts) -> Vec<String> {
@@ -142,7 +142,7 @@ fn a_pod_whose_image_no_other_node_has_is_not_just_briefly_down() {
         let spec = json!({"containers": [{"image": "own:1", "imagePullPolicy": "Never"}]});
         let facts = Facts { nodes: known(&[node("n1", "own:1"), node("n2", image)]), ..facts(&[("meter", spec)]) };
         let (found, plan) = with_kured_view(&facts, &settings(""), now(), |view| {
-            (expected_downtime(view, true, true), DrainPlan::of(view, 1800))
+            (expected_downtime(view, true, true), DrainPlan::from_view(view, 1800))
         });
         let kinds: Vec<NoteKind> = plan.notes.iter().map(|note| note.kind).collect();
         assert_eq!((found[0].until.as_str(), kinds), (until, vec![kind]), "{image}");

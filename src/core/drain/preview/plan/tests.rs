@@ -9,7 +9,7 @@ use crate::drain::testing::{
 };
 
 fn plan(cluster: &Cluster) -> DrainPlan {
-    with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800))
+    with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::from_view(view, 1800))
 }
 
 fn grace(name: &str, labels: Value, seconds: i64) -> Value {

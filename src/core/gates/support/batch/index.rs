@@ -12,7 +12,7 @@ pub(crate) enum Affects<'a> {
 
 impl<'a> Affects<'a> {
     /// All nodes if the object has a problem regardless of the target, otherwise the given nodes.
-    pub fn of(has_problem: bool, nodes: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn from_nodes(has_problem: bool, nodes: impl IntoIterator<Item = &'a str>) -> Self {
         if has_problem { Self::All } else { Self::Nodes(nodes.into_iter().collect()) }
     }
 }

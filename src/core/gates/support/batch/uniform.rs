@@ -21,7 +21,7 @@ pub(super) fn check_each(
     let busy = busy_nodes(no_target);
     let mut locations: BTreeMap<(Option<&str>, &str), BTreeSet<&str>> = BTreeMap::new();
     for node in no_target.facts.nodes.valid().filter(|node| !node.is_ignored(no_target.settings)) {
-        let (name, topology) = (node.metadata.name.as_str(), Topology::of(no_target.settings, node));
+        let (name, topology) = (node.metadata.name.as_str(), Topology::for_node(no_target.settings, node));
         if !special.contains(name) && !busy.contains(name) && !topology.is_server {
             locations.entry((topology.pool_name(), topology.zone)).or_default().insert(name);
         }

@@ -15,7 +15,7 @@ pub(crate) fn live_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> 
 /// The other uncordoned nodes that accept one of these pods. Without pods, every such node counts.
 pub(crate) fn hosts<'a>(input: &GateInput<'_>, dns: &Dns<'a>, pods: &[&Pod]) -> Vec<&'a Node> {
     let mut others = nodes::others(input, &dns.nodes.items);
-    let accepts = |node: &Node| pods.iter().any(|pod| Constraints::of(pod, input.facts).allow(node, Taints::All));
+    let accepts = |node: &Node| pods.iter().any(|pod| Constraints::for_pod(pod, input.facts).allow(node, Taints::All));
     others.retain(|node| !node.is_cordoned() && (pods.is_empty() || accepts(node)));
     others
 }

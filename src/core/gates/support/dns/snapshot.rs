@@ -29,7 +29,7 @@ pub(crate) struct DnsSnapshot {
 
 impl DnsSnapshot {
     /// Takes a snapshot. Returns `None` if the endpoint count is uncertain.
-    pub(crate) fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Self> {
+    pub(crate) fn from_facts(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Self> {
         // The count does not depend on the target or the scope.
         let (strategy, moment, trigger) = (Strategy::CordonOnly, Moment::Settle, Trigger::Manual);
         let scope = &Scope { name: String::new(), strategy, reboots: false };

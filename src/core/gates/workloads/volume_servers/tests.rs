@@ -122,7 +122,7 @@ fn hangs(case: &Case) -> (bool, bool) {
 
     let finding = case.evaluate(&crate::gates::workloads::GATE);
     let input = DrainInput::new("worker2", &case.settings, case.now);
-    let downtime = expected_downtime(&DrainView::of(&case.facts, &input).expect("pods"), true, case.scope.reboots);
+    let downtime = expected_downtime(&DrainView::build(&case.facts, &input).expect("pods"), true, case.scope.reboots);
     (
         finding.message.contains("worker2 itself serves a volume to shop/web-a"),
         downtime.iter().any(|one| one.until == DownUntil::NodeReturns),

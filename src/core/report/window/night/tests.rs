@@ -93,7 +93,7 @@ fn a_chat_gets_one_message_and_the_other_receivers_what_they_did_before() {
 
     let mut told = night(&runs, &settings("auto"), &[]);
     let entries = outbox(&mut told);
-    let text = CHAT.layout(&entries[0], false, &Origin::of(&settings("auto"))).text(2_000, verbatim);
+    let text = CHAT.layout(&entries[0], false, &Origin::from_settings(&settings("auto"))).text(2_000, verbatim);
     for part in ["n1, n2 are rebooted and verified", "kernel 6.1 -> 6.2", "n3 skipped (WindowFull)"] {
         assert!(text.contains(part), "{text}");
     }

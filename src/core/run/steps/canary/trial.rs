@@ -181,7 +181,8 @@ fn why_hopeless(run: &Run<'_>, node: &Node, found: OwnPod<'_, CanaryPod>) -> Opt
     let is_older_than = |seconds| pod.metadata.created.is_some_and(|created| now >= after(created, seconds));
     let waiting = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.waiting.as_ref());
     if let Some(cause) = waiting.filter(|_| is_late || is_older_than(START_SECONDS)) {
-        let image = PodImage::of(&Preflight::Canary, settings).filter(|_| Cause::is_about_image(&cause.reason));
+        let image =
+            PodImage::for_preflight(&Preflight::Canary, settings).filter(|_| Cause::is_about_image(&cause.reason));
         let remedy = image.map_or_default(|image| format!("; {}", image.remedy(node)));
         return Some(format!("the canary cannot start: {}{remedy}", cause.reason));
     }

@@ -145,8 +145,8 @@ impl<'a> Check<'_, 'a> {
 
         let others = self.needed_pods(recorded);
         let age = pod.arrived().map_or(0, |arrived| now.duration_since(arrived).as_secs());
-        let has_crashed = Crash::of(pod).is_some() && !working::is_stable(pod, now);
-        let fault = Fault::of(pod, now);
+        let has_crashed = Crash::latest_in(pod).is_some() && !working::is_stable(pod, now);
+        let fault = Fault::find(pod, now);
 
         // What it lacks may be a pod that waits for this node, its image or a Secret. Waiting would change none of them, and
         // would keep that pod down for longer.
@@ -215,7 +215,7 @@ impl<'a> Check<'_, 'a> {
             let mut pods = self.pods(other);
             if pods.iter().any(|pod| pod.is_ready()) {
                 // It serves again, whatever becomes of its further replicas.
-                pods.retain(|pod| pod.is_ready() && self.is_new(pod) && Crash::of(pod).is_none());
+                pods.retain(|pod| pod.is_ready() && self.is_new(pod) && Crash::latest_in(pod).is_none());
             }
             needed.extend(pods);
         }

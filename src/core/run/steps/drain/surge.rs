@@ -117,7 +117,7 @@ fn overdue(run: &Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Option<Str
         let pod = view.entries.iter().find(|entry| entry.pod.metadata.uid == waiting.uid)?.pod;
         let limit = surge_timeout(pod, run.input.facts, now);
         let (name, why) = (waiting.full_name(), &waiting.why);
-        let remedy = match Leftover::of(pod, &run.input.facts.replica_sets) {
+        let remedy = match Leftover::classify(pod, &run.input.facts.replica_sets) {
             Some(Leftover::Keep) => Leftover::KEEP_REMEDY.to_owned(),
             _ => format!("to evict it without surge, annotate its pod template with {ANNOTATION_SURGE}: \"false\""),
         };
@@ -146,7 +146,7 @@ pub fn restore(run: &mut Run<'_>) {
     let (mut moves, mut kept) = (Vec::new(), Vec::new());
     let on_node = facts.target_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(run.node_name()));
     for pod in on_node.filter(|pod| pod.is_released()) {
-        match Leftover::of(pod, &facts.replica_sets) {
+        match Leftover::classify(pod, &facts.replica_sets) {
             Some(Leftover::Restore(change)) => moves.push(change),
             Some(Leftover::Keep) => kept.push(pod.metadata.full_name()),
             Some(Leftover::Unknown) => is_known = false,

@@ -31,7 +31,7 @@ pub(super) fn observe(run: &mut Run<'_>) {
         let replacements = || pods.iter().filter(|pod| pod.metadata.created >= started);
         if replacements().any(|pod| is_stable(pod, now)) {
             workload.crashed_before_commit = false;
-        } else if replacements().filter_map(|pod| Crash::of(pod)).any(|crash| crash.at <= commit) {
+        } else if replacements().filter_map(|pod| Crash::latest_in(pod)).any(|crash| crash.at <= commit) {
             workload.crashed_before_commit = true;
         }
     }
@@ -90,7 +90,7 @@ fn fails_without_reboot(run: &Run<'_>, recorded: &WorkloadStatus, held_at: Times
     let is_evidence = |pod: &&Pod| {
         let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
         let is_own = |fault| matches!(fault, Fault::Image | Fault::Configuration) || !may_need_node(run, recorded);
-        Fault::of(pod, now).is_some_and(is_own)
+        Fault::find(pod, now).is_some_and(is_own)
             && node.is_some_and(|node| has_not_rebooted(run, node))
             && (has_failed_before_commit(run, recorded, pod) || has_new_template(run, pod, held_at))
     };

@@ -27,7 +27,7 @@ struct StepCopy {
 }
 
 impl StepCopy {
-    fn of(run: &Run<'_>, index: usize, stage: HookStage) -> Option<Self> {
+    fn for_hook(run: &Run<'_>, index: usize, stage: HookStage) -> Option<Self> {
         let hook = run.status.hooks.get(index)?;
         Some(Self { index, hook: hook.name.clone(), stage, stored: hook.step(stage)?.clone() })
     }
@@ -35,7 +35,7 @@ impl StepCopy {
     fn all(run: &Run<'_>) -> Vec<Self> {
         let steps =
             (0..run.status.hooks.len()).flat_map(|index| HookStage::ALL.iter().map(move |stage| (index, *stage)));
-        steps.filter_map(|(index, stage)| Self::of(run, index, stage)).collect()
+        steps.filter_map(|(index, stage)| Self::for_hook(run, index, stage)).collect()
     }
 
     fn store(self, run: &mut Run<'_>) {
@@ -192,7 +192,7 @@ pub fn evaluate(run: &mut Run<'_>) {
 
 /// Starts the next attempt when it is due, and requests the Job or the call of the running one.
 pub fn advance(run: &mut Run<'_>, index: usize, stage: HookStage) {
-    let Some(mut step) = StepCopy::of(run, index, stage) else { return };
+    let Some(mut step) = StepCopy::for_hook(run, index, stage) else { return };
     let hook = run.input.settings.hook(&step.hook);
     let configured = hook.and_then(|hook| Some((hook.step(stage)?.job.is_some(), hook.timeout_seconds)));
     match (step.stored.state(), configured) {
@@ -243,7 +243,7 @@ fn result_of(run: &Run<'_>) -> &'static str {
 
 /// Stops the Job of a pre step, because the run is ending. An HTTP call cannot be recalled, so it is awaited.
 pub fn abort(run: &mut Run<'_>, index: usize) {
-    let Some(mut step) = StepCopy::of(run, index, HookStage::Pre) else { return };
+    let Some(mut step) = StepCopy::for_hook(run, index, HookStage::Pre) else { return };
     if step.is_job() && step.stored.state() == HookState::Running {
         step.fail(run, "the run ended first");
     }

@@ -19,7 +19,7 @@ pub struct PodImage<'a> {
 
 impl<'a> PodImage<'a> {
     /// `None` if the pod has a user's image, or maint's own and these settings do not name it.
-    pub fn of(pod: &Preflight, settings: &'a Settings) -> Option<Self> {
+    pub fn for_preflight(pod: &Preflight, settings: &'a Settings) -> Option<Self> {
         let (configured, description) = match pod {
             Preflight::ActionPod => (&settings.action.pod.image, "the action pod"),
             Preflight::Sentinel(_) => (&settings.kured.sentinel.image, "the pod for kured's sentinel"),
@@ -29,7 +29,7 @@ impl<'a> PodImage<'a> {
         };
         let name = [Some(configured), settings.image.as_ref()].into_iter().flatten().find(|name| !name.is_empty())?;
         // The canary sets its pull policy, and never pulls a local image.
-        let is_always_pulled = *pod != Preflight::Canary && ImageName::of(name).is_latest();
+        let is_always_pulled = *pod != Preflight::Canary && ImageName::parse(name).is_latest();
         let stop_pulling = is_always_pulled.then_some("give the image a tag other than `latest`");
         let needs_registry = *pod == Preflight::Canary && settings.canary.always_pull;
         let is_own = settings.image.as_ref() == Some(name) && !needs_registry;
@@ -38,20 +38,20 @@ impl<'a> PodImage<'a> {
 
     /// Why the pod can start on no node, and the remedy.
     pub fn obstacle(&self) -> Option<(String, &'static str)> {
-        let remedy = self.stop_pulling.filter(|_| ImageName::of(self.name).is_local())?;
+        let remedy = self.stop_pulling.filter(|_| ImageName::parse(self.name).is_local())?;
         Some((format!("{} always pulls image {}, which no registry can have", self.pod, self.name), remedy))
     }
 
     /// Whether the node cannot pull the image and seems to lack it. Only the preflight pod proves that it is missing.
     pub fn seems_missing_on(&self, node: &Node, facts: &Facts) -> bool {
-        let image = ImageName::of(self.name);
+        let image = ImageName::parse(self.name);
         image.is_local() && facts.seems_to_lack_image(node, &image)
     }
 
     /// What to do if a node cannot get the image.
     pub fn remedy(&self, node: &Node) -> String {
         let check = format!("check the name, the registry and the pull secret of image {}", self.name);
-        match (ImageName::of(self.name).is_local(), self.stop_pulling, node.load_command(self.name)) {
+        match (ImageName::parse(self.name).is_local(), self.stop_pulling, node.load_command(self.name)) {
             (true, Some(remedy), _) => format!("no registry can have image {}, so {remedy}", self.name),
             (true, None, Some(command)) => format!("load the image's archive: {command}"),
             (true, None, None) => format!(
@@ -99,15 +99,15 @@ mod tests {
         for (pod, name, distribution, never_starts, end) in rows {
             let mut settings = Settings { image: Some(name.to_owned()), ..Settings::default() };
             settings.canary.always_pull = true;
-            let image = PodImage::of(&pod, &settings).expect("an image");
+            let image = PodImage::for_preflight(&pod, &settings).expect("an image");
             assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
             let remedy = image.remedy(&node(distribution));
             assert!(crate::command::plain(&remedy).ends_with(end), "{remedy}");
         }
         let mut settings = Settings::default();
         "busybox:1".clone_into(&mut settings.action.pod.image);
-        let remedy = PodImage::of(&ActionPod, &settings).expect("an image").remedy(&node(K3s));
+        let remedy = PodImage::for_preflight(&ActionPod, &settings).expect("an image").remedy(&node(K3s));
         assert!(remedy.ends_with("pull secret of image busybox:1"), "{remedy}");
-        assert_eq!(PodImage::of(&Canary, &Settings::default()), None);
+        assert_eq!(PodImage::for_preflight(&Canary, &Settings::default()), None);
     }
 }

@@ -39,7 +39,7 @@ fn a_lasting_problem_of_one_node_does_not_make_that_of_another_last() {
             let reason = Reason::NodeNotReady;
             let heals = if node == lasting { SelfResolving::No } else { SelfResolving::Yes };
             let (status, message, outlook) =
-                (Status::Block, String::new(), Remediation::of(reason).with_resolution(heals, None));
+                (Status::Block, String::new(), Remediation::default_for(reason).with_resolution(heals, None));
             let part = Problem::new(status, reason, message, Vec::new()).with_outlook(outlook);
             Obstacle::add(&mut obstacles, node, &part);
         }

@@ -33,7 +33,7 @@ struct Messages {
 
 impl Inbox {
     pub(super) fn chat(settings: &Settings) -> Self {
-        Self { origin: Some(Origin::of(settings)), ..Self::default() }
+        Self { origin: Some(Origin::from_settings(settings)), ..Self::default() }
     }
 
     /// What the chat has shown since the last call.

@@ -204,7 +204,7 @@ fn plan_blocks_if_all_replicas_can_return() {
     ];
     for (row, pods, replicas, rules, blocked, warns) in rows {
         let cluster = Cluster { pods, replica_sets: vec![workload("web", replicas, replicas)], ..Cluster::default() };
-        let plan = with_view(&cluster.facts(now()), &settings(rules), now(), |view| DrainPlan::of(view, 1800));
+        let plan = with_view(&cluster.facts(now()), &settings(rules), now(), |view| DrainPlan::from_view(view, 1800));
         let has_warning = plan.warnings.iter().any(|warning| warning.kind == WarningKind::AllReplicasHere);
         assert_eq!((plan.never.len(), has_warning), (blocked, warns), "{row}: {plan}");
     }

@@ -191,7 +191,7 @@ fn pod_that_another_controller_would_adopt_does_not_surge() {
             "Job" => facts.jobs = listed(Some(&other)),
             _ => facts.replication_controllers = listed(Some(&other)),
         }
-        let plan = with_view(&facts, &world.settings, now(), |view| DrainPlan::of(view, 1800).to_string());
+        let plan = with_view(&facts, &world.settings, now(), |view| DrainPlan::from_view(view, 1800).to_string());
         let expected = if adopts { format!("{kind} shop/other would adopt it") } else { SURGES.to_owned() };
         assert!(plan.contains(&expected), "{kind} {selector}: {plan}");
     }
