@@ -114,7 +114,7 @@ fn read_error(facts: &Facts, why: &str, node: &str, scope: &str) -> anyhow::Erro
 
 #[cfg(test)]
 mod tests {
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::alternatives;
 

@@ -2,8 +2,8 @@
 
 use maint_core::api::Phase;
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::facts::stop;
 use maint_core::jiff::Timestamp;
-use maint_core::stop;
 
 /// Whether the action may be claimed.
 #[derive(Debug, Clone, PartialEq, Eq)]

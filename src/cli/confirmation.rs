@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::Maintenance;
+use maint_core::facts::stop::{StopEffect, Stopped};
 use maint_core::facts::{Leadership, Observation};
-use maint_core::stop::{StopEffect, Stopped};
 use maint_core::text::duration;
 use maint_engine::request::LEADER_TIMEOUT;
 

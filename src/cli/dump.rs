@@ -32,7 +32,7 @@ use maint_core::facts::custom::CustomResults;
 use maint_core::facts::{Facts, FailureKind, KuredPod, Lease, ListSource, Listed, Observation, Pod, Source};
 use maint_core::jiff::Timestamp;
 use maint_core::state::installation::Traces;
-use maint_core::trust::{self, Stage};
+use maint_core::state::trust::{self, Stage};
 
 use clock::NewestTimestamp;
 use objects::Objects;

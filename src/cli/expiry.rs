@@ -6,8 +6,8 @@ use maint_core::config::{Mode, Settings};
 use maint_core::facts::{Facts, Node};
 use maint_core::jiff::{SignedDuration, Timestamp};
 use maint_core::preview::{PERIOD_SOURCES, period_of_node, period_of_pool};
+use maint_core::scheduling::windows::local;
 use maint_core::text::quoted;
-use maint_core::windows::local;
 
 use super::cluster::Session;
 use super::time::{Until, parse_duration};
@@ -83,7 +83,7 @@ fn early_end(
 
 #[cfg(test)]
 mod tests {
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::*;
 

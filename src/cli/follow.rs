@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Author, Outcome, Phase};
+use maint_core::facts::stop::{Stop, StopEffect};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
 use maint_core::run::RunInFlight;
-use maint_core::stop::{Stop, StopEffect};
 use maint_core::text::sanitize;
 use maint_core::{code, command};
 use maint_engine::controller::MaintenanceStore as _;
@@ -362,7 +362,7 @@ fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
 #[cfg(test)]
 mod tests {
     use maint_core::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::*;
 

@@ -209,7 +209,7 @@ fn layout(text: &str) -> String {
 
 /// Lays out a command, which two spaces may separate from its purpose.
 fn example(text: &str) -> String {
-    let declared = maint_core::command::Command::verbatim;
+    let declared = maint_core::text::command::Command::verbatim;
     match text.split_once("  ") {
         Some((line, purpose)) => format!("  # {}\n  {}", purpose.trim_start(), declared(line)),
         None => format!("  {}", declared(text)),
@@ -266,7 +266,7 @@ fn unknown(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use maint_core::api::{POWER_OFF_SCOPE, reboot_command};
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::*;
 

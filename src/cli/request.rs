@@ -10,12 +10,12 @@ use maint_core::api::{
     Action, CRD_REMEDY, Document as _, GateId, LastQuery, POWER_OFF_SCOPE, Phase, Strategy, Trigger, Verdict,
     describe_missing, names,
 };
-use maint_core::command::Command;
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::{SignedDuration, Timestamp};
 use maint_core::preview;
 use maint_core::scheduling::requests::ActionChoice;
+use maint_core::text::command::Command;
 use maint_core::text::{duration, sanitize};
 use maint_core::{code, command};
 use maint_engine::execute::WriteError;

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use maint_core::api::Phase;
-use maint_core::stop::{Stop, StopEffect, Stopped, ending};
+use maint_core::facts::stop::{Stop, StopEffect, Stopped, ending};
 use maint_core::text::{quoted, sanitize};
 use maint_core::{code, command};
 use serde_json::{Value, json};

@@ -17,7 +17,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{PoisonError, RwLock};
 
 use maint_core::api::names::OUTPUT_API_VERSION;
-use maint_core::command;
+use maint_core::text::command;
 use serde::Serialize;
 use serde_json::Value;
 

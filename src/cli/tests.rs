@@ -10,8 +10,8 @@ mod roll;
 mod runbooks;
 
 use clap::{CommandFactory as _, Parser as _};
-use maint_core::command::plain;
 use maint_core::config::Settings;
+use maint_core::text::command::plain;
 use maint_sim::faults::Fault::{self, LoseRequest, LoseResponse, Refuse};
 use serde_json::{Value, json};
 

@@ -63,6 +63,7 @@ mod service;
 mod shutdown_policy;
 mod source;
 mod stateful_set;
+pub mod stop;
 mod stopped_pods;
 mod trace;
 pub(crate) mod traefik;
@@ -71,6 +72,7 @@ mod volume;
 mod volume_attachment;
 mod volume_server;
 mod webhooks;
+pub(crate) mod working;
 
 pub use adoption::{Adoption, ReplicationController};
 pub use alert::Alert;
@@ -128,9 +130,9 @@ pub use volume_attachment::VolumeAttachment;
 pub use volume_server::{Host, VolumeServer};
 pub use webhooks::{Webhook, Webhooks};
 
+pub use crate::api::meta::shared::{Shared, SharedString};
 use crate::api::source_table;
 use crate::matrix::{ApiServer, Matrix};
-pub use crate::meta::shared::{Shared, SharedString};
 
 macro_rules! declare_facts {
     ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $spec:ident, $live:ident, $dump:ident;)*) => {

@@ -20,6 +20,7 @@
 //! anything else after two. So does a workload that loses its last pod. `maint report incident` shows the latest.
 
 mod cause;
+pub(crate) mod host_data;
 mod machines;
 mod records;
 #[cfg(test)]
@@ -32,11 +33,11 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::MaintenanceReport;
 use crate::api::{NextStep, SourceId, WorkloadName};
-use crate::command::Command;
 use crate::config::{Mode, Settings};
+use crate::facts::working::Fault;
 use crate::facts::{Facts, HarmKind, RunRecord};
 use crate::scheduling::breaker::Breaker;
-use crate::working::Fault;
+use crate::text::command::Command;
 
 pub(crate) use records::Record;
 

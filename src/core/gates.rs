@@ -7,8 +7,10 @@
 mod alerts;
 mod attachments;
 mod backups;
+pub(crate) mod canary;
 mod control;
 mod control_plane;
+pub mod cordon;
 mod coredns_hpa;
 mod coredns_replicas;
 mod coredns_spread;

@@ -24,10 +24,10 @@ use serde::Serialize;
 
 use crate::api::v1alpha1::{Maintenance, MaintenanceReport};
 use crate::api::{Explanation, NextStep, Reason, SourceId, Status};
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Lease, Listed, Observation};
 use crate::kured::{LockLocations, find_locks};
+use crate::text::command::Command;
 
 use failures::FailureProblems;
 pub use lock::holder_level;

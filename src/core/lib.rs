@@ -12,35 +12,23 @@ extern crate self as maint_core;
 
 // Names and settings.
 pub mod api;
-pub mod command;
 pub mod config;
-pub mod host;
 pub mod matrix;
-pub mod meta;
 pub mod mutants;
 pub mod text;
 
 // Facts about the cluster.
 pub mod facts;
-mod working;
 
 // Rules that judge the facts.
-mod canary;
-pub mod cordon;
 pub mod drain;
-pub mod election;
 pub mod gates;
 pub mod kured;
 pub mod scheduling;
-pub mod stop;
-pub mod trust;
-pub mod windows;
 
 // What is wrong, and how the user is told.
 pub mod failures;
-mod host_data;
 mod messages;
-mod window_results;
 
 // Procedures, with their stored state and their previews.
 pub mod monitor;
@@ -53,7 +41,6 @@ pub mod state;
 // Reporting and setup.
 pub mod dump;
 pub mod health;
-pub mod history;
 pub mod report;
 pub mod setup;
 

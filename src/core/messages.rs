@@ -18,15 +18,16 @@ pub(crate) mod shutdown;
 mod tests;
 pub(crate) mod waiting;
 pub(crate) mod window;
+pub(crate) mod window_results;
 
 use jiff::Timestamp;
 
 use crate::api::stored_text::{self, REMINDER};
 use crate::api::v1alpha1::{Content, DowntimeStatus, OutboxEntry, ShortForm, is_resolved};
 use crate::api::{Attention, Explanation, MessageKind, NextStep, Time, after};
-use crate::command::{Command, plain};
 use crate::config::{Settings, Severity};
 use crate::mutant;
+use crate::text::command::{Command, plain};
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
 pub(crate) use calls::{Calls, ProblemKey};

@@ -48,13 +48,13 @@ use crate::api::{
     Evidence, Finding, GateId, Moment, POWER_OFF_SCOPE, Reason, SelfResolving, SourceId, Status, Strategy, Trigger,
     Verdict, WorkingPods,
 };
-use crate::command::Command;
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
 use crate::gates::{
     Draft, GATES, GateInput, GateSpec, NO_NODE, Problem, custom, dns_replicas, replenishment_ends, spec_of,
 };
+use crate::text::command::Command;
 
 pub(crate) use broken::broken_workloads;
 pub(crate) use checks::SHOWN;

@@ -7,6 +7,7 @@ mod draining;
 pub mod events;
 pub mod findings;
 mod follow;
+pub mod history;
 pub mod kured;
 pub mod metrics;
 pub mod obstacles;

@@ -16,7 +16,7 @@
 //! - *Halt.* An unreadable halt blocks every effect, also in BackingOut, and does not pause deadlines. After commit, a
 //!   halt also defers writes of the owner and `proven` annotations. No halt keeps a released pod from being restored.
 //! - *Hold.* A hold, even an unreadable one, keeps the cordon during any rollback and under `cancel --accept`. A skip
-//!   does not. [`crate::stop`] says what each stop does to a run.
+//!   does not. [`crate::facts::stop`] says what each stop does to a run.
 //! - *Deletion.* Deleting a Maintenance after commit works like a cancel: it adds one warning, and the finalizer
 //!   retains the object.
 //! - *Early commands.* A claim or `done` before the first intent ends the run as `ActionNotStarted`, because each can

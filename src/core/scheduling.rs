@@ -11,3 +11,4 @@ pub mod roll;
 pub mod start;
 pub mod steering;
 pub mod upgrades;
+pub mod windows;

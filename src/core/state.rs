@@ -10,6 +10,7 @@
 //!   label or its EndpointSlice entry is therefore still expected.
 
 mod document;
+pub mod election;
 mod grid;
 pub mod installation;
 mod observed;
@@ -19,6 +20,7 @@ pub mod receivers;
 mod since;
 #[cfg(test)]
 mod tests;
+pub mod trust;
 mod windows;
 
 use std::collections::BTreeMap;

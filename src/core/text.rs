@@ -1,5 +1,6 @@
 //! Text for messages: counts, durations, lists, and sanitized excerpts of text from the cluster.
 
+pub mod command;
 pub(crate) mod marks;
 
 use std::fmt::Display;

@@ -37,7 +37,7 @@ use maint_core::gates::follow_up;
 use maint_core::kured;
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::state::QueryResults;
-use maint_core::trust::Stage;
+use maint_core::state::trust::Stage;
 use tokio::sync::Semaphore;
 
 use crate::client::{AccessOptions, ClientError, Fetch, HttpFetch, connect};

@@ -232,7 +232,7 @@ fn fields() {
         table("Labels, annotations and ConfigMaps", &names),
         fields_of_records(),
         table("Kinds in `status.incidents`", &values("core/api/v1alpha1/incident.rs", "IncidentKind")),
-        table("Verdicts of a window's report", &values("core/window_results.rs", "WindowVerdict")),
+        table("Verdicts of a window's report", &values("core/messages/window_results.rs", "WindowVerdict")),
         table("Values of `settingsSource.origin`", &values("core/state/installation.rs", "SettingsOrigin")),
         table("Values of `kured` in a status", &values("core/kured/gating.rs", "Gating")),
         table("Values of `expected` in a forecast", &values("core/preview/forecast.rs", "Expectation")),
@@ -240,7 +240,7 @@ fn fields() {
         table("Values of a plan's `downtime[].until`", &values("core/drain/model/down_until.rs", "DownUntil")),
         table("Kinds of a plan's `notes`", &values("core/drain/preview/notes.rs", "NoteKind")),
         table("Kinds of a plan's `warnings`", &values("core/drain/preview/warnings.rs", "WarningKind")),
-        table("Values of `runs[].effect`", &values("core/stop.rs", "StopEffect")),
+        table("Values of `runs[].effect`", &values("core/facts/stop.rs", "StopEffect")),
     ];
     write("fields", "Labels, fields and their values", &text.concat());
 }

@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use clap::Subcommand;
 use maint_core::api::names;
 use maint_core::config::{Blackout, ConfigError, ConfigErrors, Settings};
-use maint_core::election::{InvalidTiming, LeaseTiming};
 use maint_core::setup::doctor::{CheckResult, lint};
+use maint_core::state::election::{InvalidTiming, LeaseTiming};
 use serde_json::{Value, json};
 
 use crate::cli::time::machine_clock;

@@ -3,8 +3,8 @@
 use clap::Args;
 use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Trigger, Unhalt};
 use maint_core::facts::Restriction;
+use maint_core::facts::stop::{StopEffect, Stopped};
 use maint_core::jiff::Timestamp;
-use maint_core::stop::{StopEffect, Stopped};
 use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 use serde_json::json;
@@ -164,7 +164,7 @@ pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>
 
 #[cfg(test)]
 mod tests {
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::*;
 

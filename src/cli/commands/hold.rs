@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::{Author, Hold as HoldDocument};
 use maint_core::code;
+use maint_core::facts::stop::Stopped;
 use maint_core::facts::{Node, Restriction};
-use maint_core::stop::Stopped;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 

@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::{Reason, Status, names};
-use maint_core::command::Command;
 use maint_core::config::Settings;
 use maint_core::drain::AcceptingRule;
 use maint_core::setup::init::{self, Image, InitInput, Obstacle, Review, Step, SurgeOffer, ValuesInput};
 use maint_core::setup::sentinel::UnwrittenSentinel;
+use maint_core::state::trust;
+use maint_core::text::command::Command;
 use maint_core::text::{count, sanitize};
-use maint_core::trust;
 use serde_json::json;
 
 use super::check::targets;

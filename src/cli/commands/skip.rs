@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Hold};
+use maint_core::facts::stop::{Stop, StopEffect, hold_for_skip};
 use maint_core::facts::{Node, Restriction};
 use maint_core::jiff::Timestamp;
 use maint_core::preview::{PERIOD_SOURCES, period_of_node, period_of_run};
-use maint_core::stop::{Stop, StopEffect, hold_for_skip};
+use maint_core::scheduling::windows::{Occurrence, Period, Schedule, local};
 use maint_core::text::quoted;
-use maint_core::windows::{Occurrence, Period, Schedule, local};
 use maint_core::{code, command};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 //! symptoms.
 
 use maint_core::api::UnknownName;
-use maint_core::command::Command;
+use maint_core::text::command::Command;
 use maint_core::text::sanitize;
 
 use super::search::Hit;

@@ -384,7 +384,7 @@ mod tests {
     use maint_core::api::v1alpha1::{
         DrainStatus, EvidenceStatus, MatrixStatus, NodeStatus, OperatorCommand, PendingDelivery, TimelineEntry,
     };
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::*;
     use crate::cli::output::testing::{at, maintenance};
@@ -508,7 +508,7 @@ mod tests {
     fn the_check_after_a_timeout_is_that_of_the_run() {
         let mut run = maintenance("Failed", |s| s.outcome = "StartTimeout".into());
         run.spec.scope = "power-off".into();
-        let advice = maint_core::command::plain(&run.next_steps()[0].advice).into_owned();
+        let advice = maint_core::text::command::plain(&run.next_steps()[0].advice).into_owned();
         assert_eq!(advice, "Fix what `maint check worker2 --scope power-off --manual` reports, then retry");
     }
 

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, Reason, Status};
-use maint_core::command::Command;
 use maint_core::report::obstacles::{DNS_SHORTAGES, Obstacle};
+use maint_core::text::command::Command;
 use maint_core::text::{list, sanitize};
 
 use super::check::NodeReport;

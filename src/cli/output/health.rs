@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use maint_core::api::NextStep;
-use maint_core::command::plain;
 use maint_core::health::Health;
+use maint_core::text::command::plain;
 use maint_core::text::sanitize;
 
 use super::text::{format_age, push};

@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use maint_core::api::v1alpha1::{FindingStatus, MaintenanceReport};
 use maint_core::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
 use maint_core::command;
-use maint_core::command::Command;
 use maint_core::monitor::{acceptance, verdict_of};
 use maint_core::post_check::CheckEntry;
+use maint_core::text::command::Command;
 use maint_core::text::sanitize;
 
 use super::details;

@@ -10,7 +10,6 @@ use maint_core::api::{
     self, Finding, GateId, Moment, Reason, Remediation, SourceId, Status, Strategy, Trigger, Verdict, check_command,
     names,
 };
-use maint_core::command::Command;
 use maint_core::config::Mode;
 use maint_core::drain::{DrainPlan, ExpectedDowntime};
 use maint_core::preview::{
@@ -18,6 +17,7 @@ use maint_core::preview::{
 };
 use maint_core::scheduling::requests::ActionChoice;
 use maint_core::scheduling::requests::HeldBack;
+use maint_core::text::command::Command;
 use maint_core::text::count;
 use serde::Serialize;
 

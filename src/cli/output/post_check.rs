@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Moment, Status, Verdict};
-use maint_core::command;
 use maint_core::post_check::{CheckEntry, PostCheck, ids, not_checked};
+use maint_core::text::command;
 use maint_core::text::{duration, sanitize};
 use serde::Serialize;
 

@@ -304,7 +304,7 @@ pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidenc
 #[cfg(test)]
 mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
-    use maint_core::command::plain;
+    use maint_core::text::command::plain;
 
     use super::super::{CheckParameters, Clock, Origin};
     use super::*;

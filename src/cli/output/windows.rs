@@ -6,10 +6,10 @@ use jiff::civil::Date;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Status;
 use maint_core::config::{Mode, Settings, Zone};
-use maint_core::text::duration;
-use maint_core::windows::{
+use maint_core::scheduling::windows::{
     BlackoutPeriod, HORIZON_YEARS, Occurrence, Period, WindowState, local, local_and_utc, local_time, utc_time,
 };
+use maint_core::text::duration;
 use serde::Serialize;
 
 use super::Clock;

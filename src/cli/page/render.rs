@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use axum::http::HeaderValue;
 use base64::Engine as _;
-use maint_core::command;
+use maint_core::text::command;
 use maint_core::text::{sanitize, shorten};
 use minijinja::value::Serde;
 use minijinja::{Environment, HtmlEscape, UndefinedBehavior, Value, escape_formatter};

@@ -4,8 +4,8 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Phase;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Zone;
+use maint_core::scheduling::windows::local;
 use maint_core::text::duration;
-use maint_core::windows::local;
 use serde::Serialize;
 
 use super::listing::Listing;

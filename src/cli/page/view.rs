@@ -9,9 +9,9 @@ use maint_core::command;
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::matrix::PathVerdict;
+use maint_core::scheduling::windows::{local, local_time};
 use maint_core::state::{Grid, VERSION};
 use maint_core::text::{count, duration, list, quoted};
-use maint_core::windows::{local, local_time};
 use serde::Serialize;
 
 use super::listing::Listing;

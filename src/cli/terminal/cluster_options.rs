@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
-use maint_core::command::ClusterOptions;
+use maint_core::text::command::ClusterOptions;
 
 use crate::cli::{CONFIG_VARIABLE, Command, Common};
 

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use maint_core::command;
+use maint_core::text::command;
 use maint_core::text::{count, duration, sanitize, shorten_by};
 use unicode_width::UnicodeWidthChar as _;
 

@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use jiff::Timestamp;
 use maint_core::api::Time;
 use maint_core::config::{Settings, Zone};
+use maint_core::scheduling::windows::local;
 use maint_core::text::sanitize;
-use maint_core::windows::local;
 
 /// The zone of this process. It is global, so that all parts of an output agree.
 static ZONE: OnceLock<Zone> = OnceLock::new();

@@ -4,7 +4,7 @@
 //! spans and [declared commands](mod@command) are never split. A command that is too long overflows, so the terminal
 //! wraps it and it can still be copied.
 
-use maint_core::command;
+use maint_core::text::command;
 use textwrap::core::Word;
 use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr as _;
@@ -191,7 +191,7 @@ pub fn paragraphs(text: &str, width: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use maint_core::command::Command;
+    use maint_core::text::command::Command;
     use proptest::prelude::*;
 
     use super::*;

@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::gate::names;
 use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
 use super::{GateId, Problem, Property, Reason, Remediation, Time};
-use crate::command::Command;
 use crate::mutant;
+use crate::text::command::Command;
 
 names! {
     /// The status of a finding, from best to worst.

@@ -1,6 +1,6 @@
 //! A change to the cluster that removes a problem for good.
 
-use crate::command::Command;
+use crate::text::command::Command;
 
 /// What removes a problem, in a form that can be listed with the fixes of other objects.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression, StoppedBy};
 use super::{Action, GateId, Outcome, Phase, Reason, Trigger};
-use crate::command::Command;
+use crate::text::command::Command;
 use crate::text::{lowercase_first, quoted};
 use crate::{command, const_code};
 

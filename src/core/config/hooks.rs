@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::notify::source;
 use super::{HttpAuth, PodSelection, SecretSource, Settings};
+use crate::api::meta::selector::Labels;
 use crate::api::v1alpha1::HookStage;
-use crate::meta::selector::Labels;
 
 /// One `[[hooks]]` entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
+use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::api::names::LABEL_TEMPLATE_HASH;
-use crate::meta::selector::{LabelSelector, Labels};
 
 /// The labels that Kubernetes adds to the selectors of ReplicaSets and Jobs. A released pod has none of them.
 const GENERATED_LABELS: [&str; 3] = [LABEL_TEMPLATE_HASH, "batch.kubernetes.io/controller-uid", "controller-uid"];

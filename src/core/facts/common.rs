@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Fields, Malformed, SharedString};
+use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::api::names::ANNOTATION_EXEMPT;
-use crate::meta::selector::{LabelSelector, Labels};
 
 /// The part of `metadata` that gates read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -29,7 +29,7 @@ pub struct Metadata {
     pub generation: Option<i64>,
     /// `metadata.resourceVersion`: the precondition of every write. Empty if a dump lacks it.
     pub resource_version: String,
-    /// Whether the object resembles a cluster component, and was judged not to be one. See [`crate::trust`].
+    /// Whether the object resembles a cluster component, and was judged not to be one. See [`crate::state::trust`].
     pub is_untrusted: bool,
 }
 

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, NetworkIdentity, TriState};
 use crate::api::SourceId;
-use crate::meta::selector::Labels;
+use crate::api::meta::selector::Labels;
 
 /// A Deployment.
 #[derive(Debug, Clone, PartialEq, Eq)]

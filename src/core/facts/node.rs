@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Devices, Fields, Item, Listed, LocalImages, Malformed, Metadata, Resources, Shared, TriState};
+use crate::api::meta::selector::LabelSelector;
 use crate::api::v1alpha1::Software;
 use crate::api::{Document, Lenient, Owner, SourceId, VerifiedBoot, names};
 use crate::config::Settings;
-use crate::meta::selector::LabelSelector;
 
 pub use data_directory::DataDirectory;
 

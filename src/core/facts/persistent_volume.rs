@@ -3,7 +3,7 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Pod, Storage, VolumeServer};
 use crate::api::SourceId;
-use crate::meta::selector::LabelSelector;
+use crate::api::meta::selector::LabelSelector;
 
 /// A PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Manager, Metadata, OwnerReference, TriState};
 use crate::api::SourceId;
-use crate::meta::selector::LabelSelector;
+use crate::api::meta::selector::LabelSelector;
 
 /// A PodDisruptionBudget.
 #[derive(Debug, Clone, PartialEq, Eq)]

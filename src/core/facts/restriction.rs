@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use super::{ConfigMap, Facts, Item, Malformed, Node, Source as _};
 use crate::api::{Document, Halt, Hold, Shutdown, UnreadableDocument, is_expired, names};
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
+use crate::text::command::Command;
 
 /// The state of the halt or of a hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

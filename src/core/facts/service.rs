@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
 use crate::api::SourceId;
-use crate::meta::selector::Labels;
+use crate::api::meta::selector::Labels;
 
 /// A Service.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Endpoint, EndpointSlice, Facts, Fields, Malformed, Namespace, Pod};
+use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::api::{SourceId, names};
-use crate::meta::selector::{LabelSelector, Labels};
 
 /// The API groups and resources that a shutdown, its start or the leader writes, apart from pods and nodes.
 const OWN_OBJECTS: [(&str, &str, &str); 6] = [

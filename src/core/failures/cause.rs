@@ -7,9 +7,9 @@ use super::workloads::Pods;
 use crate::api::v1alpha1::{Difference, Regression};
 use crate::api::{NextStep, WorkloadName};
 use crate::command;
+use crate::facts::working::{self, Fault};
 use crate::facts::{Facts, HarmKind, Pod, RunRecord};
 use crate::text::quoted;
-use crate::working::{self, Fault};
 
 pub(super) fn sentence(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))

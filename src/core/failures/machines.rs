@@ -3,9 +3,9 @@
 use super::{Failure, Input, Object, State};
 use crate::api::{NextStep, Phase, Reason};
 use crate::command;
-use crate::command::Command;
 use crate::facts::longhorn::{Robustness, Volume};
 use crate::facts::{Node, TriState};
+use crate::text::command::Command;
 use crate::text::quoted;
 
 /// `workloads` are the failing ones.

@@ -11,11 +11,11 @@ use super::Input;
 use crate::api::v1alpha1::{Software, WorkloadStatus};
 use crate::api::{WorkloadName, after, names};
 use crate::facts::accepted::boot_accepted_at;
+use crate::facts::working::{is_in_crash_loop, is_proven, is_working, readiness_changed};
 use crate::facts::{DaemonSet, Facts, Node, Pod, RunRecord};
 use crate::gates::accepted::covering;
 use crate::gates::recovery::{Key, Workload, live_pods};
 use crate::text::hash;
-use crate::working::{is_in_crash_loop, is_proven, is_working, readiness_changed};
 
 /// How long a workload is watched in any case. A failure within that time is put down to the run.
 const DAY_SECONDS: i64 = 86_400;

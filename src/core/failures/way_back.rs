@@ -4,9 +4,9 @@ use super::Input;
 use crate::api::{NextStep, Phase, WorkloadName};
 use crate::command;
 use crate::drain::pin_to_node;
+use crate::facts::working::Fault;
 use crate::facts::{Node, Pod, RunRecord};
 use crate::text::quoted;
-use crate::working::Fault;
 
 /// The most nodes that the command cordons. In a larger cluster, the runbook describes the way.
 const MAX_CORDONED: usize = 4;

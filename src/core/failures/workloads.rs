@@ -8,14 +8,14 @@ use super::records::{self, Record, Suspect};
 use super::{Excuse, Failure, Input, Object, State, cause, machines, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
+use crate::facts::working::{Fault, is_stable, readiness_changed};
 use crate::facts::{DaemonSet, HarmKind, Node, Pod, RunRecord};
+use crate::failures::host_data::was_moved_by_user;
 use crate::gates::accepted::{covering, daemon_pods, working_daemon_pods};
 use crate::gates::bystanders::has_only_standbys;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Key, Workload};
-use crate::host_data::was_moved_by_user;
 use crate::text::{duration, few};
-use crate::working::{Fault, is_stable, readiness_changed};
 
 /// How long the record of a finished run counts if the pods cannot be read.
 const UNCHECKED_SECONDS: i64 = 86_400;

@@ -27,10 +27,10 @@ use crate::api::{
 };
 use crate::code;
 use crate::config::Mode;
+use crate::facts::stop::Stop;
 use crate::facts::{MaintenanceReport, MaintenanceSummary, Node, Observation};
 use crate::mutant;
 use crate::scheduling::breaker::Breaker;
-use crate::stop::Stop;
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Control,

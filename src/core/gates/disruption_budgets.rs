@@ -41,8 +41,8 @@ use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, EvictionCheck, Leftover, Operator, PodEntry, Refusal, Surge,
     check_eviction, failing_sibling, rule_in_words,
 };
+use crate::facts::working::{is_failing, is_in_crash_loop};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
-use crate::working::{is_failing, is_in_crash_loop};
 
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::DisruptionBudgets,

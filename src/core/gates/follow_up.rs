@@ -38,7 +38,7 @@ pub const fn is_due(source: SourceId, round: usize) -> bool {
 }
 
 fn has_examined_between_runs(pod: &Pod) -> bool {
-    pod.is_finished() && pod.metadata.name.starts_with(crate::host::POD_PREFIX)
+    pod.is_finished() && pod.metadata.name.starts_with(crate::api::host::POD_PREFIX)
 }
 
 const fn is_read_last(source: SourceId) -> bool {

@@ -21,11 +21,11 @@ pub(crate) mod pods;
 pub(super) mod tests;
 
 use super::{Draft, GateInput, GateSpec, Options, Problem};
+use crate::api::host::{is_available, is_storage_unit};
 use crate::api::v1alpha1::{HostReport, HostStatus};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
-use crate::host::{is_available, is_storage_unit};
 use crate::mutant;
 use crate::text::{count, list};
 

@@ -16,8 +16,8 @@ use super::support::reading::{document, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
-use crate::cordon::Cordon;
 use crate::facts::{Lease, Node};
+use crate::gates::cordon::Cordon;
 use crate::kured::NodeLocks;
 
 /// The registry entry of this gate.

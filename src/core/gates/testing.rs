@@ -19,11 +19,11 @@ pub(crate) use self::longhorn::{longhorn_engine, longhorn_replica, longhorn_volu
 pub(crate) use super::support::draft::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
-use crate::command;
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
 use crate::facts::{Alert, Facts, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness};
 pub(crate) use crate::testing::{ago, known, node, node_lease, now, valid};
+use crate::text::command;
 
 /// An owned gate input, so that a test can change any part of it.
 pub(crate) struct Case {

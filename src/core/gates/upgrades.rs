@@ -15,7 +15,7 @@
 //!
 //! Source of truth: `upgrade.cattle.io/v1` Plans and `batch/v1` Jobs. Upgrade Jobs have `upgrade.cattle.io/*` labels.
 //! Helm Jobs have the label `helmcharts.helm.cattle.io/chart` or a name that starts with `helm-install-` or
-//! `helm-delete-`. Plans and Jobs count only in [trusted namespaces](crate::trust), and an upgrade Job must name a Plan
+//! `helm-delete-`. Plans and Jobs count only in [trusted namespaces](crate::state::trust), and an upgrade Job must name a Plan
 //! or have one in its namespace.
 //!
 //! When unknown: a list cannot be read, an object is malformed, or a Plan has no status yet.
@@ -33,10 +33,10 @@ use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::command::Command;
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
 use crate::scheduling::upgrades::waiting_agents;
+use crate::text::command::Command;
 
 pub(crate) use charts::resembles_helm_job;
 

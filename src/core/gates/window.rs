@@ -24,7 +24,7 @@ use crate::facts::MaintenanceSummary;
 use crate::mutant;
 use crate::scheduling::failures;
 use crate::scheduling::fleet::{self, Fleet};
-use crate::windows::{BlackoutPeriod, Closed, Open, WindowState, local_and_utc};
+use crate::scheduling::windows::{BlackoutPeriod, Closed, Open, WindowState, local_and_utc};
 
 /// The registry entry of this gate.
 pub(super) const GATE: GateSpec = GateSpec {

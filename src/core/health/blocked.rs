@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::{Health, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::{Explanation, Finding, NextStep, Phase, Reason};
 use crate::command;
-use crate::command::Command;
 use crate::preview::{Blocker, Forecast};
+use crate::text::command::Command;
 use crate::text::{list, uppercase_first};
 
 /// A node, and what needs a fix there.

@@ -2,8 +2,8 @@
 
 use super::{HealthInput, Level, Problem, ProblemKind};
 use crate::api::{NextStep, Reason};
-use crate::command::Command;
 use crate::kured::{gating, without_drain};
+use crate::text::command::Command;
 use crate::text::redact_urls;
 
 pub(super) fn not_gated(input: &HealthInput<'_>) -> Option<Problem> {

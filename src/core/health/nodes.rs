@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::{HealthInput, Level, MAX_NAMES, MINUTE, Problem, ProblemKind};
 use crate::api::NextStep;
 use crate::command;
-use crate::command::Command;
-use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::facts::Node;
+use crate::facts::stop::Stop;
 use crate::failures::Object;
+use crate::gates::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::kured::lock::Entry;
 use crate::kured::{NodeLock, NodeLocks};
-use crate::stop::Stop;
+use crate::text::command::Command;
 use crate::text::{list, quoted};
 
 /// How long after kured took its lock a node that is not Ready counts as rebooting.

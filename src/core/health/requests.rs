@@ -2,12 +2,12 @@
 //! reboot, or that cannot be read.
 
 use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::{NextStep, RequestCause};
 use crate::command;
-use crate::command::Command;
 use crate::gates::host::unread_hosts;
-use crate::host::REBOOT_REQUIRED;
 use crate::scheduling::requests::{HeldBack, NodeTrigger, due, held_back, spent_triggers, trigger_action};
+use crate::text::command::Command;
 use crate::text::{list, quoted};
 
 pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {

@@ -11,11 +11,11 @@ use super::nodes::is_on_hold;
 use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
 use crate::api::{Explanation, NextStep, Outcome, Phase, Time, Trigger, accept_command};
-use crate::command::Command;
 use crate::config::{Mode, WhenHealed};
 use crate::failures::{Failure, Failures};
 use crate::scheduling::backlog::FirstRequests;
 use crate::scheduling::fleet;
+use crate::text::command::Command;
 use crate::text::{about, count, list, quoted};
 use crate::{code, command};
 

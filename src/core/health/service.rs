@@ -3,10 +3,10 @@
 use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, Verdict, names};
-use crate::command::Command;
+use crate::facts::working::{Fault, Patience};
 use crate::facts::{Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
+use crate::text::command::Command;
 use crate::text::{count, quoted};
-use crate::working::{Fault, Patience};
 use crate::{code, command};
 
 /// A replica exits when it loses its Lease, so two restarts are normal. The time is twice the kubelet's longest delay

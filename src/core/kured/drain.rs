@@ -7,9 +7,9 @@ use super::lint::{DRAIN_SELECTOR, is_gated};
 use super::pods::{daemon_sets_for_node, flags_for_node};
 use super::{Flag, FlagOrigin, Flags, kured_container};
 use crate::api::Fix;
-use crate::command::Command;
 use crate::config::{PodSelection, Settings};
 use crate::facts::{Container, DaemonSet, Facts, KuredPod, Observation, Pod};
+use crate::text::command::Command;
 use crate::text::{quoted, sanitize};
 use crate::{code, command};
 

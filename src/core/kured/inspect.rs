@@ -8,8 +8,8 @@ use super::hold::{is_maint_entry, node_of, owner_of};
 use super::lock::{Entry, Format, Lock, LockError};
 use super::{LockLocation, release};
 use crate::command;
-use crate::command::Command;
 use crate::facts::MaintenanceSummary;
+use crate::text::command::Command;
 
 /// The observed state of a lock.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -183,7 +183,7 @@ fn check_mode(query: &KuredQuery<'_>, maintenance: Option<&Maintenance>) -> Resu
     if maintenance.is_some_and(|maintenance| maintenance.spec.trigger == Trigger::Manual) {
         return Ok(());
     }
-    if crate::stop::is_forbidden_by_mode(Trigger::Unattended, query.settings) {
+    if crate::facts::stop::is_forbidden_by_mode(Trigger::Unattended, query.settings) {
         let node = query.node;
         return Err(QueryDecision::deny(format!(
             "observe mode: reboot request for {node} received, but no run starts automatically"
@@ -211,7 +211,7 @@ fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
     if maintenance.phase().is_committed() && !repeats_grant(maintenance) {
         return Ok(());
     }
-    if let Some((_, by)) = crate::stop::ending(maintenance, None) {
+    if let Some((_, by)) = crate::facts::stop::ending(maintenance, None) {
         return Err(QueryDecision::deny(format!("{node}: cancelled by {by}")));
     }
     if let Some(newer) = &maintenance.spec.superseded_by {

@@ -7,8 +7,8 @@ use super::hold::{belongs_to_run, is_maint_entry};
 use super::lock::{Entry, Format, Lock, MANUAL};
 use crate::code;
 use crate::command;
-use crate::command::Command;
 use crate::facts::MaintenanceSummary;
+use crate::text::command::Command;
 
 /// What the user wants to remove from the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -83,7 +83,7 @@ fn sanitize(why: &str) -> String {
     let collapsed = spaced.split_whitespace().collect::<Vec<_>>().join(" ");
     let bare = collapsed.strip_prefix(PREFIX.trim_end()).map_or(collapsed.as_str(), str::trim_start);
     let line = format!("{PREFIX}{}", if bare.is_empty() { "no" } else { bare });
-    crate::command::plain(&crate::text::shorten(&line, TEXT_LIMIT)).into_owned()
+    crate::text::command::plain(&crate::text::shorten(&line, TEXT_LIMIT)).into_owned()
 }
 
 #[cfg(test)]

@@ -7,9 +7,9 @@ use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::ShortForm;
 use crate::api::{Attention, MessageKind, NextStep, Reason};
 use crate::config::Severity;
+use crate::facts::working::Fault;
 use crate::failures::{Failure, Failures, Object, State};
 use crate::text::{few, list};
-use crate::working::Fault;
 
 /// The most failures that a message names beside the first.
 const MAX_OTHERS: usize = 4;

@@ -8,7 +8,7 @@ use crate::api::{MessageKind, NextStep, Reason};
 use crate::code;
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
-use crate::host_data::AwayFromData;
+use crate::failures::host_data::AwayFromData;
 use crate::text::{list, lowercase_first, plural};
 
 /// The most workloads that a message names.

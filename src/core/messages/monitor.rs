@@ -10,12 +10,12 @@ use crate::api::names::UNINSTALL_AUTHOR;
 use crate::api::v1alpha1::{FindingStatus, ShortForm};
 use crate::api::{Attention, Author, GateId, Halt, MessageKind, NextStep, Reason, UnreadableDocument};
 use crate::command;
-use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::facts::kernels::OLD_KERNEL_DAYS;
 use crate::facts::{Metadata, Node};
 use crate::failures::Object;
 use crate::scheduling::breaker::{self, Breaker};
+use crate::text::command::Command;
 use crate::text::{count, duration, few, list, plural};
 
 /// The most findings or kernels that an alert describes.

@@ -8,11 +8,11 @@ use super::{Notification, OtherProblem, ProblemKey, host_data};
 use crate::api::v1alpha1::{FindingStatus, ShortForm};
 use crate::api::{Acceptance, Attention, CheckStatus, MessageKind, NextStep, Problem, Reason, Verdict};
 use crate::command;
-use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::facts::Facts;
-use crate::host_data::AwayFromData;
+use crate::failures::host_data::AwayFromData;
 use crate::matrix::{Matrix, WORKING_PATHS};
+use crate::text::command::Command;
 use crate::text::{duration, list, plural};
 
 /// The most objects that a sentence names.

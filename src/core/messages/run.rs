@@ -10,9 +10,9 @@ use super::Notification;
 use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{Author, MessageKind, NextStep, POWER_OFF_SCOPE, Problem, Strategy, reboot_command};
 use crate::command;
-use crate::command::Command;
 use crate::config::{Settings, Severity};
 use crate::scheduling::repeats::Repeats;
+use crate::text::command::Command;
 use crate::text::{list, quoted};
 
 pub(crate) use approval::ApprovalPlan;

@@ -3,7 +3,7 @@
 use super::Notification;
 use crate::api::stored_text::{lines_before_advice, statements};
 use crate::api::v1alpha1::{Content, Remedy, ShortForm};
-use crate::command::{Command, plain};
+use crate::text::command::{Command, plain};
 use crate::text::{redact_urls, sanitize, shorten, uppercase_first};
 
 /// The characters of the lines and of the advice before each command. With the first line and the last, that makes 400.

@@ -6,10 +6,10 @@ use super::{Notification, blockers};
 use crate::api::v1alpha1::{FindingStatus, SkippedNode};
 use crate::api::{Attention, Explanation, Finding, MessageKind, NextStep, Reason, accept_command};
 use crate::command;
-use crate::command::Command;
 use crate::config::{Mode, Severity};
 use crate::facts::{MaintenanceSummary, Unrecovered};
 use crate::scheduling::backlog::Overdue;
+use crate::text::command::Command;
 use crate::text::{duration, few, list, plural, quoted};
 
 /// The most nodes that an alert describes.

@@ -5,17 +5,19 @@ mod state;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Notification, host_data, shutdown};
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::v1alpha1::Regression;
 use crate::api::{Attention, Lenient, MessageKind, NextStep, Outcome, Reason, accept_command, approve_command};
 use crate::command;
-use crate::command::Command;
 use crate::config::Severity;
 use crate::facts::Facts;
 use crate::failures::Failures;
-use crate::host::REBOOT_REQUIRED;
+use crate::messages::window_results::{
+    NodeResult, Results, Skipped, WindowInput, WindowRun, WindowVerdict, window_report_name,
+};
+use crate::scheduling::windows::{self, Occurrence};
+use crate::text::command::Command;
 use crate::text::{count, duration, few, list, plural, quoted, sanitize};
-use crate::window_results::{NodeResult, Results, Skipped, WindowInput, WindowRun, WindowVerdict, window_report_name};
-use crate::windows::{self, Occurrence};
 
 /// Maximum number of names in a list, and of lines about nodes. A notification must be readable on a phone.
 const MAX_NOTIFIED: usize = 8;

@@ -7,12 +7,12 @@ use super::{Input, reports};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, MaintenanceReport};
 use crate::api::{Reason, ReportKind, Status, Time};
 use crate::facts::accepted::Accepted;
+use crate::facts::working::is_proven;
 use crate::facts::{Node, Pod};
 use crate::gates::accepted::{MAX_NAMED, named};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Workload};
 use crate::post_check::{PostCheck, with_bare_pods};
-use crate::working::is_proven;
 
 /// The most acceptances in the record. The oldest ones end first.
 const MAX_ACCEPTANCES: usize = 20;

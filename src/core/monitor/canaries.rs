@@ -11,11 +11,11 @@ use jiff::Timestamp;
 use super::Input;
 use super::hosts::{Context, Effects, NodePod, age};
 use crate::api::SourceId;
-use crate::canary::records::{CanaryRecord, CanaryRecords, Network, Outcome, why_not_between_runs};
-use crate::canary::{Ended, Protocol, awaited_dns, describe_pod, has_run, one_line};
 use crate::config::Mode;
 use crate::facts::{CanaryPod, Cause, Node, Observation};
 use crate::gates::DNS_READS;
+use crate::gates::canary::records::{CanaryRecord, CanaryRecords, Network, Outcome, why_not_between_runs};
+use crate::gates::canary::{Ended, Protocol, awaited_dns, describe_pod, has_run, one_line};
 use crate::text::hash;
 
 /// The start of the names of these pods. Those of runs start with `maint-`.

@@ -21,12 +21,12 @@ use jiff::Timestamp;
 
 use super::shutdown::has_just_ended;
 use super::{Input, reports};
+use crate::api::host::{POD_PREFIX, is_storage_unit, overlaps};
 use crate::api::v1alpha1::{HostReport, HostStatus};
 use crate::api::{HostRecord, HostRecords, RebootFile, ReportKind, Shutdown, SourceId, Time};
 use crate::config::Mode;
 use crate::facts::{Metadata, Node, Observation, Pod};
 use crate::gates::host::{has_lost_storage, why_not_between_runs};
-use crate::host::{POD_PREFIX, is_storage_unit, overlaps};
 use crate::run::{Examined, MOUNT_READS, needed_mounts, unused_mounts};
 use crate::scheduling::requests::reboot_file;
 use crate::text::hash;

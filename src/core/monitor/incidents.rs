@@ -10,12 +10,12 @@ use super::reports::{self, Condition, Problem};
 use crate::api::v1alpha1::{MaintenanceReport, OpenCalls};
 use crate::api::{Phase, ReportKind, SourceId, after};
 use crate::config::Severity;
+use crate::facts::working::is_stable;
 use crate::facts::{HarmKind, Node, Observation};
 use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 use crate::gates::other_pods::is_small_cluster;
 use crate::messages::alerts::Repeat;
 use crate::messages::monitor::ended_incidents;
-use crate::working::is_stable;
 
 /// How long a node must be down. A reboot takes less, and Kubernetes waits as long before it moves the pods.
 const NODE_SECONDS: i64 = 300;

@@ -12,8 +12,9 @@ use super::{Input, accepted, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OpenCalls, RemediationStatus};
 use crate::api::{CheckStatus, GateId, Policy, ReportKind, SelfResolving, Status, Time, Verdict, after};
 use crate::facts::accepted::Accepted;
+use crate::facts::working::Fault;
+use crate::failures::host_data::AwayFromData;
 use crate::failures::{Failure, Record};
-use crate::host_data::AwayFromData;
 use crate::kured::{Gating, gating};
 use crate::messages::alerts::Repeat;
 use crate::messages::post_check::{self as text, Fail, Loss, Pass};
@@ -21,7 +22,6 @@ use crate::messages::{Calls, Notification, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, broken_workloads, examine, not_checked, pods_away_from_data,
 };
-use crate::working::Fault;
 
 /// Maximum evidence entries that a report stores per finding.
 const MAX_EVIDENCE: usize = 5;

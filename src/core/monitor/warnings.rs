@@ -30,7 +30,7 @@ use crate::messages::alerts::Repeat;
 use crate::messages::waiting::{Blocked, MAX_LISTED, Unblocked, blocked, unblocked};
 use crate::messages::{Calls, ProblemKey};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
-use crate::windows::{Schedule, WindowState};
+use crate::scheduling::windows::{Schedule, WindowState};
 
 /// The largest cluster for which the service forecasts. A forecast holds the pods of all nodes in memory.
 pub const MAX_FORECAST_NODES: usize = 250;

@@ -7,9 +7,9 @@ use super::pods::with_bare_pods;
 use super::record;
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
+use crate::facts::working::{self, Fault, is_working, readiness_changed};
 use crate::facts::{Facts, Pod};
 use crate::gates::recovery;
-use crate::working::{self, Fault, is_working, readiness_changed};
 
 /// Each workload that worked before and has no working pod, with the error of one. `is_rest_healthy` is whether the other
 /// checks pass. Until then, an application can crash because it lacks its database or its volume.

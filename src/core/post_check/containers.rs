@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use super::boot::earlier_boot_seen;
 use crate::api::Containers;
 use crate::config::Settings;
+use crate::facts::working::readiness_changed;
 use crate::facts::{Facts, Node, Pod};
-use crate::working::readiness_changed;
 
 /// The containers that run now, for a record. `None` if the pods were not read, as in a large cluster.
 pub(crate) fn running(facts: &Facts) -> Option<Containers> {

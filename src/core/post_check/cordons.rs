@@ -7,12 +7,12 @@ use super::checks::{SHOWN, checked_nodes};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER};
 use crate::api::{Evidence, Owner, Phase, Reason, SourceId};
-use crate::cordon::{Cordon, CordonOwner};
+use crate::facts::stop::Stop;
 use crate::facts::{MaintenanceSummary, Node, Observation};
+use crate::gates::cordon::{Cordon, CordonOwner};
 use crate::gates::reading::{active, document};
 use crate::gates::{Draft, GateInput, Read};
 use crate::kured::NodeLocks;
-use crate::stop::Stop;
 
 /// Checks all cordons.
 pub(super) fn cordons<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {

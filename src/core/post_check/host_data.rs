@@ -7,8 +7,8 @@ use crate::api::{Evidence, NextStep, Reason, StoppedPod, WorkloadName};
 use crate::config::Settings;
 use crate::drain::data_paths;
 use crate::facts::{Facts, Pod};
+use crate::failures::host_data::{AwayFromData, Comparison, Place};
 use crate::gates::{Draft, GateInput, Problem, earlier_runs};
-use crate::host_data::{AwayFromData, Comparison, Place};
 
 /// The record of the last shutdown applies until a post-check has passed or was accepted.
 pub(crate) fn pods_away_from_data(facts: &Facts, settings: &Settings) -> Vec<AwayFromData> {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
 use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId};
-use crate::canary::has_run;
 use crate::facts::Node;
+use crate::gates::canary::has_run;
 use crate::gates::host::{GATE, compare, pods, why_disabled};
 use crate::gates::{Draft, GateInput};
 use crate::text::list;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
 use crate::api::{Evidence, Reason, SelfResolving};
-use crate::canary::records::{CanaryRecord, CanaryRecords, Network, why_not_between_runs};
-use crate::canary::{Protocol, describe_denial, describe_fault, has_run};
 use crate::facts::{Facts, Node};
+use crate::gates::canary::records::{CanaryRecord, CanaryRecords, Network, why_not_between_runs};
+use crate::gates::canary::{Protocol, describe_denial, describe_fault, has_run};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::list;
 

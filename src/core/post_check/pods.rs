@@ -11,13 +11,13 @@ use super::containers::PodStatuses;
 use super::onset::{self, Onset};
 use super::{PassResult, PostCheckInput, SHOWN, Sample, checks, host_data, record};
 use crate::api::{Evidence, Reason, SourceId, Status, WorkingPods};
+use crate::facts::working::{is_in_crash_loop, is_known_to_work, is_working};
 use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::{count, list};
-use crate::working::{is_in_crash_loop, is_known_to_work, is_working};
 
 /// What is known of the time before the boots.
 struct Before<'a> {

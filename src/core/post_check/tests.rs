@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::Policy;
-use crate::command::plain;
 use crate::facts::FailureKind;
 use crate::gates::testing::{Case, NODES, World, ago, now};
 use crate::matrix::{PathVerdict, Readiness};
+use crate::text::command::plain;
 
 fn daemon_set(name: &str, ready: i64, desired: i64, generations: (i64, i64)) -> Value {
     json!({

@@ -39,6 +39,7 @@ use serde::Serialize;
 use super::need::{Need, unconfirmed_annotation};
 use super::night::{Entry, NightWindow, night};
 use super::{Candidates, Input, Night, Obstacle, Options, Preview, StartTime, candidates, nodes};
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
 use crate::api::{Lenient, Phase, Reason, SourceId, Status, UnknownName, after};
@@ -46,9 +47,8 @@ use crate::command;
 use crate::config::{Settings, Zone};
 use crate::facts::{Facts, Fields, Item, MaintenanceSummary, Observation, Source};
 use crate::gates::host::unread_hosts;
-use crate::host::REBOOT_REQUIRED;
+use crate::scheduling::windows::{local, local_and_utc};
 use crate::text::{list, quoted};
-use crate::windows::{local, local_and_utc};
 use outlook::Outlook;
 
 pub use blocker::Blocker;

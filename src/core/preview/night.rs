@@ -15,7 +15,7 @@ use super::Input;
 use crate::api::after;
 use crate::config::{Mode, Zone};
 use crate::scheduling::roll::StartTimeout;
-use crate::windows::{Schedule, WindowState};
+use crate::scheduling::windows::{Schedule, WindowState};
 
 pub(crate) use durations::ESTIMATE_RUNS;
 pub use durations::{Basis, Estimate};

@@ -7,11 +7,11 @@ use super::start::{after_failures, is_window_blocked};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{GateId, Moment, SourceId, Trigger};
 use crate::config::{Pool, Scope, Settings};
+use crate::facts::stop;
 use crate::facts::{Facts, Node, Restriction};
 use crate::gates::BatchEvaluation;
 use crate::scheduling::requests::held_back;
-use crate::stop;
-use crate::windows::Period;
+use crate::scheduling::windows::Period;
 
 /// What decides whether a run can still start in the open window.
 pub const PERIOD_SOURCES: &[SourceId] =

@@ -359,7 +359,8 @@ fn note(content: &EventContent, regarding: Subject, related: Option<Subject>) ->
         reason: content.reason.clone(),
         action: content.action,
         warning: content.warning,
-        note: crate::command::plain(&crate::text::shorten_by(&content.note, MAX_NOTE, char::len_utf8)).into_owned(),
+        note: crate::text::command::plain(&crate::text::shorten_by(&content.note, MAX_NOTE, char::len_utf8))
+            .into_owned(),
         at: content.at,
         count: content.count,
     }

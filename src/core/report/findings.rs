@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
 use crate::api::{Evidence, Explanation, Finding, GateId, Reason, Remediation, Status};
-use crate::command::Command;
 use crate::gates::replace_node_name;
+use crate::text::command::Command;
 use crate::text::list;
 
 /// Maximum number of objects in an evidence line. The rest are counted.

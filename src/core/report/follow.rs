@@ -197,8 +197,8 @@ mod tests {
     use super::*;
     use crate::api::migration::tests::with_pods;
     use crate::api::v1alpha1::FindingStatus;
-    use crate::command::plain;
     use crate::report::testing::{at, maintenance};
+    use crate::text::command::plain;
 
     fn entry(at: &str, phase: &str, message: &str) -> TimelineEntry {
         TimelineEntry { at: at.into(), phase: phase.into(), message: message.into() }

@@ -20,7 +20,7 @@ use crate::matrix::{Matrix, PathVerdict};
 use crate::monitor::{DnsHealth, open, verdict_of};
 use crate::scheduling::breaker::{self, Breaker};
 use crate::scheduling::repeats::Repeats;
-use crate::windows::WindowState;
+use crate::scheduling::windows::WindowState;
 
 pub use runs::Runs;
 

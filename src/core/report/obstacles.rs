@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::api::{Problem, Reason, Status};
-use crate::command::Command;
+use crate::text::command::Command;
 use crate::text::list;
 
 /// The problems that another DNS replica resolves.

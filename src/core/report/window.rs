@@ -22,9 +22,9 @@ use crate::failures::{self, Failures, WORKLOAD_SOURCES};
 use crate::gates::host::unread_hosts;
 use crate::gates::other_pods::is_small_cluster;
 use crate::messages;
-use crate::window_results::{NodeResult, Results, WindowRun};
+use crate::messages::window_results::{NodeResult, Results, WindowRun};
 
-pub use crate::window_results::{WindowInput, WindowVerdict, window_report_name};
+pub use crate::messages::window_results::{WindowInput, WindowVerdict, window_report_name};
 pub use databases::{WINDOW_READS, shared_nodes};
 
 /// Maximum number of runs, and of waiting nodes, that a report lists.

@@ -7,8 +7,8 @@ use crate::api::Finding;
 use crate::api::v1alpha1::{DnsStatus, Maintenance};
 use crate::config::Settings;
 use crate::drain::EvictionHistory;
-use crate::election::Outage;
 use crate::facts::Facts;
+use crate::state::election::Outage;
 
 /// Finalizer of a Maintenance in flight. Deletion leads to BackingOut before commit and is handled like a cancel after
 /// commit.

@@ -15,7 +15,7 @@ use crate::api::{Phase, after};
 use crate::config::Settings;
 use crate::facts::MaintenanceSummary;
 use crate::mutant;
-use crate::windows::{Open, WindowState};
+use crate::scheduling::windows::{Open, WindowState};
 
 /// The longest time for which a failure stops the windows that follow its own.
 const MAX_STOP_SECONDS: i64 = 86_400;

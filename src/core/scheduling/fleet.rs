@@ -31,7 +31,7 @@ use crate::config::{Hook, NodeLimit, Pool, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{LockLocations, find_locks};
 use crate::mutant;
-use crate::windows::Schedule;
+use crate::scheduling::windows::Schedule;
 
 pub use order::{Order, Stage};
 pub use quorums::{Conflict, DNS, Members, Quorums, cnpg_group, database_group};

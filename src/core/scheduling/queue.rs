@@ -34,7 +34,7 @@ use crate::facts::{Facts, MaintenanceSummary};
 use crate::scheduling::fleet::{CanaryNode, Fleet, Order, kured_concurrency};
 use crate::scheduling::repeats::{Rank, Repeats};
 use crate::scheduling::upgrades::waiting_agents;
-use crate::windows::WindowState;
+use crate::scheduling::windows::WindowState;
 
 pub use permission::Permission;
 use turns::Turns;

@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::api::{NextStep, Phase, RequestCause, Trigger, after};
-use crate::command::Command;
 use crate::facts::{Facts, MaintenanceSummary};
+use crate::text::command::Command;
 
 /// A run was in vain if its node has another request within this many seconds.
 const SOON_SECONDS: i64 = 86_400;

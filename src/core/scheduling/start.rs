@@ -7,7 +7,7 @@ use super::failures;
 use crate::api::Time;
 use crate::config::{Mode, Pool, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Restriction};
-use crate::windows::{WindowState, local_and_utc};
+use crate::scheduling::windows::{WindowState, local_and_utc};
 
 /// How many stops in a row are skipped. A failure stops each part of an occurrence that blackouts have split.
 const MAX_STOPS: usize = 16;

@@ -44,7 +44,7 @@ use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::api::{Extent, Lenient, Phase, Reason, Remediation, SelfResolving, SourceId, Strategy, Trigger, after};
 use crate::config::{Mode, Pool, Scope, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Node, Observation, Taint, TaintEffect};
-use crate::windows::WindowState;
+use crate::scheduling::windows::WindowState;
 use replicas::Replicas;
 
 /// The sources of [`crate::drain::pods_with_outage`], by which the queue orders requests.

@@ -28,7 +28,6 @@ use serde::Serialize;
 
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, MaintenanceSummary, Node, Observation};
 use crate::health::Health;
@@ -36,6 +35,7 @@ use crate::run::Preflight;
 use crate::setup::init::Review;
 use crate::shutdown::admission::Replacements;
 use crate::state::installation::UnknownSettings;
+use crate::text::command::Command;
 
 pub use access::{Access, install_access, service_access};
 pub use actions::{DryRun, configured_pods};

@@ -24,7 +24,8 @@ use crate::drain::SURGE_READS;
 use crate::facts::{Distribution, Facts, Node, Pod, longhorn, spec_of};
 use crate::gates::{self, GateInput};
 use crate::scheduling::requests::talos_reboot;
-use crate::{text, trust};
+use crate::state::trust;
+use crate::text;
 
 pub use crate::report::obstacles::{BlockingObject, Obstacle};
 pub use image::{Image, InvalidImage};

@@ -1,8 +1,8 @@
 //! How to get from a changed template of kured to pods that have it.
 
 use crate::command;
-use crate::command::Command;
 use crate::facts::DaemonSet;
+use crate::text::command::Command;
 use crate::text::quoted;
 
 /// The command that waits for the new pods. With the strategy `OnDelete`, it replaces the old ones instead.

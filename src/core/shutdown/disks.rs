@@ -2,11 +2,11 @@
 //! that starts there writes to the empty directory beneath it.
 
 use super::waiting::Obstacle;
+use crate::api::host::overlaps;
 use crate::api::{HostRecords, Policy, StoppedPod};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::gates::host::{GATE, lost_paths};
-use crate::host::overlaps;
 
 /// After so many reports without a disk, it is not just mounted late.
 const LASTING_REPORTS: i64 = 3;

@@ -185,7 +185,7 @@ fn replaces_an_unreadable_key_only_with_verified_data() {
         if let Observation::Known { value, .. } = &mut facts.nodes
             && let Some(Item::Valid(node)) = value.first_mut()
         {
-            node.metadata.labels = crate::meta::selector::Labels::default();
+            node.metadata.labels = crate::api::meta::selector::Labels::default();
         }
     };
     let rows: [(&str, Option<Edit>, bool); 3] = [

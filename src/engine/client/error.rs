@@ -1,7 +1,7 @@
 //! Errors from building a client or connecting to the cluster.
 
 use maint_core::command;
-use maint_core::command::Command;
+use maint_core::text::command::Command;
 
 /// What to do about a 401. It suggests no command, because each would use the same credentials.
 pub const REJECTED_CREDENTIALS_REMEDY: &str = "the client certificate or the token may have expired; if the kubeconfig is \

@@ -14,7 +14,7 @@ use crate::client::{Exchange, send_with_retries};
 use crate::leader::LeaseGuard;
 use crate::metrics::Metrics;
 use crate::runtime::Clock;
-pub use maint_core::election::WRITE_LIMIT;
+pub use maint_core::state::election::WRITE_LIMIT;
 
 /// Maximum response size. A Maintenance is limited to 64 KiB, and a Node is a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;

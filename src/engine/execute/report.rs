@@ -12,9 +12,9 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceRepor
 use maint_core::config::Settings;
 use maint_core::drain::LabelMove;
 use maint_core::facts::{Metadata, Observation, ShutdownPolicy};
-use maint_core::history::thin_reports;
 use maint_core::jiff::Timestamp;
 use maint_core::monitor::{ConditionChange, NodePod, VerifiedBoot};
+use maint_core::report::history::thin_reports;
 use maint_core::run::Preflight;
 use maint_core::scheduling::requests::TriggerMarks;
 use maint_core::shutdown::Binding;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::config::Election;
-use maint_core::election::{
+use maint_core::state::election::{
     Action, Availability, Event, EventKind, InvalidTiming, LeaseResponse, LeaseTiming, Lost, Request, State, Term, step,
 };
 use tokio::sync::{mpsc, oneshot, watch};

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::election::{Availability, Term};
+use maint_core::state::election::{Availability, Term};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

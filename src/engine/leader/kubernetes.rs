@@ -8,7 +8,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use kube::{Api, Client};
 use maint_core::api::names;
-use maint_core::election::{LeaseRecord, LeaseResponse, ObservedLease, Term, Version};
+use maint_core::state::election::{LeaseRecord, LeaseResponse, ObservedLease, Term, Version};
 
 use super::store::LeaseStore;
 use crate::client::api::post_as;

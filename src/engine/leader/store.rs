@@ -1,7 +1,7 @@
 //! The storage interface for the Lease.
 
 use async_trait::async_trait;
-use maint_core::election::{LeaseRecord, LeaseResponse, Version};
+use maint_core::state::election::{LeaseRecord, LeaseResponse, Version};
 
 /// The Lease that candidates read and write. No method retries or waits. A future may be dropped at any point, in which
 /// case the result of a write is unknown.

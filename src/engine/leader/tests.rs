@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use jiff::SignedDuration;
 use maint_core::config::Election;
-use maint_core::election::{LeaseRecord, LeaseResponse, Lost, ObservedLease, Term, Version};
+use maint_core::state::election::{LeaseRecord, LeaseResponse, Lost, ObservedLease, Term, Version};
 
 use super::elector::candidate;
 use super::guard::Validity;

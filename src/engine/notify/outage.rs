@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use maint_core::config::Settings;
-use maint_core::election::Availability;
 use maint_core::run::{OngoingOutage, OutageNotices};
+use maint_core::state::election::Availability;
 use tokio::sync::{Notify, watch};
 
 use super::{Delivery, KnownRuns, OutboxOwner};

@@ -13,7 +13,7 @@ use maint_core::config::Settings;
 use maint_core::facts::{
     FailureKind, Item, Listed, MaintenanceReport, MaintenanceSummary, Node, Observation, Source as _,
 };
-use maint_core::history::FinishedRuns;
+use maint_core::report::history::FinishedRuns;
 
 use super::list;
 use crate::ports::{MAX_HISTORY_PAGES, Reader, UNFINISHED};

@@ -9,7 +9,7 @@ use kube::api::GetParams;
 use maint_core::api::names;
 use maint_core::facts::{ConfigMap, DaemonSet, EndpointSlice, FailureKind, Item, Lease, Listed, Observation, Source};
 use maint_core::state::installation::{Search, Traces, bound_namespaces, fault};
-use maint_core::trust::usual_namespaces;
+use maint_core::state::trust::usual_namespaces;
 
 use super::list::{Selectors, read_parts};
 use crate::client::api;

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Listed, Observation, Pod, Source, SourceSpec};
-use maint_core::trust::{self, Claim, Memory, Missing, Stage, Verdict};
+use maint_core::state::trust::{self, Claim, Memory, Missing, Stage, Verdict};
 
 use super::list;
 use crate::ports::{Reader, items_of, typed};

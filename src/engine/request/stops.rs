@@ -7,8 +7,8 @@ use kube::api::Patch;
 use maint_core::api::names::{ANNOTATION_HALTED_VERSION, ANNOTATION_REPEATS, ANNOTATION_STOPPED};
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Hold, Phase};
+use maint_core::facts::stop::{self, ROLLBACK_SECONDS, Stop, StopEffect, Stopped};
 use maint_core::mutant;
-use maint_core::stop::{self, ROLLBACK_SECONDS, Stop, StopEffect, Stopped};
 use serde_json::{Value, json};
 
 use super::Requests;

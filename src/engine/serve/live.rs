@@ -7,7 +7,7 @@ use std::time::Duration;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{CRD_REMEDY, SourceId};
 use maint_core::config::Settings;
-use maint_core::election::{InvalidTiming, LeaseTiming};
+use maint_core::state::election::{InvalidTiming, LeaseTiming};
 
 use super::late_routes::LateRoutes;
 use super::{

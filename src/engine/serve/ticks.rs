@@ -1,7 +1,7 @@
 //! Ticks that wake the controller when a window opens. This is the only module that uses tokio-cron-scheduler.
 //!
 //! That crate fixes a time zone's offset when a job is created, and knows no blackouts. It therefore gets one job at a
-//! time, for the next opening that [`maint_core::windows`] computes. It follows the wall clock, so a tick is on time
+//! time, for the next opening that [`maint_core::scheduling::windows`] computes. It follows the wall clock, so a tick is on time
 //! even after the clock was set or the machine was suspended. The gate `window` still decides, and requests have their
 //! own timers, so a late or missed tick changes nothing.
 

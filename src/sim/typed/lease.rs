@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use maint_core::api::names;
-use maint_core::election::{LeaseRecord, LeaseResponse, Version};
+use maint_core::state::election::{LeaseRecord, LeaseResponse, Version};
 use maint_engine::leader::{LeaseStore, lease_of, parse_lease};
 use serde::Deserialize as _;
 use serde_json::Value;

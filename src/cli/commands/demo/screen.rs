@@ -5,9 +5,9 @@ use std::io;
 use std::net::SocketAddr;
 
 use maint_core::api::{Phase, Status};
-use maint_core::command::Command;
 use maint_core::config::Severity;
 use maint_core::jiff::Timestamp;
+use maint_core::text::command::Command;
 use maint_core::text::quoted;
 use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome, StoryLine};

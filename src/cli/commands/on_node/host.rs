@@ -12,8 +12,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
+use maint_core::api::host::{DEFAULT_DATA_PATHS, REBOOT_REQUIRED, newer_kernel};
 use maint_core::api::v1alpha1::{HostDirectory, HostFile, HostReport};
-use maint_core::host::{DEFAULT_DATA_PATHS, REBOOT_REQUIRED, newer_kernel};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 

@@ -8,10 +8,10 @@ use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
 use maint_core::api::{Action, Phase};
 use maint_core::config::PodSelection;
 use maint_core::facts::Facts;
+use maint_core::facts::stop::{StopEffect, Stopped};
 use maint_core::run::{can_abort, is_retry_requested};
 use maint_core::scheduling::requests::returning_request;
 use maint_core::scheduling::roll::is_left_out;
-use maint_core::stop::{StopEffect, Stopped};
 use maint_core::text::sanitize;
 use maint_core::{code, command};
 use maint_engine::request::Field;
@@ -373,7 +373,7 @@ mod tests {
             let mut run = Maintenance::new("r", MaintenanceSpec { action, cancel, ..MaintenanceSpec::default() });
             let heard_cancel = is_heard.then(|| accept.clone());
             run.status = Some(MaintenanceStatus { phase: phase.into(), heard_cancel, ..MaintenanceStatus::default() });
-            let run = Stopped::new(maint_core::stop::Stop::Cancel, run);
+            let run = Stopped::new(maint_core::facts::stop::Stop::Cancel, run);
             assert_eq!(exit_code(&run, "") == Exit::Conflict, is_ignored, "{phase} {is_heard}");
         }
     }

@@ -2,8 +2,8 @@
 
 use maint_core::api::Time;
 use maint_core::api::v1alpha1::{FindingStatus, Intent, Sentinel, WithdrawnGrant};
-use maint_core::command::plain;
 use maint_core::report::Follow;
+use maint_core::text::command::plain;
 
 use super::*;
 use crate::cli::output::details;

@@ -1,8 +1,8 @@
 //! The text and the verdict of `maint matrix`.
 
 use maint_core::api::Reason;
-use maint_core::command::plain;
 use maint_core::facts::FailureKind;
+use maint_core::text::command::plain;
 
 use super::*;
 use crate::cli::terminal::{Glyphs, Style};

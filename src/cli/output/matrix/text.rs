@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use maint_core::api::{Reason, Status};
-use maint_core::command::Command;
 use maint_core::matrix::{ApiServer, PathResult, PathVerdict, Probe, Readiness};
+use maint_core::text::command::Command;
 use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use maint_core::config::{Mode, Zone};
 use maint_core::preview::{Basis, Estimate, Expectation, Forecast, Night, NightRun, NodeForecast, Obstacle};
+use maint_core::scheduling::windows::{local, local_and_utc};
 use maint_core::text::{count, duration, list, sanitize};
-use maint_core::windows::{local, local_and_utc};
 
 use super::PlanOrderReport;
 use crate::cli::output::table::table;

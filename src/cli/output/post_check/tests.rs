@@ -1,7 +1,7 @@
 //! Tests for the text and Markdown output of a post-check.
 
 use maint_core::api::{Evidence, Reason};
-use maint_core::command::plain;
+use maint_core::text::command::plain;
 
 use super::super::Clock;
 use super::*;
@@ -24,7 +24,7 @@ fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
         since: None,
         until: None,
         parts: Vec::new(),
-        hint: (!passing).then(|| maint_core::command::Command::explain(reason)),
+        hint: (!passing).then(|| maint_core::text::command::Command::explain(reason)),
     }
 }
 

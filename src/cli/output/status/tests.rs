@@ -2,10 +2,10 @@
 
 use maint_core::api::v1alpha1::FindingStatus;
 use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
-use maint_core::command::plain;
 use maint_core::config::Settings;
 use maint_core::facts::{ConfigMap, DaemonSet, Facts, FailureKind, Item, Lease, Listed, Observation, Pod, Source};
 use maint_core::report::events;
+use maint_core::text::command::plain;
 use serde_json::{Value, json};
 
 mod nodes;

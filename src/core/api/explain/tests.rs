@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::GateId;
-use crate::command::plain;
+use crate::text::command::plain;
 
 fn run(status: &Value) -> Maintenance {
     let spec = json!({"nodeName": "n1", "scope": "reboot", "action": "kured", "trigger": "unattended"});

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::MaintenanceStatus;
 use crate::api::POWER_OFF_SCOPE;
-use crate::host::{is_newer_program, newer_kernel};
+use crate::api::host::{is_newer_program, newer_kernel};
 
 /// What a node runs below its pods. An empty field is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]

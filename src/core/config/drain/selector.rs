@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::meta::selector::LabelSelector;
+use crate::api::meta::selector::LabelSelector;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A label selector for pods. An empty string selects all pods.
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn matches_labels() {
-        let labels: crate::meta::selector::Labels =
+        let labels: crate::api::meta::selector::Labels =
             [("app", "web"), ("example.org/tier", "front")].into_iter().collect();
         let rows = [
             ("", true),

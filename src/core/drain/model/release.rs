@@ -10,9 +10,9 @@ use super::eviction::{Eviction, EvictionQueue};
 use crate::api::names::{LABEL_RELEASED, LABEL_TEMPLATE_HASH};
 use crate::api::{Phase, SourceId};
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Listed, MaintenanceSummary, Metadata, Pod, ReplicaSet};
+use crate::text::command::Command;
 
 /// The sources of [`leftovers`]. Read them after the pods, so that they show the run that released each.
 pub const LEFTOVER_READS: [SourceId; 3] = [SourceId::Maintenances, SourceId::ReplicaSets, SourceId::ConfigMaps];

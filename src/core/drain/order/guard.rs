@@ -21,8 +21,8 @@ use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::model::wait::WaitReason;
 use crate::drain::pod::workload::is_same_workload;
 use crate::facts::Pod;
+use crate::facts::working::{Fault, is_failing, is_unready_for};
 use crate::mutant;
-use crate::working::{Fault, is_failing, is_unready_for};
 
 /// After this many seconds, an unschedulable replacement is taken to have no place on another node.
 const UNSCHEDULABLE_SECONDS: i64 = 120;

@@ -234,9 +234,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::command::plain;
     use crate::drain::testing::{TIME, bare, pod, settings};
     use crate::facts::{DaemonSet, FailureKind, Observation, Source as _};
+    use crate::text::command::plain;
 
     fn daemon_sets(uids: &[&str]) -> DaemonSets {
         let documents = uids.iter().map(|uid| {

@@ -3,8 +3,8 @@
 //! The drain waits for such a budget instead of treating it as permanent.
 
 use crate::api::GateId;
+use crate::api::meta::selector::LabelSelector;
 use crate::facts::{OwnerReference, Pod, PodDisruptionBudget};
-use crate::meta::selector::LabelSelector;
 
 crate::api::names! {
     /// An operator that relaxes its budgets automatically.

@@ -9,9 +9,9 @@ use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::placement::node_content::other_nodes;
 use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::workload::workload_of;
+use crate::facts::working::is_failing;
+use crate::facts::working::is_in_crash_loop;
 use crate::facts::{ImageName, Node, Pod, PodPhase, Taint, TriState};
-use crate::working::is_failing;
-use crate::working::is_in_crash_loop;
 
 /// The most nodes onto which an image is pulled. The scheduler may still choose another.
 pub const MAX_PULLING_NODES: usize = 3;

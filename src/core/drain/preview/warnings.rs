@@ -250,9 +250,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::command::plain;
     use crate::drain::DrainPlan;
     use crate::drain::testing::{Cluster, now, pod_document, settings, stateful_pod, with_view, workload};
+    use crate::text::command::plain;
 
     fn warnings_for(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
         cluster_warnings(&Cluster { pods, stateful_sets, replica_sets, ..Cluster::default() })

@@ -331,7 +331,7 @@ fn advice_of_init(changes: &[Change]) -> String {
     let mut case = cluster(changes).case();
     case.settings.action.pod.enabled = true;
     let review = crate::setup::init::review(&mut case.facts, &case.settings, now());
-    crate::command::plain(&[review.unpinned_lines(false), review.risks].concat().join("\n")).into_owned()
+    crate::text::command::plain(&[review.unpinned_lines(false), review.risks].concat().join("\n")).into_owned()
 }
 
 fn descheduler(world: &mut World) {
@@ -411,7 +411,8 @@ fn the_commands_of_init_end_the_block() {
         let of_pods =
             review.obstacles.iter().filter(|one| spec_of(GateId::Workloads).unwrap().reasons.contains(&one.reason));
         for object in of_pods.flat_map(|obstacle| &obstacle.objects) {
-            let command = crate::command::plain(&object.command.as_ref().expect("a command").to_string()).to_string();
+            let command =
+                crate::text::command::plain(&object.command.as_ref().expect("a command").to_string()).to_string();
             let (target, patch) = command.split_once(" patch ").unwrap().1.split_once(" -p ").unwrap();
             let patch: Value = serde_json::from_str(patch.trim_matches('\'')).unwrap();
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{DataDirectory, Distribution, Node, patch_version};
-use crate::command::Command;
 use crate::facts::ImageName;
+use crate::text::command::Command;
 use crate::text::{quoted, sanitize};
 
 /// The first patch release of each minor version in which k3s and RKE2 watch their directory of images

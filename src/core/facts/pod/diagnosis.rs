@@ -292,7 +292,7 @@ mod tests {
             let metadata = json!({"name": "vault-0", "namespace": "home"});
             let document = json!({"metadata": metadata, "spec": {"nodeName": "n1"}, "status": status});
             let Item::Valid(pod) = Pod::item(&document) else { panic!("a valid pod") };
-            assert_eq!(crate::command::plain(&pod.not_ready_reason()), expected, "{document}");
+            assert_eq!(crate::text::command::plain(&pod.not_ready_reason()), expected, "{document}");
         }
     }
 }

@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 
 use super::own_volumes::OwnVolume;
 use crate::api::Lenient;
+use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::facts::{Fields, Malformed, Node, Shared, Taint, TaintEffect};
-use crate::meta::selector::{LabelSelector, Labels};
 
 /// A pod's ties to its node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

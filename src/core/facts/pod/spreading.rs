@@ -1,8 +1,8 @@
 //! The pods that a pod is meant to stay apart from.
 
 use super::placement::HOST_NAME;
+use crate::api::meta::selector::LabelSelector;
 use crate::facts::{Fields, Malformed, Shared};
-use crate::meta::selector::LabelSelector;
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";

@@ -1,13 +1,13 @@
 //! Finds the pods that run on their own node without their data. Such a pod can be Ready.
 
 use super::{lost_paths, once_active, state_of};
+use crate::api::host::{is_storage_unit, overlaps};
 use crate::api::v1alpha1::{HostDirectory, HostReport, HostStatus, MissedMount};
 use crate::api::{Reason, SourceId};
 use crate::code;
 use crate::facts::{Listed, Pod};
 use crate::gates::reading::required;
 use crate::gates::{Draft, Problem};
-use crate::host::{is_storage_unit, overlaps};
 use crate::text::quoted;
 
 /// Reports these pods. It must follow the checks of the mounts, because a finding with this reason does not keep the cordon.

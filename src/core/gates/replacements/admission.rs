@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
+use crate::api::meta::selector::Labels;
 use crate::api::{Action, Evidence, Reason, SourceId};
 use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, Namespace, Pod, Webhook};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Read};
-use crate::meta::selector::Labels;
 
 /// The fail-closed webhooks that have a rule for pods or nodes.
 pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a Webhook> {

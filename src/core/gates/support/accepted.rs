@@ -14,9 +14,9 @@ use crate::api::{Evidence, Moment, Reason, Status, WorkloadName};
 use crate::config::Settings;
 use crate::facts::accepted::Accepted;
 use crate::facts::components::is_infrastructure;
+use crate::facts::working::is_stable;
 use crate::facts::{DaemonSet, Facts, Node, Pod};
 use crate::gates::{GateInput, Problem};
-use crate::working::is_stable;
 
 /// The most faults, and the most boots, of one acceptance.
 pub(crate) const MAX_NAMED: usize = 100;

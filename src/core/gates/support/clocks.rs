@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use super::reading::required;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::Lease;
+use crate::facts::working::MAX_SKEW_SECONDS;
 use crate::gates::{Draft, GateInput};
-use crate::working::MAX_SKEW_SECONDS;
 
 /// The maximum age of a healthy node's Lease, in seconds.
 const LEASE_SECONDS: i64 = 40;

@@ -13,11 +13,11 @@ use std::collections::BTreeSet;
 use super::baseline::is_no_lower;
 use super::listing::{Listing, read_built_in};
 use super::nodes;
+use crate::api::meta::selector::Labels;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Facts, Lease, Metadata, Node, Pod, Service, TriState};
 use crate::gates::{Draft, GateInput, Problem};
-use crate::meta::selector::Labels;
 use crate::mutant;
 
 /// One DNS endpoint, merged across address families.

@@ -518,7 +518,7 @@ fn an_agent_waits_for_the_servers_and_needs_a_user_if_one_gets_no_upgrade() {
             assert!(finding.status == Block && finding.message.starts_with(message), "{finding:?}");
             let outlook = finding.outlook.expect("an outlook");
             assert_eq!(outlook.heals, heals, "{running} {installed:?}: {outlook:?}");
-            assert!(crate::command::plain(&outlook.needs).contains(needs), "{outlook:?}");
+            assert!(crate::text::command::plain(&outlook.needs).contains(needs), "{outlook:?}");
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use super::recovery::{self, Key, Workload};
 use crate::api::GateId;
+use crate::facts::working::{has_worked, is_working};
 use crate::facts::{Pod, cnpg};
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput};
-use crate::working::{has_worked, is_working};
 
 /// A workload with too few working pods, or a database without a working primary.
 pub(crate) struct Failing {

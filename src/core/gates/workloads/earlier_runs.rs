@@ -3,12 +3,12 @@
 
 use jiff::Timestamp;
 
+use crate::api::host::newer_kernel;
 use crate::api::v1alpha1::SuspectedKernel;
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Time, accept_command, after};
 use crate::facts::{MaintenanceSummary, Node, Unrecovered};
 use crate::gates::support::reading::installed;
 use crate::gates::{Draft, GateInput, Problem};
-use crate::host::newer_kernel;
 
 /// The ten minutes after which the watch calls a workload failing, and time for the leader to store that.
 const MAX_UNDECIDED_SECONDS: i64 = 900;

@@ -4,11 +4,11 @@
 
 use crate::api::{Evidence, Reason};
 use crate::facts::accepted::Accepted;
+use crate::facts::working::is_stable;
 use crate::facts::{DaemonSet, Pod};
 use crate::gates::accepted::daemon_pods;
 use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
-use crate::working::is_stable;
 
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     for set in at_stake(input) {

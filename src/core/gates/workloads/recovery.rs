@@ -11,12 +11,14 @@ use std::collections::BTreeMap;
 
 use crate::api::v1alpha1::{Regression, Software, WorkloadStatus};
 use crate::api::{Evidence, GateId, Policy, Reason, Remediation, SourceId, after};
+use crate::facts::working::{
+    self, Crash, STABLE_SECONDS, has_worked, is_failing, is_stable, is_working, readiness_changed,
+};
 use crate::facts::{Cause, Facts, Node, Pod, ReplicaSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::{Draft, GateInput, RunContext};
 use crate::text::{excerpt, hash};
-use crate::working::{self, Crash, STABLE_SECONDS, has_worked, is_failing, is_stable, is_working, readiness_changed};
 
 pub(crate) use desired::{desired_by, namespaces_of_rollbacks};
 

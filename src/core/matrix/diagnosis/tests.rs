@@ -211,7 +211,7 @@ fn shapes_and_sentences() {
         let first = diagnosis
             .problems
             .first()
-            .map_or_default(|problem| crate::command::plain(&problem.sentence()).into_owned());
+            .map_or_default(|problem| crate::text::command::plain(&problem.sentence()).into_owned());
         assert!(first.starts_with(sentence), "{row}: {first}");
         assert_eq!(sentence.is_empty(), diagnosis.problems.is_empty(), "{row}: {diagnosis:?}");
     }

@@ -3,10 +3,10 @@
 use super::{MAX_IN_HEADLINE, RunMessages};
 use crate::api::v1alpha1::{IncidentKind, WorkloadStatus};
 use crate::api::{MessageKind, Reason};
-use crate::command::Command;
 use crate::config::Severity;
 use crate::failures::{Failures, Object, State};
 use crate::messages::{Notification, ProblemKey, host_data};
+use crate::text::command::Command;
 use crate::text::{list, plural};
 
 /// The reason of the notifications about a withdrawn grant that kured could still act on.

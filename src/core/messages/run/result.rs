@@ -3,11 +3,11 @@
 use super::{MAX_IN_HEADLINE, MAX_NAMED, RunMessages};
 use crate::api::v1alpha1::{FindingStatus, SkippedCheck};
 use crate::api::{Explanation, MessageKind, NextStep, Outcome, Phase, accept_command, next_steps};
-use crate::command::Command;
 use crate::config::Severity;
 use crate::failures::{Failure, Failures, Object};
 use crate::matrix::WORKING_PATHS;
 use crate::messages::{Notification, blockers, host_data};
+use crate::text::command::Command;
 use crate::text::{count, duration, list, lowercase_first, plural};
 
 /// What the result of a run needs beside its status.

@@ -9,9 +9,9 @@ use crate::facts::Facts;
 use crate::facts::kernels::Kernels;
 use crate::failures::{Failure, Failures, State};
 use crate::messages::waiting::overdue_subject;
+use crate::messages::window_results::{NodeResult, Results, WindowInput, WindowRun, window_report_name};
 use crate::messages::{Notification, blockers};
 use crate::text::{few, list};
-use crate::window_results::{NodeResult, Results, WindowInput, WindowRun, window_report_name};
 
 /// The most nodes that a line names.
 const MAX_NAMES: usize = 8;

@@ -207,7 +207,7 @@ fn any_change_of_a_primary_near_an_unclean_boot_is_named() {
 #[test]
 fn a_workload_in_a_crash_loop_at_the_shutdown_did_not_work_before() {
     let mut crashing = pod("a");
-    crashing["status"] = crate::working::tests::crashed(7, 25, 5);
+    crashing["status"] = crate::facts::working::tests::crashed(7, 25, 5);
     let case = cycled(std::slice::from_ref(&crashing)).case();
     let sample = sample_workloads(&case.facts, &case.settings, now()).unwrap();
     assert!(sample.working.is_empty());

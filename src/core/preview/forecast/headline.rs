@@ -9,8 +9,8 @@ use crate::api::{POWER_OFF_SCOPE, Phase, Reason, Status, after};
 use crate::config::{Scope, Zone};
 use crate::preview::need::{Need, kured_silent_until};
 use crate::preview::{Input, NightWindow, Obstacle};
+use crate::scheduling::windows::local_time;
 use crate::text::{list, plural};
-use crate::windows::local_time;
 
 /// The most nodes that one sentence names.
 const MAX_NAMED: usize = 4;

@@ -19,7 +19,7 @@ use crate::preview::{Drain, Input, Need, Preview, Problem, Requester, TIME_DEPEN
 use crate::scheduling::fleet::is_active;
 use crate::scheduling::requests::trigger_action;
 use crate::scheduling::upgrades::Upgrade;
-use crate::windows::local;
+use crate::scheduling::windows::local;
 
 /// A node's earliest start and its blockers.
 #[derive(Debug)]

@@ -13,8 +13,8 @@ use crate::facts::{Node, Restriction};
 use crate::preview::Input;
 use crate::scheduling::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::scheduling::queue::{Queue, Usage};
+use crate::scheduling::windows::local;
 use crate::text::{count, duration};
-use crate::windows::local;
 
 /// A node that occupies a slot of the limits: it is unavailable, in a run or soaking.
 struct Slot<'a> {

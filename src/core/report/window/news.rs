@@ -10,14 +10,14 @@ use jiff::Timestamp;
 use jiff::civil::Weekday;
 
 use super::{NodeResult, Results, WindowInput, belongs_to, night};
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
 use crate::api::{Phase, Reason, ReportKind};
 use crate::config::{Severity, Zone};
 use crate::failures::Failures;
-use crate::host::REBOOT_REQUIRED;
+use crate::messages::window_results::Skipped;
 use crate::messages::{Calls, Notification, ProblemKey};
-use crate::window_results::Skipped;
 
 /// Marks the receivers that the report does not call again, and the chats that do not need it at all.
 pub(super) fn mark(

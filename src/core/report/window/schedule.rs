@@ -7,7 +7,7 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportSpec
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
 use crate::mutant;
-use crate::windows::{Occurrence, WindowState};
+use crate::scheduling::windows::{Occurrence, WindowState};
 
 /// How far back a missing report is still created.
 const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);

@@ -4,8 +4,8 @@ use super::WindowInput;
 use crate::api::v1alpha1::{Maintenance, SkippedNode, WaitStatus};
 use crate::api::{GateId, Phase, Reason, Time, Trigger};
 use crate::facts::Facts;
+use crate::messages::window_results::Skipped;
 use crate::scheduling::backlog;
-use crate::window_results::Skipped;
 
 /// The unattended requests that are still pending, oldest first.
 pub(super) fn find(input: &WindowInput<'_>, facts: &Facts) -> Vec<Skipped> {

@@ -8,8 +8,8 @@
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Action, Outcome, Phase};
 use crate::config::Settings;
+use crate::facts::stop::Stop;
 use crate::facts::{Node, Restriction};
-use crate::stop::Stop;
 
 /// Whether `maint cancel --accept` ends a run that still waits for its action: an external one, or a pod that failed.
 pub fn can_abort(maintenance: &Maintenance) -> bool {

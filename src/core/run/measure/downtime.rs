@@ -38,11 +38,11 @@ use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, Workl
 use crate::api::{Phase, SourceId, Time, after};
 use crate::config::Settings;
 use crate::drain::{DATABASE_READS, EvictionHistory, EvictionResponse, workload_of};
-use crate::election::Outage;
 use crate::facts::cnpg::{Cluster, Database};
 use crate::facts::{Facts, Item, Listed, Pod, Source as _};
 use crate::gates::follow_up::selections;
 use crate::gates::recovery;
+use crate::state::election::Outage;
 
 /// Maximum number of workloads that a run measures. It is the kubelet's default limit of pods.
 pub const MAX_MEASURED: usize = 110;

@@ -12,13 +12,13 @@ use crate::api::stored_text::{STAYS_CORDONED, is_about_remaining_cordon};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::config::Severity;
 use crate::facts::Node;
+use crate::facts::stop::{self, LATE_CREATE_SECONDS};
 use crate::run::actions::kured::{closing, commit};
 use crate::run::effect::PodRole;
 use crate::run::state::stops::Restriction;
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run, Target};
 use crate::run::steps::{cordon, hooks, workloads};
 use crate::run::transition::{Flow, Next, commit, end, stay};
-use crate::stop::{self, LATE_CREATE_SECONDS};
 use crate::{command, const_code};
 
 /// Prefix of the status message while a halt pauses the rollback.

@@ -4,6 +4,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use jiff::Timestamp;
 
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::v1alpha1::{Limits, MatrixStatus, NodeStatus, WindowStatus};
 use crate::api::{
     Action, Finding, GateId, Lenient, Moment, Outcome, Phase, Reason, Strategy, Time, Trigger, UnknownName, after,
@@ -12,7 +13,6 @@ use crate::config::Scope;
 use crate::drain::DrainView;
 use crate::facts::Node;
 use crate::gates;
-use crate::host::REBOOT_REQUIRED;
 use crate::run::actions::kured::{commit, request, sentinel};
 use crate::run::effect::Effect;
 use crate::run::input::StepInput;
@@ -26,7 +26,7 @@ use crate::scheduling::fleet::{self, Quorums};
 use crate::scheduling::queue::{Request, Wait};
 use crate::scheduling::requests::reboot_file;
 use crate::scheduling::roll::Turn;
-use crate::windows::WindowState;
+use crate::scheduling::windows::WindowState;
 
 /// Seconds between evaluations of an unattended request while no window is open.
 const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;

@@ -28,8 +28,8 @@ use crate::gates;
 use crate::messages::run::ApprovalPlan;
 use crate::run::input::{ExpectedRun, Turn};
 use crate::run::state::Run;
+use crate::scheduling::windows::{self, Occurrence, Schedule, WindowState};
 use crate::text::list;
-use crate::windows::{self, Occurrence, Schedule, WindowState};
 
 /// The most nodes that a notification names.
 const MAX_NODES: usize = 4;

@@ -5,7 +5,7 @@ use crate::api::v1alpha1::{FindingStatus, WaitStatus};
 use crate::api::{GateId, Reason, Status, Time};
 use crate::config::Mode;
 use crate::run::state::Run;
-use crate::windows::Open;
+use crate::scheduling::windows::Open;
 
 /// Stores the main blocking finding, or else `why`. The last cause before the latest start is the one that stays.
 pub fn record(run: &mut Run<'_>, open: &Open, why: &str) {

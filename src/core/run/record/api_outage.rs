@@ -18,12 +18,12 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, open_entries};
 use crate::api::{Phase, Time, after};
 use crate::config::Settings;
-use crate::election::MIN_OUTAGE;
 use crate::gates::predicts_api_outage;
 use crate::messages::Notification;
 use crate::messages::alerts::{Alert, Repeat};
 use crate::messages::api_outage::{self, ApiOutage};
 use crate::mutant;
+use crate::state::election::MIN_OUTAGE;
 
 /// How long the API must be away before that is worth a call. A restart of its server takes less.
 const CALL_SECONDS: i64 = 120;

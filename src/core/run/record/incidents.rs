@@ -9,12 +9,12 @@ use super::api_outage::{self, RunInFlight};
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{Phase, Time, after};
 use crate::drain::is_only_node;
-use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::Flow;
+use crate::state::election::Outage;
 
 /// Maximum number of outage incidents per run, and of node incidents.
 const MAX_INCIDENTS: usize = 10;

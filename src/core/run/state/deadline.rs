@@ -2,8 +2,8 @@
 
 use super::{Run, Target};
 use crate::api::{POWER_OFF_SCOPE, Phase, Time, after};
+use crate::facts::working::is_in_future;
 use crate::mutant;
-use crate::working::is_in_future;
 
 impl Run<'_> {
     pub fn timeout_of(&self, phase: Phase) -> Option<i64> {

@@ -8,10 +8,10 @@ use std::ops::ControlFlow::Continue;
 use super::Run;
 use crate::api::v1alpha1::{MessageTopic, OperatorCommand};
 use crate::api::{Action, Author, Halt, Hold, Outcome, Phase};
+use crate::facts::stop::{self, Stop};
 use crate::facts::{ConfigMap, Node, Restriction as Stored, Source as _, UnknownHalt};
 use crate::mutant;
 use crate::run::transition::{Flow, back_out};
-use crate::stop::{self, Stop};
 
 /// What a halt or a hold means for a run.
 #[derive(Debug, Clone, PartialEq, Eq)]

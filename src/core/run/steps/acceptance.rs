@@ -3,12 +3,12 @@
 use crate::api::v1alpha1::{AcceptedFault, MaintenanceStatus};
 use crate::api::{Author, Finding, GateId, Reason, Status, Time};
 use crate::facts::Node;
+use crate::facts::working::is_stable;
 use crate::gates::accepted::{MAX_NAMED, named, working_daemon_pods};
 use crate::gates::recovery::{Shortfall, live_pods};
 use crate::messages::run::MAX_IN_HEADLINE;
 use crate::run::state::Run;
 use crate::text::{list, plural};
-use crate::working::is_stable;
 
 /// Records a user's acceptance of the node with these findings.
 pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]) {

@@ -7,7 +7,7 @@ use crate::api::v1alpha1::{Regression, Remedy};
 use crate::api::{GateId, Reason, WorkloadName};
 use crate::drain::pin_to_node;
 use crate::facts::RunRecord;
-use crate::host_data::was_moved_by_user;
+use crate::failures::host_data::was_moved_by_user;
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAddressChanges;

@@ -13,14 +13,14 @@ use std::ops::ControlFlow::Continue;
 
 use crate::api::v1alpha1::{CanaryStatus, MaintenanceStatus};
 use crate::api::{Lenient, Phase, Reason, Time, after, names};
-use crate::canary::{Ended, Protocol, Protocols, awaited_dns, describe_denial, describe_pod, one_line, passes};
 use crate::config::Severity;
+use crate::facts::stop::LATE_CREATE_SECONDS;
 use crate::facts::{CanaryPod, Node};
+use crate::gates::canary::{Ended, Protocol, Protocols, awaited_dns, describe_denial, describe_pod, one_line, passes};
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
 use crate::run::transition::{Flow, hold};
-use crate::stop::LATE_CREATE_SECONDS;
 
 /// The reasons for which the canary holds a run.
 pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];

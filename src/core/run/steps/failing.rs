@@ -19,13 +19,13 @@ use super::drain::new_kernel;
 use super::{acceptance, host_data, workloads};
 use crate::api::v1alpha1::{Regression, SuspectedKernel, WorkloadStatus};
 use crate::api::{Moment, Time, after};
+use crate::facts::working::{self, Fault};
 use crate::facts::{Node, Pod};
 use crate::failures::watch;
 use crate::gates::recovery::{self, Shortfall};
 use crate::messages::run::MAX_NAMED;
 use crate::run::state::Run;
 use crate::text::list;
-use crate::working::{self, Fault};
 
 /// How long a watched workload must have no working pod.
 const FAILING_SECONDS: i64 = 600;

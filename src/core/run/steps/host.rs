@@ -33,7 +33,6 @@ use std::ops::ControlFlow::Continue;
 use self::examined::Examined;
 use crate::api::v1alpha1::{AcceptedFault, HostReport, HostStatus, MaintenanceStatus, MessageTopic};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Reason, Status, Time, after};
-use crate::command::Command;
 use crate::facts::{Node, Pod};
 use crate::gates::host::{GATE, GATE_IS_OFF, PODS_ARE_OFF, warnings, why_disabled};
 use crate::run::actions::failure;
@@ -42,6 +41,7 @@ use crate::run::state::stops::Restriction;
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run, Target};
 use crate::run::steps::drain::pinned;
 use crate::run::transition::Flow;
+use crate::text::command::Command;
 use crate::text::count;
 
 /// The message of a run that waits for the report of its host.

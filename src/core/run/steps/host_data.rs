@@ -10,8 +10,8 @@ use crate::api::{GateId, MessageKind, Reason, Time, WorkloadName};
 use crate::config::Settings;
 use crate::drain::{claimed_data_paths, data_paths, device_paths, loss_by_replacement};
 use crate::facts::{Facts, Pod};
+use crate::failures::host_data::{AwayFromData, Comparison, Place};
 use crate::gates::recovery::{self, Workload};
-use crate::host_data::{AwayFromData, Comparison, Place};
 use crate::run::state::Run;
 
 const REASON: Reason = Reason::PodAwayFromData;

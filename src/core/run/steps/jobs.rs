@@ -10,11 +10,11 @@ use super::drain;
 use crate::api::v1alpha1::DrainStatus;
 use crate::api::{Action, Phase, Strategy, Time, after};
 use crate::drain::{DrainPlan, DrainView, JOB_WAIT_SECONDS, awaited_jobs, unfinished_job};
+use crate::facts::working::is_in_future;
 use crate::mutant;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::{Flow, stay};
 use crate::text::{list, plural};
-use crate::working::is_in_future;
 
 /// Maximum number of Jobs that a message names.
 const MAX_NAMED: usize = 5;

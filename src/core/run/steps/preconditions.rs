@@ -103,7 +103,7 @@ pub fn check<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Flow<(&'a
 
 fn back_out_if_observing(run: &Run<'_>) -> Flow {
     mutant!(ChecksModeOnce => return Continue(()));
-    if crate::stop::is_forbidden_by_mode(run.trigger(), run.input.settings) {
+    if crate::facts::stop::is_forbidden_by_mode(run.trigger(), run.input.settings) {
         return back_out(Reason::ObserveMode, Phase::Cancelled, "the mode was changed to observe");
     }
     Continue(())

@@ -7,6 +7,8 @@ use super::{acceptance, host_data};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
 use crate::api::{Moment, Outcome, Phase, Reason, Time, after};
 use crate::facts::Pod;
+use crate::facts::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
+use crate::facts::working;
 use crate::failures::watch;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Shortfall};
@@ -14,9 +16,7 @@ use crate::messages::run::MAX_NAMED;
 use crate::mutant;
 use crate::run::effect::Effect;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
 use crate::text::list;
-use crate::working;
 
 /// Maximum number of workloads that get a warning of their own.
 const MAX_WARNED: usize = 5;

@@ -95,7 +95,7 @@ fn an_image_that_the_node_cannot_get_is_found_before_the_cordon_with_its_remedy(
         settings.image = Some("maint.invalid/maint:a".to_owned());
         sim.scene.cluster.preflight_status = cannot_pull();
         assert_ends(&mut sim, "Failed ActionNotStarted");
-        let why = crate::command::plain(&sim.status().ends_because).into_owned();
+        let why = crate::text::command::plain(&sim.status().ends_because).into_owned();
         assert!(why.starts_with("the preflight check of the action failed") && why.contains(remedy), "{why}");
         assert!(!sim.effect_line().contains("cordon"), "{:?}", sim.effects);
     }
@@ -115,7 +115,7 @@ fn the_remedy_for_a_failed_sentinel_keeps_the_scope() {
         sim.scene.cluster.preflight_status = serde_json::json!({"phase": "Failed"});
 
         assert_ends(&mut sim, "Failed ActionNotStarted");
-        let why = crate::command::plain(&sim.status().ends_because).into_owned();
+        let why = crate::text::command::plain(&sim.status().ends_because).into_owned();
         assert!(why.contains(remedy), "{why}");
     }
 }

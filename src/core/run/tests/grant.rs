@@ -14,7 +14,7 @@ use crate::api::Phase::{
 };
 use crate::api::SourceId;
 use crate::api::v1alpha1::MaintenanceSpec;
-use crate::command::plain;
+use crate::text::command::plain;
 
 const SUCCEEDED: &str = "add-finalizer cordon evict uncordon mark-proven remove-finalizer";
 const CLOSED: &str = "add-finalizer cordon evict take-kured-lock uncordon release-kured-lock remove-finalizer";

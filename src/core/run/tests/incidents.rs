@@ -7,8 +7,8 @@ use super::world::later;
 use crate::api::Phase::{Returning, Settling, Verifying};
 use crate::api::v1alpha1::{IncidentKind, open_entries};
 use crate::api::{MessageKind, SourceId};
-use crate::election::Outage;
 use crate::run::{OngoingOutage, OutageNotices, RunInFlight};
+use crate::state::election::Outage;
 
 fn outage_has_ended(sim: &mut Simulation) {
     sim.scene.outage =

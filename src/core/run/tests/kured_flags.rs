@@ -6,7 +6,7 @@ use super::simulation::Simulation;
 use super::table::*;
 use super::world::TARGET;
 use crate::api::{Phase, SourceId};
-use crate::command::plain;
+use crate::text::command::plain;
 
 fn with_flags(flags: &[&str]) -> Simulation {
     let mut sim = Simulation::new(by_kured());

@@ -8,8 +8,8 @@ use crate::api::Phase::{Held, Returning, Settling, Verifying};
 use crate::api::Time;
 use crate::api::v1alpha1::open_entries;
 use crate::api::v1alpha1::{Content, MaintenanceSpec};
-use crate::command::plain;
 use crate::report::delivery::{Origin, layout};
+use crate::text::command::plain;
 
 fn contents(sim: &Simulation) -> Vec<Content> {
     sim.status().outbox.into_iter().map(|entry| entry.content.expect("content")).collect()

@@ -72,7 +72,7 @@ fn fill_disk(scene: &mut Scene, node: &str) {
 }
 
 fn crash_loop(scene: &mut Scene) {
-    let mut status = crate::working::tests::crashed(3, 12, 5);
+    let mut status = crate::facts::working::tests::crashed(3, 12, 5);
     status["conditions"][0]["lastTransitionTime"] = json!(after(scene.now, -5));
     let exit = &mut status["containerStatuses"][0]["lastState"]["terminated"];
     (exit["startedAt"], exit["finishedAt"]) = (json!(after(scene.now, -27)), json!(after(scene.now, -15)));

@@ -16,7 +16,7 @@ fn annotate(sim: &mut Simulation, key: &str, text: &str) {
 
 fn skip(sim: &mut Simulation) {
     let hold = json!({"by": "anna", "username": "anna", "reason": "r", "skip": true}).to_string();
-    if sim.scene.maintenance.as_ref().is_some_and(crate::stop::needs_write) {
+    if sim.scene.maintenance.as_ref().is_some_and(crate::facts::stop::needs_write) {
         annotate(sim, names::ANNOTATION_STOPPED, &hold);
     }
     sim.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some(hold));

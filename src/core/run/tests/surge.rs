@@ -7,11 +7,11 @@ use super::table::{halt, unhalt};
 use super::world::{Scene, TARGET};
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, Reason, SourceId};
-use crate::command::plain;
 use crate::drain::{LabelAction, LabelMove};
 use crate::gates::testing::now;
 use crate::preview::{Forecast, assume_request, forecast};
 use crate::run::{Rejection, required_facts};
+use crate::text::command::plain;
 
 fn pod(name: &str, node: &str, ready: &str) -> Value {
     let owner =

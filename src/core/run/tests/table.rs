@@ -6,7 +6,7 @@ use super::simulation::{Simulation, operator_command, spec};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::v1alpha1::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
-use crate::command::plain;
+use crate::text::command::plain;
 
 pub(super) const POD: &str =
     "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";

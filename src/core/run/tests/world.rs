@@ -10,11 +10,11 @@ use crate::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::drain::EvictionHistory;
-use crate::election::Outage;
 use crate::facts::{Facts, FailureKind, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::gates::testing::{self, World, api_servers, controller_manager_lease, healthy_matrix, node_lease};
 use crate::matrix::{PathVerdict, Readiness};
 use crate::run::{LeaderPlacement, Rejection};
+use crate::state::election::Outage;
 
 pub(super) const TARGET: &str = "worker2";
 pub(super) const UID: &str = "uid-record";

@@ -12,7 +12,7 @@ use super::{Queue, Usage, Wait};
 use crate::api::{Phase, Property, Reason, after};
 use crate::facts::MaintenanceSummary;
 use crate::scheduling::fleet::{CanaryNode, Order, Topology};
-use crate::windows::{Open, WindowState};
+use crate::scheduling::windows::{Open, WindowState};
 
 /// How long a request that a gate blocks keeps its place.
 const BLOCKED_SECONDS: i64 = super::STALE_BLOCK_SECONDS;

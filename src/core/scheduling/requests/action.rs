@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use super::triggers::triggers_of;
 use crate::api::{Action, Phase, Trigger, WHY_ACTION_OF_SCOPE, action_of_scope, names};
-use crate::command::Command;
 use crate::config::{Scope, Settings};
 use crate::drain::{Disposition, DrainInput, DrainView, PodEntry, StayInput, StayReason};
 use crate::facts::{Distribution, Facts, MaintenanceSummary, Node};
 use crate::kured::{Flag, Flags, LockLocations, drain_selects, find_locks, is_gated, kured_container, sentinel_of};
+use crate::text::command::Command;
 use crate::text::quoted;
 use crate::{code, command};
 

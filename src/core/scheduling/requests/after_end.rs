@@ -10,9 +10,9 @@ use crate::config::{Mode, Settings};
 use crate::facts::{Facts, MaintenanceSummary, Node, Restriction};
 use crate::kured::backoff::{Attempt, Backoff};
 use crate::scheduling::start::Starts;
+use crate::scheduling::windows::WindowState;
 use crate::scheduling::{failures, fleet};
 use crate::text::quoted;
-use crate::windows::WindowState;
 
 /// What requests the reboot of a node again.
 #[derive(Debug, Clone, PartialEq, Eq)]

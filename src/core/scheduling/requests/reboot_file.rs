@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 
 use super::NodeTrigger;
+use crate::api::host::REBOOT_REQUIRED;
 use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus};
 use crate::api::{FileOrigin, HostRecord, Outcome, RebootFile, RequestCause, Time, after};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
-use crate::host::REBOOT_REQUIRED;
-use crate::windows::WindowState;
+use crate::scheduling::windows::WindowState;
 
 /// The seconds between two examinations of a host, and the same while its window is open.
 const INTERVAL_SECONDS: i64 = 6 * 3600;

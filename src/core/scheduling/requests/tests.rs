@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
-use crate::command::plain;
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::{ago, known, node, now, valid};
 use crate::testing::settings;
+use crate::text::command::plain;
 
 const DAY: i64 = 86_400;
 const BOOT: &str = "boot-worker2";

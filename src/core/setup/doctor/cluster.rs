@@ -4,8 +4,8 @@ use super::{CheckResult, Family, FamilyId, Input, Live, MAX_NAMES, Stage, read};
 use crate::api::{Reason, SourceId, Status};
 use crate::facts::Observation;
 use crate::shutdown::admission::Replacements;
+use crate::state::trust::look_alikes;
 use crate::text::{count, list};
-use crate::trust::look_alikes;
 use crate::{code, command};
 
 pub(super) const FAMILY: Family = Family {

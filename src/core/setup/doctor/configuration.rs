@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::api::{GateId, Reason, SourceId, Status};
 use crate::config::{Mode, Settings};
-use crate::election::LeaseTiming;
 use crate::facts::Observation;
+use crate::state::election::LeaseTiming;
 use crate::state::installation::UnknownSettings;
 use crate::text::count;
 

@@ -10,13 +10,13 @@ use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, re
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, FIELD_MANAGER, KURED_FIELD_MANAGER};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::command;
-use crate::command::Command;
-use crate::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::drain::Leftover;
 use crate::facts::{KuredPod, MaintenanceSummary, Node, Observation, TaintEffect};
+use crate::gates::cordon::{Cordon, CordonOwner, CordonRemedy};
 use crate::kured::{Flag, NodeLock, NodeLocks, Window};
 use crate::scheduling::steering;
 use crate::setup::uninstall::{Cleanup, exclusion};
+use crate::text::command::Command;
 
 pub(super) const FAMILY: Family = Family {
     id: FamilyId::Leftovers,

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
-use crate::command::Command;
 use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
 use crate::kured::{
     Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
 };
+use crate::text::command::Command;
 use crate::{command, const_code};
 
 pub(super) const FAMILY: Family = Family {

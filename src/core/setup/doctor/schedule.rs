@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use super::CheckResult;
 use crate::api::{Reason, Status};
 use crate::config::{Blackout, BlackoutDate, Cron, Mode, Settings, TimeOfDay};
+use crate::scheduling::windows::{HORIZON_YEARS, Unusable};
 use crate::text::duration;
-use crate::windows::{HORIZON_YEARS, Unusable};
 
 pub(super) fn lint(settings: &Settings, now: Timestamp) -> Vec<CheckResult> {
     let mut results = unusable_windows(settings, now);

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES, Stage};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::code;
-use crate::command::Command;
 use crate::facts::{DaemonSet, KuredPod};
 use crate::kured::{
     ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, kured_container,
@@ -13,6 +12,7 @@ use crate::kured::{
 };
 use crate::setup::rollout;
 use crate::setup::sentinel::UnwrittenSentinel;
+use crate::text::command::Command;
 use crate::text::list;
 
 pub(super) const FAMILY: Family = Family {

@@ -113,7 +113,7 @@ fn unreadable_sources_never_pass() {
     });
     assert!(permissions[0].message.contains("missing permission to list nodes: 403"), "{permissions:?}");
     assert!(
-        crate::command::plain(&permissions[0].remedy[0]).starts_with("kubectl auth can-i list nodes -A"),
+        crate::text::command::plain(&permissions[0].remedy[0]).starts_with("kubectl auth can-i list nodes -A"),
         "{permissions:?}"
     );
 }

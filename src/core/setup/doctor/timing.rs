@@ -3,7 +3,7 @@
 use super::CheckResult;
 use crate::api::Status;
 use crate::config::Settings;
-use crate::election::WRITE_LIMIT;
+use crate::state::election::WRITE_LIMIT;
 
 /// The time in which a pod of the run starts and the gates are checked, in seconds.
 const MIN_HANDOVER_SECONDS: i64 = 20;

@@ -1,8 +1,8 @@
 //! Whether the cluster's DNS needs the chart's autoscaler for a second replica.
 
+use crate::api::meta::selector::Labels;
 use crate::facts::{Deployment, Facts, HorizontalPodAutoscaler};
 use crate::gates::dns_replicas::{autoscaler, deployment, has_proportional_autoscaler};
-use crate::meta::selector::Labels;
 
 fn has(labels: &Labels, key: &str, value: &str) -> bool {
     labels.get(key).is_some_and(|found| found == value)

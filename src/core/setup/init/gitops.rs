@@ -3,8 +3,8 @@
 use super::ValuesInput;
 use super::steps::Step;
 use crate::command;
-use crate::command::Command;
 use crate::facts::{Facts, Pod};
+use crate::text::command::Command;
 use crate::text::quoted;
 
 /// The chart's value for a namespace with a default-deny policy. Its ports are those of HTTPS receivers, and of the API servers

@@ -7,7 +7,6 @@ use serde_json::{Map, Value, json};
 use super::kured::NODE;
 use super::steps::{Step, word};
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, KuredPod, Manager};
 use crate::kured::{
@@ -15,6 +14,7 @@ use crate::kured::{
     pods_of, recommended_period, validate_url,
 };
 use crate::setup::rollout;
+use crate::text::command::Command;
 
 /// The repository of kured's chart.
 const CHARTS: &str = "https://kubereboot.github.io/charts";

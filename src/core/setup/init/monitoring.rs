@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::facts::custom::AnyObject;
 use crate::facts::{Fields, Listed, Malformed, Metadata, Observation, Source, SourceSpec};
-use crate::meta::selector::{LabelSelector, Labels};
 
 /// The label that the chart gives to all its objects.
 const PART_OF: (&str, &str) = ("app.kubernetes.io/part-of", "maint");

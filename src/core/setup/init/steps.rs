@@ -4,11 +4,11 @@ use serde::Serialize;
 
 use super::{Image, Values, ValuesInput, gitops, kured_flags};
 use crate::api::Phase;
-use crate::command::Command;
 use crate::config::Mode;
 use crate::facts::{Distribution, ImageName, Node};
 use crate::scheduling::requests::talos_reboot;
 use crate::state::VERSION;
+use crate::text::command::Command;
 use crate::{command, text};
 
 /// The maximum number of nodes that a step names.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::Proposal;
+use crate::api::host::REBOOT_REQUIRED;
 use crate::drain::is_small_cluster;
 use crate::facts::{Distribution, Facts, Node};
-use crate::host::REBOOT_REQUIRED;
 use crate::kured::{LockLocations, find_locks};
 use crate::setup::sentinel::{UnwrittenSentinel, setup_of, writes_reboot_required};
 

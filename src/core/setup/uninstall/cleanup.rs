@@ -5,10 +5,10 @@ use std::fmt;
 use crate::api::SourceId;
 use crate::api::names::TAINT_REBOOT_PENDING;
 use crate::command;
-use crate::command::Command;
 use crate::drain::{Eviction, LabelAction, LabelMove, Leftover};
 use crate::facts::{Facts, FailureKind, Observation, Pod, TaintEffect};
 use crate::scheduling::steering::TaintChange;
+use crate::text::command::Command;
 
 /// The sources of [`cleanups`].
 pub const CLEANUP_SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::ReleasedPods, SourceId::ReplicaSets];

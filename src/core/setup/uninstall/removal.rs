@@ -13,13 +13,13 @@ use serde_json::json;
 use super::{cleanups, is_unfinished};
 use crate::api::NextStep;
 use crate::api::v1alpha1::{HookState, HookStatus, Maintenance};
-use crate::command::Command;
 use crate::facts::Observation;
 use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
 use crate::kured::lock::Entry;
 use crate::kured::{LockLocation, LockLocations, find_locks, hold, queries_any_installation};
 use crate::run::FINALIZER;
 use crate::state::installation::Presence;
+use crate::text::command::Command;
 use crate::text::quoted;
 use crate::{command, const_code};
 

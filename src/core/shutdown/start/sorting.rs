@@ -6,7 +6,7 @@ use super::successors::Pair;
 use crate::api::{StoppedPod, StoppedPods};
 use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod};
-use crate::host_data::was_moved_by_user;
+use crate::failures::host_data::was_moved_by_user;
 use crate::shutdown::disks::Disks;
 use crate::shutdown::waiting::{Obstacle, Waiting};
 

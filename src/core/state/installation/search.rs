@@ -15,9 +15,9 @@ use crate::facts::{
     ConfigMap, DaemonSet, Deployment, FailureKind, Item, Leadership, Lease, Listed, Metadata, Observation,
 };
 use crate::kured::{Flag, Flags, container_of};
+use crate::state::trust::usual_namespaces;
 use crate::text;
 use crate::text::host_of;
-use crate::trust::usual_namespaces;
 
 /// The objects of an installation that a tenant can imitate, from all namespaces that could be read. Unrelated objects
 /// are ignored.

@@ -8,7 +8,7 @@ use super::*;
 use crate::client::{FailureClass, classify};
 use crate::runtime::Clock;
 use crate::testing::{client, env, json as result, no_response, status};
-use maint_core::command::plain;
+use maint_core::text::command::plain;
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
 

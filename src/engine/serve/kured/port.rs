@@ -15,7 +15,7 @@ use maint_core::facts::{
     Pod, Source, SourceSpec,
 };
 use maint_core::kured::request::affects_requests;
-use maint_core::trust::{self, Stage};
+use maint_core::state::trust::{self, Stage};
 
 use crate::client::retry_throttled;
 use crate::execute::WriteError;

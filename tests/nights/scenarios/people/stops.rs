@@ -4,8 +4,8 @@
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Halt, Hold};
+use maint_core::facts::stop::{Stop, StopEffect, Stopped, hold_for_skip};
 use maint_core::facts::{Fields, Node, Source as _};
-use maint_core::stop::{Stop, StopEffect, Stopped, hold_for_skip};
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Stops;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Action, Trigger};
-use maint_core::election::LeaseTiming;
 use maint_core::setup::doctor::lint_timing;
+use maint_core::state::election::LeaseTiming;
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! Parses what systemd and the kernel say about a host.
 
 use anyhow::Context as _;
+use maint_core::api::host::is_storage_unit;
 use maint_core::api::v1alpha1::HostReport;
-use maint_core::host::is_storage_unit;
 
 /// Sorts the lines of `systemctl list-units` by state. A list that is too long loses its end, so the units that matter
 /// most come first.

@@ -7,12 +7,12 @@ use serde::Serialize;
 use super::{EvictionCheck, check_eviction, csi, operator_of, refusal};
 use crate::api::{Fix, GateId};
 use crate::command;
-use crate::command::Command;
 use crate::drain::model::refusal::{ALLOW_UNHEALTHY, Refusal};
 use crate::drain::model::surge_state::Surge;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::pod::operator::Operator;
 use crate::facts::{Pod, PodDisruptionBudget};
+use crate::text::command::Command;
 use crate::text::count;
 
 crate::api::names! {

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::command::plain;
 use crate::drain::testing::{Cluster, budget_document, merge, now, pod_document, settings, status, with_view};
 use crate::facts::{FailureKind, Observation};
+use crate::text::command::plain;
 
 fn unready() -> Value {
     json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}})

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::command::plain;
 use crate::drain::testing::{self, NODE, merge, now, pod_document, settings, with_view};
 use crate::drain::{DatabaseBaseline, DrainPlan, EvictionHistory, WaitReason, expected_downtime, next_step};
 use crate::facts::Facts;
 use crate::facts::{FailureKind, Listed, Source};
+use crate::text::command::plain;
 
 struct World {
     cluster: Value,
@@ -134,7 +134,7 @@ impl World {
 
 fn assert_steps<const N: usize>(rows: [(World, &str); N]) {
     for (world, expected) in rows {
-        assert_eq!(crate::command::plain(&world.step()), expected);
+        assert_eq!(crate::text::command::plain(&world.step()), expected);
     }
 }
 

@@ -8,9 +8,9 @@ use crate::drain::model::release::{LabelMove, Leftover, creates_pods};
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::model::wait::SurgeWait;
 use crate::drain::pod::workload::is_same_workload;
+use crate::facts::working::is_failing;
 use crate::facts::{Endpoint, EndpointSlice, Facts, Node, Pod, ReplicaSet};
 use crate::text::{duration, excerpt};
-use crate::working::is_failing;
 
 /// A replacement must be Ready for at least this many seconds, so that the proxies of all nodes know it.
 const PROPAGATION_SECONDS: i64 = 2;

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::DrainPlan;
-use crate::command::plain;
 use crate::drain::testing::{
     Cluster, budget_document, now, pod_document, settings, stateful_pod, status, with_view, workload,
 };
+use crate::text::command::plain;
 
 fn plan(cluster: &Cluster) -> DrainPlan {
     with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::from_view(view, 1800))

@@ -9,13 +9,13 @@ use std::ops::ControlFlow::Continue;
 use super::request;
 use crate::api::v1alpha1::Sentinel;
 use crate::api::{Action, Outcome, Phase, Time, Trigger, after};
+use crate::facts::stop::LATE_CREATE_SECONDS;
 use crate::facts::{DaemonSet, Node, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, POLL_SECONDS, Run};
 use crate::run::transition::{Flow, back_out};
-use crate::stop::LATE_CREATE_SECONDS;
 
 /// Directories that a reboot clears.
 const VOLATILE: &[&str] = &["/run/", "/var/run/"];

@@ -5,9 +5,9 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{Time, after};
 use crate::drain::is_only_node;
-use crate::election::Outage;
 use crate::facts::{Facts, Lease};
 use crate::run::record::api_outage::expects_outage;
+use crate::state::election::Outage;
 
 /// The duration of a kubelet's Lease, if that does not say it. The kubelet renews it four times as often.
 const LEASE_SECONDS: i64 = 40;

@@ -13,7 +13,7 @@ use super::absence::Absence;
 use crate::api::v1alpha1::WorkloadDowntime;
 use crate::api::{Time, after};
 use crate::facts::Pod;
-use crate::working::{MAX_SKEW_SECONDS, is_in_future, readiness_changed};
+use crate::facts::working::{MAX_SKEW_SECONDS, is_in_future, readiness_changed};
 pub(super) use database::DatabaseSighting;
 use database::Primary;
 

@@ -7,11 +7,11 @@ use crate::api::{Action, Moment, Outcome, Phase, Status, Time};
 use crate::command;
 use crate::config::Severity;
 use crate::facts::Node;
+use crate::facts::stop;
 use crate::run::actions::{failure, pod};
 use crate::run::state::{OwnPod, Run};
 use crate::run::steps::host;
 use crate::run::transition::{Flow, enter, hold};
-use crate::stop;
 
 /// How often an action pod is repeated after a busy host has refused it.
 const MAX_BUSY_RETRIES: i64 = 2;

@@ -21,13 +21,13 @@ use jiff::Timestamp;
 
 use crate::api::v1alpha1::{Difference, KernelWait, WorkloadStatus};
 use crate::api::{Phase, Time, after};
+use crate::facts::working::{self, Crash, Fault, STABLE_SECONDS};
 use crate::facts::{Node, Pod, PodPhase, Source as _};
 use crate::gates::recovery::{self, Key, Workload};
 use crate::mutant;
 use crate::run::state::Run;
 use crate::run::steps::failing;
 use crate::text::duration;
-use crate::working::{self, Crash, Fault, STABLE_SECONDS};
 
 /// How long the drain waits for a controller to create a replacement, and for the scheduler to place it.
 const PLACEMENT_SECONDS: i64 = 20;

@@ -8,13 +8,13 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::WorkloadStatus;
 use crate::api::{Phase, Time, after};
 use crate::config::WhenHealed;
+use crate::facts::working::{Crash, Fault, is_stable, is_working, readiness_changed};
 use crate::facts::{Node, Pod};
 use crate::gates::recovery::{self, SCALED_KINDS, Shortfall};
 use crate::mutant;
 use crate::run::state::Run;
 use crate::run::steps::acceptance;
 use crate::text::list;
-use crate::working::{Crash, Fault, is_stable, is_working, readiness_changed};
 
 /// How long such an application stops all reboots.
 const WAIT_SECONDS: i64 = 86_400;

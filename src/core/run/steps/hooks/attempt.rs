@@ -4,10 +4,10 @@ use super::job::{self, JobState};
 use crate::api::v1alpha1::{HookStage, HookState, HookStepStatus};
 use crate::api::{Outcome, Phase, Time, after, names};
 use crate::code;
+use crate::facts::stop::LATE_CREATE_SECONDS;
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, HookAttempt};
 use crate::run::state::{FAST_POLL_SECONDS, Run};
-use crate::stop::LATE_CREATE_SECONDS;
 use crate::text::{excerpt, hash};
 
 /// The delay before another attempt, for each failure so far.

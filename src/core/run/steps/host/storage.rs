@@ -1,11 +1,11 @@
 //! Finds out where a node holds data of the cluster: in which directories, and on which mounts that a boot does not restore.
 
 use crate::api::SourceId;
+use crate::api::host::{DEFAULT_DATA_PATHS, overlaps};
 use crate::api::v1alpha1::HostDirectory;
 use crate::facts::{Facts, Node, Observation, SCRATCH_WORDS};
 use crate::gates::host::GATE;
 use crate::gates::host::pods::may_have_data;
-use crate::host::{DEFAULT_DATA_PATHS, overlaps};
 use crate::run::state::Run;
 
 /// The sources of [`needed_mounts`].

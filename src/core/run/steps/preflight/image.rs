@@ -102,7 +102,7 @@ mod tests {
             let image = PodImage::for_preflight(&pod, &settings).expect("an image");
             assert_eq!(image.obstacle().is_some(), never_starts, "{pod:?} {name}");
             let remedy = image.remedy(&node(distribution));
-            assert!(crate::command::plain(&remedy).ends_with(end), "{remedy}");
+            assert!(crate::text::command::plain(&remedy).ends_with(end), "{remedy}");
         }
         let mut settings = Settings::default();
         "busybox:1".clone_into(&mut settings.action.pod.image);

@@ -10,8 +10,8 @@ use crate::api::SourceId::{
     CnpgClusters, CnpgPods, LonghornEngines, LonghornReplicas, LonghornSettings, LonghornVolumes, PodDisruptionBudgets,
     ReplicaSets, TargetPods,
 };
-use crate::command;
 use crate::gates::testing::{Case, NODES, World, ago, longhorn_engine, longhorn_replica, now, valid};
+use crate::text::command;
 
 fn obstacles(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
     review(facts, settings, now).obstacles

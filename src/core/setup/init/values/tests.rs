@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::SourceId::{DaemonSets, Deployments, HorizontalPodAutoscalers, Jobs, KuredPods, Nodes};
-use crate::command::{ClusterOptions, Command, render};
 use crate::gates::testing::{World, dns_autoscaler, dns_deployment};
 use crate::testing::{absent, now};
+use crate::text::command::{ClusterOptions, Command, render};
 
 const IMAGE: &str = "maint.invalid/maint:amd64-3f9c";
 

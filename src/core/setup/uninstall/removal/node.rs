@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 
 use crate::api::names::{ANNOTATION_EXCLUDED, ANNOTATION_OWNER, LABEL_EXCLUDED};
 use crate::api::v1alpha1::Maintenance;
-use crate::command::Command;
 use crate::facts::Node;
+use crate::facts::stop::Stop;
 use crate::monitor::{CONDITION_REASON, NodeCondition};
-use crate::stop::Stop;
+use crate::text::command::Command;
 use crate::text::quoted;
 use crate::{code, command};
 

@@ -28,7 +28,7 @@ pub use options::ClusterOptions;
 #[macro_export]
 macro_rules! command {
     ($($format:tt)+) => {
-        $crate::command::Command::new(format!($($format)+))
+        $crate::text::command::Command::new(format!($($format)+))
     };
 }
 
@@ -36,7 +36,7 @@ macro_rules! command {
 #[macro_export]
 macro_rules! code {
     ($($format:tt)+) => {
-        $crate::command::Command::new(format!($($format)+)).code()
+        $crate::text::command::Command::new(format!($($format)+)).code()
     };
 }
 

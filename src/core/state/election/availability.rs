@@ -73,7 +73,7 @@ impl Availability {
 mod tests {
     use super::*;
     use crate::config::Election;
-    use crate::election::{LeaseRecord, ObservedLease};
+    use crate::state::election::{LeaseRecord, ObservedLease};
 
     #[test]
     fn distinguishes_outages_from_failovers_and_takeovers() {

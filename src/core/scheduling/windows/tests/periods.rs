@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::at;
 use crate::config::Settings;
-use crate::windows::Unusable;
+use crate::scheduling::windows::Unusable;
 
 const ALWAYS: &str = "days = 'mon-sun', start = '00:00', duration = '24h', zone = 'UTC'";
 

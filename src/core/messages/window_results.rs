@@ -8,7 +8,7 @@ use crate::api::v1alpha1::{DowntimeStatus, Maintenance, MaintenanceStatus, Repor
 use crate::api::{Outcome, Phase};
 use crate::config::{Mode, Settings};
 use crate::mutant;
-use crate::windows::Occurrence;
+use crate::scheduling::windows::Occurrence;
 
 /// Maximum number of workloads that a report lists.
 const MAX_WORKLOADS: usize = 100;

@@ -5,12 +5,12 @@ use jiff::Timestamp;
 
 use crate::api::{NextStep, WorkloadName};
 use crate::command;
-use crate::command::Command;
 use crate::config::Settings;
-use crate::cordon::{Cordon, CordonRemedy};
 use crate::drain::{DeletionCheck, Treatment, node_selector, pin_to_node};
 use crate::facts::{Constraints, Facts, HOST_NAME, Occupancy, Pod};
+use crate::gates::cordon::{Cordon, CordonRemedy};
 use crate::kured::NodeLocks;
+use crate::text::command::Command;
 use crate::text::{list, quoted};
 
 /// The most paths that a message names.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::meta::shared::Shared;
+use crate::api::meta::shared::Shared;
 
 /// Labels, sorted by key. Objects share equal labels, and a set that differs in one label shares the others.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]

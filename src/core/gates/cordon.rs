@@ -5,10 +5,10 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
-use crate::command::Command;
+use crate::facts::stop::Stop;
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{NodeLock, NodeLocks};
-use crate::stop::Stop;
+use crate::text::command::Command;
 use crate::text::quoted;
 use crate::{code, command};
 
