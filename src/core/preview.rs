@@ -43,7 +43,7 @@ pub(crate) use night::ESTIMATE_RUNS;
 pub use night::{Basis, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use period::{PERIOD_SOURCES, period_of_node, period_of_pool, period_of_run};
-pub use readiness::{Problem, Readiness, pod_of};
+pub use readiness::{Readiness, SetupFault, pod_of};
 pub use start::{Begin, StartTime};
 pub use steps::Step;
 

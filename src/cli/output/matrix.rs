@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use maint_core::facts::{Listed, Node, NodeReadiness, Observation};
-use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Shape, diagnose};
+use maint_core::matrix::diagnosis::{Context, Diagnosis, PathFault, Shape, diagnose};
 use maint_core::matrix::history::path_histories;
 use maint_core::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness, caveats};
 use maint_core::state::HealthyMatrix;
@@ -132,7 +132,7 @@ pub struct MatrixReport {
     /// The failure pattern.
     pub shape: Shape,
     /// The problems and their likely causes, worst first.
-    pub suspects: Vec<Problem>,
+    pub suspects: Vec<PathFault>,
     /// The number of sweeps in this report. All of them affect the verdict.
     pub sweeps: usize,
     /// Only this node's paths were requested.
@@ -171,7 +171,7 @@ impl MatrixReport {
             problems.push("no path was probed".to_owned());
         }
         let counts = count(&matrix.paths, path_count(&matrix, sweeps.only, &api_servers));
-        let was_broken = suspects.iter().any(Problem::is_broken);
+        let was_broken = suspects.iter().any(PathFault::is_broken);
         let verdict = verdict(&counts, &api_servers, &problems, was_broken);
         problems.dedup();
         Self {

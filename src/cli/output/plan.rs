@@ -13,7 +13,7 @@ use maint_core::api::{
 use maint_core::config::Mode;
 use maint_core::drain::{DrainPlan, ExpectedDowntime};
 use maint_core::preview::{
-    Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Problem, Readiness, StartTime, Step,
+    Candidate, Candidates, Drain, Forecast, InFlight, Night, Preview, Readiness, SetupFault, StartTime, Step,
 };
 use maint_core::scheduling::requests::ActionChoice;
 use maint_core::scheduling::requests::HeldBack;
@@ -455,10 +455,10 @@ fn headline(preview: &Preview) -> (Status, String) {
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
     } else if let Some(problem) = preview.readiness.problem.as_ref().filter(|_| preview.readiness.blocks) {
-        is_unsaid &= !matches!(problem, Problem::NoAction(_));
+        is_unsaid &= !matches!(problem, SetupFault::NoAction(_));
         let what = match problem {
-            Problem::NoAction(_) => NO_ACTION,
-            Problem::NoImage(_) => "a pod of the run can never get its image",
+            SetupFault::NoAction(_) => NO_ACTION,
+            SetupFault::NoImage(_) => "a pod of the run can never get its image",
         };
         let also = tally.first(Status::Block).map_or_default(|first| format!("; also blocked by {first}"));
         (Status::Block, format!("BLOCKED: {what}{also}"))
@@ -500,5 +500,5 @@ fn headline(preview: &Preview) -> (Status, String) {
 }
 
 const fn lacks_action(preview: &Preview) -> bool {
-    matches!(preview.readiness.problem, Some(Problem::NoAction(_)))
+    matches!(preview.readiness.problem, Some(SetupFault::NoAction(_)))
 }

@@ -72,7 +72,7 @@ pub struct PathId {
 /// One problem in the matrix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Problem {
+pub struct PathFault {
     /// Its shape.
     pub shape: Shape,
     /// What is wrong. This is the first part of the sentence.
@@ -90,7 +90,7 @@ pub struct Problem {
     pub explanation: Option<Explanation>,
 }
 
-impl Problem {
+impl PathFault {
     /// The full sentence, without a period.
     pub fn sentence(&self) -> String {
         format!("{}; {}", self.what, self.advice)
@@ -109,7 +109,7 @@ pub struct Diagnosis {
     /// The overall classification.
     pub shape: Shape,
     /// The problems, most severe first.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<PathFault>,
 }
 
 /// Maximum number of names in a message. The rest are counted.
@@ -169,7 +169,7 @@ impl<'a> Analyzer<'a> {
         what: String,
         mut advice: String,
         paths: &[(&str, &str)],
-    ) -> Problem {
+    ) -> PathFault {
         let histories = paths.iter().map(|(server, node)| self.context.histories.get(&(*server, *node)).copied());
         let flapping = histories.flatten().find(PathHistory::is_flapping);
         if let (Some(history), false) = (flapping, shape == Shape::Flapping) {
@@ -177,10 +177,10 @@ impl<'a> Analyzer<'a> {
         }
         let named = |(server, node): &(&str, &str)| PathId { server: (*server).to_owned(), node: (*node).to_owned() };
         let paths = paths.iter().map(named).collect();
-        Problem { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths, explanation: None }
+        PathFault { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths, explanation: None }
     }
 
-    fn servers_down(&self) -> Vec<Problem> {
+    fn servers_down(&self) -> Vec<PathFault> {
         let mut down: BTreeMap<&str, Vec<&PathResult>> = BTreeMap::new();
         for path in self.paths.iter().filter(|path| path.verdict == PathVerdict::ServerDown) {
             down.entry(&path.server).or_default().push(path);
@@ -192,7 +192,7 @@ impl<'a> Analyzer<'a> {
             let remedy = format!("check that {server} is up and that its API server runs");
             let explanation =
                 Some(explain::parts(format!("API server {server} does not respond"), what.clone(), remedy));
-            Problem {
+            PathFault {
                 explanation,
                 ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
             }
@@ -200,7 +200,7 @@ impl<'a> Analyzer<'a> {
         down.into_iter().map(of).collect()
     }
 
-    fn broken(&self) -> Vec<Problem> {
+    fn broken(&self) -> Vec<PathFault> {
         let of = |group: &Group<'_>| {
             let advice = format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group));
             let shape = match group.pattern {
@@ -210,7 +210,7 @@ impl<'a> Analyzer<'a> {
                 Pattern::Everything => Shape::Everything,
             };
             let problem = self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths);
-            Problem { explanation: Some(self.explain(group)), ..problem }
+            PathFault { explanation: Some(self.explain(group)), ..problem }
         };
         pattern::groups(self.paths.iter().copied()).iter().map(of).collect()
     }
@@ -299,7 +299,7 @@ impl<'a> Analyzer<'a> {
         }
     }
 
-    fn unhealthy(&self) -> Vec<Problem> {
+    fn unhealthy(&self) -> Vec<PathFault> {
         let mut unhealthy: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
         for result in self.paths.iter().filter(|result| result.verdict == PathVerdict::Unhealthy) {
             unhealthy.entry(&result.node).or_default().push(result.path());
@@ -313,13 +313,13 @@ impl<'a> Analyzer<'a> {
             let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
             let remedy = format!("check the kubelet's log on {node}");
             let explanation = Some(explain::parts(format!("the kubelet is unhealthy on {node}"), what.clone(), remedy));
-            Problem { explanation, ..self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths) }
+            PathFault { explanation, ..self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths) }
         };
         unhealthy.into_iter().map(of).collect()
     }
 
     /// Reports paths that are reachable now but failed in an earlier sweep.
-    fn flapping_or_healed(&self) -> Vec<Problem> {
+    fn flapping_or_healed(&self) -> Vec<PathFault> {
         let reachable: BTreeSet<(&str, &str)> = self
             .paths
             .iter()
@@ -359,7 +359,7 @@ impl<'a> Analyzer<'a> {
         found
     }
 
-    fn unknown(&self) -> Option<Problem> {
+    fn unknown(&self) -> Option<PathFault> {
         let unknown: Vec<&PathResult> =
             self.paths.iter().copied().filter(|path| path.verdict == PathVerdict::Unknown).collect();
         if unknown.is_empty() {

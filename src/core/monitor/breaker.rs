@@ -1,7 +1,7 @@
 //! Watches the circuit breaker, and persists it.
 
 use super::Input;
-use super::reports::{Condition, Problem};
+use super::reports::{AlertCause, Condition};
 use crate::api::Verdict;
 use crate::messages::monitor::{EndedBy, closed_breaker, open_breaker, unreadable_breaker};
 use crate::scheduling::breaker::{self, Breaker, Reset};
@@ -13,17 +13,17 @@ pub(super) fn watch(input: &Input<'_>) -> (Condition, Option<breaker::Update>) {
         _ if !breaker::is_known(facts) => return (Condition::Unknown, None),
         Ok(state) => state,
         Err(error) => {
-            let problem = Problem::new(unreadable_breaker(&error), Vec::new());
+            let problem = AlertCause::new(unreadable_breaker(&error), Vec::new());
             return (
-                Condition::Wrong(Problem { verdict: Verdict::Unknown, cause: error.to_string(), ..problem }),
+                Condition::Wrong(AlertCause { verdict: Verdict::Unknown, cause: error.to_string(), ..problem }),
                 None,
             );
         }
     };
 
     let condition = if state.is_open() {
-        let problem = Problem::new(open_breaker(&state, settings), Vec::new());
-        Condition::Wrong(Problem { started: state.opened_at, cause: state.cause(), ..problem })
+        let problem = AlertCause::new(open_breaker(&state, settings), Vec::new());
+        Condition::Wrong(AlertCause { started: state.opened_at, cause: state.cause(), ..problem })
     } else {
         Condition::Fine(closed_breaker(match Reset::last(facts, settings, now) {
             _ if settings.breaker.is_off() => EndedBy::Setting,

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Condition, Problem};
+use super::reports::{self, AlertCause, Condition};
 use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Finding, GateId, Moment, Policy, Reason, ReportKind, SourceId, Status, after};
 use crate::config::Settings;
@@ -107,11 +107,11 @@ impl DnsChecks {
     }
 }
 
-fn problem(input: &Input<'_>, faults: &[Finding]) -> Problem {
+fn problem(input: &Input<'_>, faults: &[Finding]) -> AlertCause {
     let findings: Vec<_> = faults.iter().map(FindingStatus::from).collect();
     let snapshot = DnsSnapshot::from_facts(input.facts, input.settings, input.now);
     let is_down = faults.iter().any(|fault| fault.gate == GateId::CorednsReplicas)
         && snapshot.is_none_or(|dns| dns.ready_with(dns.slices.iter()) == 0);
     let alert = dns_fault(&input.report_name(ReportKind::Dns), &findings, is_down);
-    Problem { findings, ..Problem::new(alert, faults.iter().map(|fault| fault.reason.to_string()).collect()) }
+    AlertCause { findings, ..AlertCause::new(alert, faults.iter().map(|fault| fault.reason.to_string()).collect()) }
 }

@@ -1,7 +1,7 @@
 //! Watches the halt. Its key is its start time, and another reason or end is news too.
 
 use super::Input;
-use super::reports::{Condition, Problem};
+use super::reports::{AlertCause, Condition};
 use crate::api::{Document as _, Halt, ReportKind, Time, Unhalt, UnreadableDocument, names};
 use crate::facts::Restriction;
 use crate::messages::alerts::Repeat;
@@ -29,11 +29,11 @@ pub(super) fn watch(input: &Input<'_>) -> Condition {
 
 fn problem(input: &Input<'_>, halt: Result<&Halt, &UnreadableDocument>) -> Condition {
     let (alert, started) = (halted(halt, input.settings), halt.ok().map(|halt| halt.since));
-    Condition::Wrong(Problem {
+    Condition::Wrong(AlertCause {
         cause: alert.report_message(),
         deadline: halt.ok().and_then(|halt| halt.until).map(Time::from),
         started,
         repeat: Some(Repeat::Never),
-        ..Problem::new(alert, vec![started.map_or_default(Time::from).to_string()])
+        ..AlertCause::new(alert, vec![started.map_or_default(Time::from).to_string()])
     })
 }

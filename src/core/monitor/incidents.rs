@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Condition, Problem};
+use super::reports::{self, AlertCause, Condition};
 use crate::api::v1alpha1::{MaintenanceReport, OpenCalls};
 use crate::api::{Phase, ReportKind, SourceId, after};
 use crate::config::Severity;
@@ -108,7 +108,7 @@ impl Incidents {
             return Condition::Unsettled(keys);
         };
         let repeat = (new.is_empty() && has_other_reminders(input)).then_some(Repeat::Never);
-        Condition::Wrong(Problem { repeat, ..Problem::new(alert, keys) })
+        Condition::Wrong(AlertCause { repeat, ..AlertCause::new(alert, keys) })
     }
 
     fn follow_recoveries(&mut self, named: &[String], input: &Input<'_>) {

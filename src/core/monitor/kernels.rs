@@ -1,7 +1,7 @@
 //! Alerts once for each node that has had no new kernel for a long time. The window reports name it from then on.
 
 use super::Input;
-use super::reports::{Condition, Problem};
+use super::reports::{AlertCause, Condition};
 use crate::api::ReportKind;
 use crate::facts::Node;
 use crate::facts::kernels::Kernels;
@@ -30,5 +30,5 @@ pub(super) fn watch(input: &Input<'_>) -> (Condition, Option<String>) {
         return (Condition::Fine(no_old_kernel()), record);
     }
     let names = old.iter().map(|node| node.metadata.name.clone()).collect();
-    (Condition::Wrong(Problem { repeat: Some(Repeat::Never), ..Problem::new(old_kernels(&old), names) }), record)
+    (Condition::Wrong(AlertCause { repeat: Some(Repeat::Never), ..AlertCause::new(old_kernels(&old), names) }), record)
 }

@@ -2,7 +2,7 @@
 //! request repeats the call.
 
 use super::Input;
-use super::reports::{self, Condition, Problem};
+use super::reports::{self, AlertCause, Condition};
 use crate::api::v1alpha1::{SkippedNode, open_entries};
 use crate::api::{Outcome, Phase, ReportKind, after};
 use crate::facts::MaintenanceSummary;
@@ -41,7 +41,7 @@ pub(super) fn watch(input: &Input<'_>) -> Condition {
     let nodes = late.iter().map(|one| ProblemKey::overdue(&one.wait.request.node_name));
     let waits = late.iter().take(MAX_LISTED).filter_map(|one| last_wait(input, one));
     let alert = overdue(oldest, &late, settings.mode, now).about(nodes.chain(waits));
-    Condition::Wrong(Problem { known, repeat: Some(repeat), ..Problem::new(alert, keys) })
+    Condition::Wrong(AlertCause { known, repeat: Some(repeat), ..AlertCause::new(alert, keys) })
 }
 
 fn explain<'a>(input: &Input<'a>, wait: Overdue<'a>) -> Late<'a> {

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
-use super::reports::{self, Problem, Update, is_failed};
+use super::reports::{self, AlertCause, Update, is_failed};
 use super::{Input, accepted, reboots, sweep};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus, OpenCalls, RemediationStatus};
 use crate::api::{CheckStatus, GateId, Policy, ReportKind, SelfResolving, Status, Time, Verdict, after};
@@ -247,12 +247,12 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
     let is_subject = move |failure: &Failure| {
         away.is_empty() && (failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object)))
     };
-    update.alert(Problem { known, is_subject: Box::new(is_subject), ..Problem::new(alert, keys) }, input);
+    update.alert(AlertCause { known, is_subject: Box::new(is_subject), ..AlertCause::new(alert, keys) }, input);
 }
 
 /// An alert before the deadline. It has no reminders, because the failure of the post-check follows.
-fn early(alert: Notification, keys: Vec<String>, update: &Update) -> Problem {
-    Problem { known: update.check.told.clone(), repeat: Some(Repeat::Never), ..Problem::new(alert, keys) }
+fn early(alert: Notification, keys: Vec<String>, update: &Update) -> AlertCause {
+    AlertCause { known: update.check.told.clone(), repeat: Some(Repeat::Never), ..AlertCause::new(alert, keys) }
 }
 
 /// Tells the user at once of each workload that is away from its data, because no wait brings it back.
@@ -284,7 +284,7 @@ fn notify_of_broken_workloads(input: &Input<'_>, update: &mut Update, is_only_fa
     if !broken.is_empty() {
         let problem = early(text::broken(&update.check, &broken), vec![CheckStatus::TOLD_BROKEN.to_owned()], update);
         let is_subject = Box::new(|failure: &Failure| failure.record == Some(Record::PostCheck));
-        update.alert(Problem { is_subject, ..problem }, input);
+        update.alert(AlertCause { is_subject, ..problem }, input);
     }
 }
 

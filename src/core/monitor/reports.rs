@@ -39,7 +39,7 @@ const MAX_RETAINED: usize = 20;
 pub(super) enum Condition {
     /// It cannot tell, or it is not its turn. Nothing opens, and nothing is resolved.
     Unknown,
-    Wrong(Problem),
+    Wrong(AlertCause),
     /// It finds nothing wrong, but has not seen the end of the problems with these keys.
     Unsettled(Vec<String>),
     /// Nothing is wrong. The notification is sent if an alert is open.
@@ -47,7 +47,7 @@ pub(super) enum Condition {
 }
 
 /// What is wrong, and its alert.
-pub(super) struct Problem {
+pub(super) struct AlertCause {
     pub alert: Notification,
     /// The keys of what the alert is about. A problem without any key is news when its verdict changes.
     pub keys: Vec<String>,
@@ -66,7 +66,7 @@ pub(super) struct Problem {
     pub deadline: Option<Time>,
 }
 
-impl Problem {
+impl AlertCause {
     pub(super) fn new(alert: Notification, keys: Vec<String>) -> Self {
         Self {
             alert,
@@ -203,12 +203,12 @@ impl Update {
 
     /// Stores the keys of a problem, and queues its alert if one of them is new or a reminder is due. The post-check and
     /// the shutdown call this themselves, because their reports outlast their alerts.
-    pub(super) fn alert(&mut self, problem: Problem, input: &Input<'_>) {
+    pub(super) fn alert(&mut self, problem: AlertCause, input: &Input<'_>) {
         self.alert_if(false, problem, input);
     }
 
-    fn alert_if(&mut self, is_changed: bool, problem: Problem, input: &Input<'_>) {
-        let Problem { alert, keys, known, repeat, is_subject, .. } = problem;
+    fn alert_if(&mut self, is_changed: bool, problem: AlertCause, input: &Input<'_>) {
+        let AlertCause { alert, keys, known, repeat, is_subject, .. } = problem;
         let told = &mut self.check.told;
         let new: Vec<String> = keys.iter().filter(|key| !told.contains(key)).cloned().collect();
         let is_new = is_changed || !new.is_empty();

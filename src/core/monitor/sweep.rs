@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{Condition, Problem, Update};
+use super::reports::{AlertCause, Condition, Update};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus};
 use crate::api::{Finding, GateId, Policy, ReportKind, Status, after};
 use crate::config::Settings;
@@ -109,7 +109,7 @@ impl Sweeps {
 
         let findings = findings(&paths);
         let alert = text::broken_paths(&keys, &input.report_name(ReportKind::Sweep), &findings);
-        Condition::Wrong(Problem { findings, ..Problem::new(alert, keys) })
+        Condition::Wrong(AlertCause { findings, ..AlertCause::new(alert, keys) })
     }
 }
 
@@ -166,7 +166,7 @@ fn findings(paths: &[&PathResult]) -> Vec<FindingStatus> {
     problems.map(|problem| finding_status(problem, paths)).collect()
 }
 
-fn finding_status(problem: &diagnosis::Problem, paths: &[&PathResult]) -> FindingStatus {
+fn finding_status(problem: &diagnosis::PathFault, paths: &[&PathResult]) -> FindingStatus {
     let listed = problem.pairs.iter().take(MAX_LISTED);
     let listed =
         listed.filter_map(|path| paths.iter().find(|result| result.server == path.server && result.node == path.node));

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::Input;
-use super::reports::{self, Condition, Problem};
+use super::reports::{self, AlertCause, Condition};
 use crate::api::v1alpha1::FindingStatus;
 use crate::api::{Reason, ReportKind, Verdict, after};
 use crate::config::Mode;
@@ -120,12 +120,12 @@ impl Warnings {
             let alert = blocked(*first, &causes, &forecast.headline).about(problems);
             let object = object_of(first).to_owned();
             known.extend(causes.iter().map(key));
-            return Condition::Wrong(Problem {
+            return Condition::Wrong(AlertCause {
                 known,
                 repeat: Some(Repeat::Never),
                 is_subject: Box::new(move |failure| failure.is_machine() && failure.has_object_of(&object)),
                 findings: causes.iter().take(MAX_LISTED).map(|cause| FindingStatus::from(cause.finding)).collect(),
-                ..Problem::new(
+                ..AlertCause::new(
                     alert.following(&Calls::of_reports(input.reports), input.now),
                     Vec::from_iter(new.map(key)),
                 )

@@ -14,7 +14,7 @@ use crate::scheduling::requests::{ActionChoice, Reboot, Requested, Route, trigge
 #[serde(rename_all = "camelCase")]
 pub struct Readiness {
     /// Why the run cannot work.
-    pub problem: Option<Problem>,
+    pub problem: Option<SetupFault>,
     /// Whether the problem decides the verdict. A missing action does so only if a trigger waits for one, because the
     /// user may reboot the node with `maint run`.
     #[serde(skip)]
@@ -29,7 +29,7 @@ pub struct Readiness {
 /// Why a run cannot work until a user changes the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase", tag = "kind", content = "message")]
-pub enum Problem {
+pub enum SetupFault {
     /// No action can reboot the node, for this reason.
     NoAction(String),
     /// A pod can never get its image, for this reason.
@@ -78,7 +78,7 @@ impl Readiness {
         let no_image = images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| format!("{why}: {remedy}"));
         let no_action = (acts.action.is_none() && is_known()).then(|| acts.reason.clone());
         let blocks = no_image.is_some() || (no_action.is_some() && is_triggered);
-        let problem = no_image.map(Problem::NoImage).or(no_action.map(Problem::NoAction));
+        let problem = no_image.map(SetupFault::NoImage).or(no_action.map(SetupFault::NoAction));
         let missing = images.iter().filter(|image| image.obstacle().is_none()).filter_map(|image| {
             let remedy = image.remedy(target.filter(|node| image.seems_missing_on(node, facts))?);
             Some(format!("{node} does not list image {}, and cannot pull it; {remedy}", image.name))

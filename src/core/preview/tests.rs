@@ -406,7 +406,7 @@ fn a_missing_action_blocks_a_node_that_a_trigger_wants_to_reboot() {
         world.named(SourceId::Nodes, "worker2")["metadata"]["annotations"] = request;
     });
     assert_eq!((preview.verdict, blocking_reasons(&preview)), (Verdict::Blocked, vec![]));
-    assert!(matches!(preview.readiness.problem, Some(Problem::NoAction(_))), "{:?}", preview.readiness);
+    assert!(matches!(preview.readiness.problem, Some(SetupFault::NoAction(_))), "{:?}", preview.readiness);
 }
 
 #[test]

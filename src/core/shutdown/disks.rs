@@ -1,7 +1,7 @@
 //! Decides whether a stopped pod must wait for a disk of its node. A node is Ready without its data disk, and a pod
 //! that starts there writes to the empty directory beneath it.
 
-use super::waiting::Obstacle;
+use super::waiting::WaitCause;
 use crate::api::host::overlaps;
 use crate::api::{HostRecords, Policy, StoppedPod};
 use crate::config::Settings;
@@ -23,14 +23,14 @@ impl Disks {
     }
 
     /// The mounts of the pod that its node has lost.
-    pub(super) fn missing(&self, stopped: &StoppedPod, node: &Node) -> Option<Obstacle> {
+    pub(super) fn missing(&self, stopped: &StoppedPod, node: &Node) -> Option<WaitCause> {
         let host = self.0.of(node)?;
         let (before, after) = host.reports()?;
         let is_used = |mount: &&String| stopped.host_paths.iter().any(|path| overlaps(mount, path));
         let mounts: Vec<String> = lost_paths(before, after).into_iter().filter(is_used).cloned().collect();
 
         let is_lasting = host.status.retries >= LASTING_REPORTS;
-        (!mounts.is_empty()).then_some(Obstacle::MissingDisk { mounts, is_lasting })
+        (!mounts.is_empty()).then_some(WaitCause::MissingDisk { mounts, is_lasting })
     }
 
     /// Whether the pod uses a path of a host that is about to be examined.

@@ -20,7 +20,7 @@ use super::observed_time::ObservedTime;
 use super::record::is_partly_released;
 use super::spared::backends;
 use super::unread::Unread;
-use super::waiting::{Obstacle, Waiting};
+use super::waiting::{WaitCause, Waiting};
 use crate::api::names::ANNOTATION_SHUTDOWN;
 use crate::api::{SourceId, StoppedPod, StoppedPods};
 use crate::config::Settings;
@@ -168,7 +168,7 @@ impl Start {
     /// Releases those of the pods that the user has agreed to. Returns whether there are any.
     fn release_agreed(&mut self, waiting: &Waiting) -> bool {
         let before = self.released.0.len();
-        let is_agreed = |(stopped, _): &&(StoppedPod, Obstacle)| self.agreed.pods().any(|agreed| agreed == stopped);
+        let is_agreed = |(stopped, _): &&(StoppedPod, WaitCause)| self.agreed.pods().any(|agreed| agreed == stopped);
         self.released.0.extend(waiting.0.iter().filter(is_agreed).cloned());
         self.released.0.len() > before
     }
@@ -256,9 +256,9 @@ impl Start {
     fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> BTreeSet<String> {
         let has_time =
             self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;
-        let is_awaited = |obstacle: &Obstacle| match obstacle {
+        let is_awaited = |obstacle: &WaitCause| match obstacle {
             // These have their own time limits.
-            Obstacle::HostNotExamined | Obstacle::NodeSilent { is_lasting: false } => true,
+            WaitCause::HostNotExamined | WaitCause::NodeSilent { is_lasting: false } => true,
             _ => has_time && (obstacle.is_brief() || (obstacle.follows_boot() && !was_held)),
         };
 

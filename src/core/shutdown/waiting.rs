@@ -14,7 +14,7 @@ const MAX_LINES: usize = 10;
 
 /// Why a pod cannot return to its node now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum WaitCause {
     NodeDeleted,
     NodeNotReady,
     /// The node's status says Ready, but its kubelet has not been seen to renew its Lease.
@@ -47,7 +47,7 @@ pub(super) enum Obstacle {
     Refused,
 }
 
-impl Obstacle {
+impl WaitCause {
     /// Whether it is common in the first minutes after a boot, and then ends by itself.
     pub(super) const fn follows_boot(&self) -> bool {
         matches!(
@@ -99,7 +99,7 @@ impl Obstacle {
 
 /// The stopped pods that only a user may leave to the scheduler.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Waiting(pub(super) Vec<(StoppedPod, Obstacle)>);
+pub struct Waiting(pub(super) Vec<(StoppedPod, WaitCause)>);
 
 impl Waiting {
     /// Whether no pod waits.
@@ -124,8 +124,8 @@ impl Waiting {
     /// What the user should do first.
     pub(crate) fn remedy(&self) -> Remedy {
         let remedies = self.0.iter().map(|(_, obstacle)| match obstacle {
-            Obstacle::Refused => Remedy::Bind,
-            Obstacle::MissingDisk { .. } => Remedy::MountDisk,
+            WaitCause::Refused => Remedy::Bind,
+            WaitCause::MissingDisk { .. } => Remedy::MountDisk,
             _ if obstacle.is_absence() => Remedy::ReturnNode,
             _ => Remedy::Other,
         });
@@ -146,10 +146,10 @@ impl Waiting {
 
     /// A sentence for each pod that its release can harm.
     pub fn risks(&self) -> Vec<String> {
-        let risk = |(stopped, obstacle): &(StoppedPod, Obstacle)| {
+        let risk = |(stopped, obstacle): &(StoppedPod, WaitCause)| {
             let (name, node) = (stopped.display_name(), &stopped.node);
             match obstacle {
-                Obstacle::MissingDisk { mounts, .. } => {
+                WaitCause::MissingDisk { mounts, .. } => {
                     Some(format!("{name} starts without {} on {node}", list(mounts, MAX_NAMES)))
                 }
                 _ if !stopped.data_paths.is_empty() && stopped.needs_node => {

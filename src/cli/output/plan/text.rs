@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use maint_core::api::{Finding, Moment, Status, action_of_scope, reboot_command};
 use maint_core::command;
 use maint_core::drain::NoteKind;
-use maint_core::preview::{Begin, Drain, Problem, TIME_DEPENDENT_GATES};
+use maint_core::preview::{Begin, Drain, SetupFault, TIME_DEPENDENT_GATES};
 use maint_core::text::{count, duration, sanitize};
 
 use super::night::push_night;
@@ -242,7 +242,7 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[St
 
 /// What is wrong with the images of the run's pods, with the remedies.
 fn image_problems(report: &PlanReport) -> impl Iterator<Item = &String> {
-    let certain = if let Some(Problem::NoImage(why)) = &report.readiness.problem { Some(why) } else { None };
+    let certain = if let Some(SetupFault::NoImage(why)) = &report.readiness.problem { Some(why) } else { None };
     certain.into_iter().chain(&report.readiness.missing_images)
 }
 

@@ -1,6 +1,6 @@
 //! Predicts, before the cordon, whether the volumes regain the replicas that they lose with the target.
 
-use super::scheduler::{Obstacle, Scheduler, locations_elsewhere};
+use super::scheduler::{LimitingField, Scheduler, locations_elsewhere};
 use super::system::{Selection, System, label};
 use crate::api::{Reason, Status, Strategy};
 use crate::facts::longhorn::{AttachState, Node, Volume};
@@ -43,7 +43,7 @@ fn check_volume<'a>(
     if locations.is_empty() || locations.len() >= goal {
         return None;
     }
-    let problem = |cause: String, obstacles: Vec<Obstacle>| {
+    let problem = |cause: String, obstacles: Vec<LimitingField>| {
         let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
         let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
         let evidence: Vec<_> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
@@ -64,7 +64,8 @@ fn check_volume<'a>(
         match scheduler.place(volume, &locations, true) {
             Ok(location) => locations.push(location),
             Err(spare) => {
-                let detail = spare.as_ref().map_or_else(|| "there is no spare node".to_owned(), Obstacle::to_string);
+                let detail =
+                    spare.as_ref().map_or_else(|| "there is no spare node".to_owned(), LimitingField::to_string);
                 let target = system.input.target;
                 let cause =
                     format!("Longhorn can neither reuse its replica on {target} ({why}) nor replace it ({detail})");

@@ -16,13 +16,13 @@ const OVER_PROVISIONING: &str = "storage-over-provisioning-percentage";
 
 /// The field that prevents a rebuild.
 #[derive(Debug)]
-pub(super) struct Obstacle {
+pub(super) struct LimitingField {
     /// Block, or unknown if the field is an unreadable setting.
     pub status: Status,
     pub evidence: Evidence,
 }
 
-impl std::fmt::Display for Obstacle {
+impl std::fmt::Display for LimitingField {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Evidence { object, field, value, wanted } = &self.evidence;
         write!(f, "{field} of {object} is {value}, expected {wanted}")
@@ -32,20 +32,25 @@ impl std::fmt::Display for Obstacle {
 /// A node and one of its disks.
 pub(super) type Location<'a> = (&'a str, &'a str);
 
-fn obstacle(object: impl Into<String>, field: impl Into<String>, value: impl Into<String>, wanted: &str) -> Obstacle {
-    Obstacle { status: Status::Block, evidence: Evidence::new(object, field, value, wanted) }
+fn obstacle(
+    object: impl Into<String>,
+    field: impl Into<String>,
+    value: impl Into<String>,
+    wanted: &str,
+) -> LimitingField {
+    LimitingField { status: Status::Block, evidence: Evidence::new(object, field, value, wanted) }
 }
 
-fn on_node(node: &Node, field: impl Into<String>, value: impl Into<String>, wanted: &str) -> Obstacle {
+fn on_node(node: &Node, field: impl Into<String>, value: impl Into<String>, wanted: &str) -> LimitingField {
     obstacle(format!("Node {}", node.metadata.full_name()), field, value, wanted)
 }
 
-fn on_setting(name: &str, value: impl Into<String>, wanted: &str) -> Obstacle {
+fn on_setting(name: &str, value: impl Into<String>, wanted: &str) -> LimitingField {
     obstacle(format!("Setting {name}"), "value", value, wanted)
 }
 
-fn unreadable(name: &str, why: &str) -> Obstacle {
-    Obstacle { status: Status::Unknown, ..on_setting(name, format!("unknown ({why})"), "a valid value") }
+fn unreadable(name: &str, why: &str) -> LimitingField {
+    LimitingField { status: Status::Unknown, ..on_setting(name, format!("unknown ({why})"), "a valid value") }
 }
 
 fn percent_of(bytes: i64, percentage: i64) -> i64 {
@@ -53,7 +58,7 @@ fn percent_of(bytes: i64, percentage: i64) -> i64 {
 }
 
 /// The requirement applies to new replicas. Longhorn reuses a failed one wherever it is.
-fn check_topology(volume: &Volume, node: &Node) -> Result<(), Obstacle> {
+fn check_topology(volume: &Volume, node: &Node) -> Result<(), LimitingField> {
     if volume.topology.is_empty() || volume.topology.iter().any(|domain| domain.contains(node)) {
         return Ok(());
     }
@@ -75,7 +80,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     }
 
     /// Checks that Longhorn rebuilds at all (`replenishReplicas`).
-    pub fn check_enabled(&self, volume: &Volume) -> Result<(), Obstacle> {
+    pub fn check_enabled(&self, volume: &Volume) -> Result<(), LimitingField> {
         let name = "concurrent-replica-rebuild-per-node-limit";
         if self.number(name, volume, 5)? == 0 { Err(on_setting(name, "0", "at least 1")) } else { Ok(()) }
     }
@@ -88,7 +93,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         replica: &Replica,
         node: &'a Node,
         others: &[Location<'_>],
-    ) -> Result<Location<'a>, Obstacle> {
+    ) -> Result<Location<'a>, LimitingField> {
         match self.system.settings.reuse_disabled_by(&volume.data_engine) {
             Ok(None) => {}
             Ok(Some(name)) => return Err(on_setting(name, "false", "true for data engine v2")),
@@ -126,7 +131,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         volume: &Volume,
         others: &[Location<'_>],
         returns: bool,
-    ) -> Result<Location<'a>, Option<Obstacle>> {
+    ) -> Result<Location<'a>, Option<LimitingField>> {
         let (system, mut first) = (self.system, None);
         for (name, node) in system.members.iter().map(|(name, node)| (*name, *node)) {
             if system.is_target(name) && !returns {
@@ -148,7 +153,13 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         Err(first)
     }
 
-    fn check_new(&self, volume: &Volume, node: &Node, disk: &Disk, others: &[Location<'_>]) -> Result<(), Obstacle> {
+    fn check_new(
+        &self,
+        volume: &Volume,
+        node: &Node,
+        disk: &Disk,
+        others: &[Location<'_>],
+    ) -> Result<(), LimitingField> {
         self.check_anti_affinity(volume, node, disk, others)?;
         self.check_node(volume, node)?;
         check_topology(volume, node)?;
@@ -173,7 +184,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     }
 
     /// Checks the state of a node other than the target, which is expected to be available again after the run.
-    fn check_available(&self, volume: &Volume, node: &Node) -> Result<(), Obstacle> {
+    fn check_available(&self, volume: &Volume, node: &Node) -> Result<(), LimitingField> {
         let name = node.metadata.name.as_str();
         if let Some(kind) = ["Ready", "Schedulable"].into_iter().find(|kind| !node.is(kind)) {
             return Err(on_node(node, format!("status.conditions[{kind}]"), "not True", "True"));
@@ -190,7 +201,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         Ok(())
     }
 
-    fn check_node(&self, volume: &Volume, node: &Node) -> Result<(), Obstacle> {
+    fn check_node(&self, volume: &Volume, node: &Node) -> Result<(), LimitingField> {
         if node.metadata.deletion_timestamp.is_some() {
             return Err(on_node(node, "metadata.deletionTimestamp", "set", "not set"));
         }
@@ -209,7 +220,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     }
 
     /// An engine image counts as deployed on the nodes on which its DaemonSet has a Ready pod (`syncNodeDeploymentMap`).
-    fn check_engine_image(&self, volume: &Volume, node: &str) -> Result<(), Obstacle> {
+    fn check_engine_image(&self, volume: &Volume, node: &str) -> Result<(), LimitingField> {
         self.check_engine_image_state(volume)?;
         let mut images = self.system.incomplete_images.iter();
         let Some((set, _)) = images.find(|(set, ready)| runs_engine_image(volume, set) && !ready.contains(node)) else {
@@ -220,7 +231,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     }
 
     /// In any other state, an engine image counts as deployed nowhere (`CheckEngineImageReadiness`).
-    fn check_engine_image_state(&self, volume: &Volume) -> Result<(), Obstacle> {
+    fn check_engine_image_state(&self, volume: &Volume) -> Result<(), LimitingField> {
         let (object, state) = match self.system.other_images.get(volume.image.as_str()) {
             Some(_) if volume.data_engine == "v2" => return Ok(()),
             Some(Some(image)) => (image.metadata.full_name(), image.state.as_str()),
@@ -235,7 +246,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
     }
 
     /// A new instance manager pod gets the current node selector, even if the running pod has an older one.
-    fn check_manager_returns(&self) -> Result<(), Obstacle> {
+    fn check_manager_returns(&self) -> Result<(), LimitingField> {
         let name = "system-managed-components-node-selector";
         let selector = match self.system.settings.get(name, "v1") {
             Setting::Value(selector) => selector,
@@ -250,7 +261,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         Err(on_setting(name, selector, &format!("labels that {} has", node.metadata.name)))
     }
 
-    fn check_disk(&self, volume: &Volume, node: &Node, disk: &Disk) -> Result<(), Obstacle> {
+    fn check_disk(&self, volume: &Volume, node: &Node, disk: &Disk) -> Result<(), LimitingField> {
         let field = |name: &str| format!("spec.disks[{}].{name}", disk.name);
         if !disk.allow_scheduling {
             return Err(on_node(node, field("allowScheduling"), "false", "true"));
@@ -279,7 +290,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         own: &[String],
         of_image: Option<&[String]>,
         kind: &str,
-    ) -> Result<Option<String>, Obstacle> {
+    ) -> Result<Option<String>, LimitingField> {
         for (selector, owner) in [(own, "volume")].into_iter().chain(of_image.map(|tags| (tags, "backing image"))) {
             if selector.is_empty() && !tags.is_empty() {
                 let name = format!("allow-empty-{kind}-selector-volume");
@@ -302,7 +313,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         disk: &Disk,
         space: DiskSpace,
         bytes: i64,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), LimitingField> {
         let percentage = self.number(MINIMAL_AVAILABLE, volume, 25)?;
         let least = percent_of(space.maximum, percentage).saturating_add(bytes);
         if space.available > least {
@@ -321,7 +332,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         node: &Node,
         disk: &Disk,
         others: &[Location<'_>],
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), LimitingField> {
         let name = node.metadata.name.as_str();
         // Longhorn ignores the zones of nodes that it cannot schedule on.
         let in_zone =
@@ -346,16 +357,16 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         Ok(())
     }
 
-    fn number(&self, name: &str, volume: &Volume, default: i64) -> Result<i64, Obstacle> {
+    fn number(&self, name: &str, volume: &Volume, default: i64) -> Result<i64, LimitingField> {
         self.system.settings.number(name, &volume.data_engine, default).map_err(|why| unreadable(name, &why))
     }
 
-    fn flag(&self, name: &str, volume: &Volume, default: bool) -> Result<bool, Obstacle> {
+    fn flag(&self, name: &str, volume: &Volume, default: bool) -> Result<bool, LimitingField> {
         self.system.settings.flag(name, &volume.data_engine, default).map_err(|why| unreadable(name, &why))
     }
 }
 
-fn check_condition(node: &Node, disk: &Disk, kind: &str) -> Result<(), Obstacle> {
+fn check_condition(node: &Node, disk: &Disk, kind: &str) -> Result<(), LimitingField> {
     let Some((value, _)) = super::system::not_true(disk.condition(kind)) else { return Ok(()) };
     Err(on_node(node, format!("status.diskStatus[{}].conditions[{kind}]", disk.name), value, "True"))
 }

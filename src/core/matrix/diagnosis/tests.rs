@@ -238,7 +238,7 @@ fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
         for problem in diagnosis.problems.iter().filter(|problem| problem.is_broken()) {
             assert!(problem.advice.ends_with("maint does not fix this automatically"), "{number}: {}", problem.advice);
         }
-        let broken = diagnosis.problems.iter().any(Problem::is_broken);
+        let broken = diagnosis.problems.iter().any(PathFault::is_broken);
         let expected = (failed.is_empty(), broken);
         assert_eq!(
             (diagnosis.shape == Shape::Healthy, diagnosis.shape != Shape::Unknown && !failed.is_empty()),

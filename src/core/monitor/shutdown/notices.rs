@@ -7,7 +7,7 @@ use crate::facts::Observation;
 use crate::messages::Notification;
 use crate::messages::shutdown::{self as text, Remedy, Stopped};
 use crate::monitor::Input;
-use crate::monitor::reports::{Problem, Update};
+use crate::monitor::reports::{AlertCause, Update};
 use crate::shutdown::{Waiting, release};
 
 /// How long after the shutdown the user is told that no node has rebooted.
@@ -74,7 +74,7 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
 
 fn alert(input: &Input<'_>, key: &str, alert: Notification, update: &mut Update) {
     let known = update.check.told.iter().filter(|key| *key == FORCED).cloned().collect();
-    update.alert(Problem { known, ..Problem::new(alert, vec![key.to_owned()]) }, input);
+    update.alert(AlertCause { known, ..AlertCause::new(alert, vec![key.to_owned()]) }, input);
 }
 
 /// Says once that pods start without what maint has waited for.

@@ -15,7 +15,7 @@ use crate::facts::{KuredPod, LastWait, Observation};
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
 use crate::kured;
 use crate::preview::night::{Entry, NightWindow, Obstacle};
-use crate::preview::{Drain, Input, Need, Preview, Problem, Requester, TIME_DEPENDENT_GATES, clock, gate_input};
+use crate::preview::{Drain, Input, Need, Preview, Requester, SetupFault, TIME_DEPENDENT_GATES, clock, gate_input};
 use crate::scheduling::fleet::is_active;
 use crate::scheduling::requests::trigger_action;
 use crate::scheduling::upgrades::Upgrade;
@@ -300,20 +300,20 @@ fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
 }
 
 /// The service creates no request for a trigger while it has no action.
-fn trigger_problem(query: &GateInput<'_>, need: &Need) -> Option<Problem> {
+fn trigger_problem(query: &GateInput<'_>, need: &Need) -> Option<SetupFault> {
     let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
     // The gates report unreadable DaemonSets.
     let is_due = is_trigger && need.maintenance.is_none() && query.facts.daemon_sets.known().is_some();
     let node = is_due.then(|| query.facts.nodes.named(query.target))??;
-    trigger_action(query.facts, query.settings, node).err().map(Problem::NoAction)
+    trigger_action(query.facts, query.settings, node).err().map(SetupFault::NoAction)
 }
 
-fn problem_finding(query: &GateInput<'_>, problem: Problem) -> Finding {
+fn problem_finding(query: &GateInput<'_>, problem: SetupFault) -> Finding {
     let (message, field, needs) = match problem {
-        Problem::NoAction(why) => {
+        SetupFault::NoAction(why) => {
             (format!("no action can reboot node {}: {why}", query.target), "action", "an action that maint may use")
         }
-        Problem::NoImage(why) => (why, "usable image", "an image that the node can get"),
+        SetupFault::NoImage(why) => (why, "usable image", "an image that the node can get"),
     };
     finding(query, GateId::Control, |draft| {
         let evidence = Evidence::new("the configuration", field, "none", "one");

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::config::Settings;
 use crate::facts::{Facts, Lease, Node};
 use crate::shutdown::release::has_booted;
-use crate::shutdown::waiting::Obstacle;
+use crate::shutdown::waiting::WaitCause;
 
 /// The duration of a kubelet's Lease, which it renews four times in that time.
 const LEASE_SECONDS: i64 = 40;
@@ -53,10 +53,10 @@ impl Kubelets {
     }
 
     /// `None` if the node runs.
-    pub(super) fn absence(&self, node: &str) -> Option<Obstacle> {
-        let Some(kubelet) = self.0.get(node) else { return Some(Obstacle::NodeNotReady) };
+    pub(super) fn absence(&self, node: &str) -> Option<WaitCause> {
+        let Some(kubelet) = self.0.get(node) else { return Some(WaitCause::NodeNotReady) };
         let is_lasting = kubelet.ready_for.as_secs() >= LEASE_SECONDS;
-        kubelet.unconfirmed.is_some().then_some(Obstacle::NodeSilent { is_lasting })
+        kubelet.unconfirmed.is_some().then_some(WaitCause::NodeSilent { is_lasting })
     }
 
     /// For how long the node has been seen Ready in its current boot.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::api::{StoppedPod, StoppedPods};
 use crate::facts::{Facts, Node, Pod, Room, Taint, TaintEffect, Taints};
-use crate::shutdown::waiting::Obstacle;
+use crate::shutdown::waiting::WaitCause;
 
 /// What only the scheduler can arrange for the pod, if anything.
 pub(in crate::shutdown) fn needs_scheduler(pod: &Pod) -> Option<&'static str> {
@@ -25,12 +25,12 @@ pub(super) fn obstacle(
     node: &Node,
     record: &StoppedPods,
     facts: &Facts,
-) -> Option<Obstacle> {
+) -> Option<WaitCause> {
     if let Some(what) = needs_scheduler(pod) {
-        return Some(Obstacle::NeedsScheduler(what));
+        return Some(WaitCause::NeedsScheduler(what));
     }
     if facts.volumes_of(pod).count() != pod.placement.lasting_claims().count() {
-        return Some(Obstacle::NeedsScheduler("an unbound claim"));
+        return Some(WaitCause::NeedsScheduler("an unbound claim"));
     }
 
     // A plain power cycle leaves a pod on its node despite a cordon, and despite the taints with which it ran.
@@ -40,14 +40,14 @@ pub(super) fn obstacle(
     };
     let repels = |taint: &&Taint| Taints::All.includes(taint) && !is_ignored(taint) && !pod.placement.tolerates(taint);
     if let Some(taint) = node.taints.iter().find(repels) {
-        return Some(Obstacle::Taint(taint.key.clone()));
+        return Some(WaitCause::Taint(taint.key.clone()));
     }
     if let Some(device) = pod.devices.iter().find(|device| node.devices.allocatable(device) <= 0) {
-        return Some(Obstacle::Device(device.clone()));
+        return Some(WaitCause::Device(device.clone()));
     }
 
     let is_predecessor = |other: &Pod| other.is_terminating() && !other.is_finished() && stopped.is_occupied_by(other);
-    facts.target_pods.valid().any(is_predecessor).then_some(Obstacle::PredecessorTerminating)
+    facts.target_pods.valid().any(is_predecessor).then_some(WaitCause::PredecessorTerminating)
 }
 
 /// By node, the pods that are there or have a place there.
@@ -70,17 +70,17 @@ impl<'a> Occupants<'a> {
     }
 
     /// Why the pod does not fit beside the others. If a quantity is unknown, it fits, as it did before.
-    pub(super) fn obstacle(&self, pod: &Pod, node: &Node) -> Option<Obstacle> {
+    pub(super) fn obstacle(&self, pod: &Pod, node: &Node) -> Option<WaitCause> {
         let others = self.0.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
         if let Some(other) = others.iter().find(|other| conflict(pod, other)) {
-            return Some(Obstacle::Conflict(other.metadata.full_name()));
+            return Some(WaitCause::Conflict(other.metadata.full_name()));
         }
 
         let mut room = Room::on_node(node)?;
         for other in others {
             room.take(other.requests?);
         }
-        (!room.can_fit(pod.requests.unwrap_or_default())).then_some(Obstacle::NoRoom)
+        (!room.can_fit(pod.requests.unwrap_or_default())).then_some(WaitCause::NoRoom)
     }
 }
 

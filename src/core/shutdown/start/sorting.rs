@@ -8,7 +8,7 @@ use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod};
 use crate::failures::host_data::was_moved_by_user;
 use crate::shutdown::disks::Disks;
-use crate::shutdown::waiting::{Obstacle, Waiting};
+use crate::shutdown::waiting::{WaitCause, Waiting};
 
 /// For how long the service lets pods wait for the first report of their host. They then start on that host.
 const REPORT_SECONDS: i64 = 300;
@@ -20,7 +20,7 @@ pub(super) struct Sorted<'a> {
     pub admitted: Vec<(&'a StoppedPod, &'a Pod)>,
     pub waiting: Waiting,
     /// Those that may be able to return soon, and are otherwise left to the scheduler.
-    pub late: Vec<(&'a StoppedPod, Obstacle)>,
+    pub late: Vec<(&'a StoppedPod, WaitCause)>,
     /// Whether a pending pod is left to the scheduler.
     pub has_left_pods: bool,
 }
@@ -68,9 +68,9 @@ impl<'a> Sorter<'a, '_> {
             return;
         }
 
-        let obstacle = node.map_or(Some(Obstacle::NodeDeleted), |node| self.obstacle(stopped, pod, node));
+        let obstacle = node.map_or(Some(WaitCause::NodeDeleted), |node| self.obstacle(stopped, pod, node));
         let waits = obstacle.as_ref().is_some_and(|obstacle| self.must_wait(stopped, example, obstacle));
-        let is_admitted = obstacle.is_none() || (waits && obstacle == Some(Obstacle::Refused));
+        let is_admitted = obstacle.is_none() || (waits && obstacle == Some(WaitCause::Refused));
         let is_late = obstacle
             .as_ref()
             .is_some_and(|obstacle| obstacle.is_brief() || (obstacle.follows_boot() && !obstacle.is_absence()));
@@ -90,12 +90,12 @@ impl<'a> Sorter<'a, '_> {
         match obstacle {
             None => {}
             Some(obstacle) if waits => self.sorted.waiting.0.push((stopped.clone(), obstacle)),
-            Some(obstacle) if is_late || obstacle == Obstacle::Reserved => self.sorted.late.push((stopped, obstacle)),
+            Some(obstacle) if is_late || obstacle == WaitCause::Reserved => self.sorted.late.push((stopped, obstacle)),
             Some(_) => self.sorted.has_left_pods |= pod.is_some(),
         }
     }
 
-    fn obstacle(&self, stopped: &StoppedPod, pod: Option<&Pod>, node: &Node) -> Option<Obstacle> {
+    fn obstacle(&self, stopped: &StoppedPod, pod: Option<&Pod>, node: &Node) -> Option<WaitCause> {
         let Self { start, disks, .. } = self;
         let missing = if start.is_released(stopped) { None } else { disks.missing(stopped, node) };
         if let Some(obstacle) = start.kubelets.absence(&stopped.node).or(missing) {
@@ -103,35 +103,35 @@ impl<'a> Sorter<'a, '_> {
         }
         let awaits_reports = !start.is_by_user && start.kubelets.ready_seconds(&stopped.node) < REPORT_SECONDS;
         if awaits_reports && disks.awaits_report(stopped, node) {
-            return Some(Obstacle::HostNotExamined);
+            return Some(WaitCause::HostNotExamined);
         }
 
         let Some(pod) = pod else {
-            let precedes = |(other, obstacle): &(StoppedPod, Obstacle)| {
-                other.workload == stopped.workload && *obstacle != Obstacle::NotCreated
+            let precedes = |(other, obstacle): &(StoppedPod, WaitCause)| {
+                other.workload == stopped.workload && *obstacle != WaitCause::NotCreated
             };
             let follows = self.sorted.waiting.0.iter().any(precedes);
-            return Some(if follows { Obstacle::EarlierMember } else { Obstacle::NotCreated });
+            return Some(if follows { WaitCause::EarlierMember } else { WaitCause::NotCreated });
         };
         // Only the scheduler knows all that a new template can require. That matters less than what the node has.
         if !stopped.uses_node() && pod.template_digest() != stopped.template {
-            return Some(Obstacle::NeedsScheduler("a new template"));
+            return Some(WaitCause::NeedsScheduler("a new template"));
         }
 
         // The old pod of a rolling update stays until this one is Ready, so waiting does not help.
         let is_older = |other: &Pod| {
             other.is_live() && stopped.is_occupied_by(other) && other.template_digest() != pod.template_digest()
         };
-        let explain = |lack| if self.facts.target_pods.valid().any(is_older) { Obstacle::RollingUpdate } else { lack };
+        let explain = |lack| if self.facts.target_pods.valid().any(is_older) { WaitCause::RollingUpdate } else { lack };
 
         placement::obstacle(stopped, pod, node, self.record, self.facts)
             .or_else(|| self.taken.obstacle(pod, node).map(explain))
-            .or_else(|| self.reserved.obstacle(pod, node).and(Some(Obstacle::Reserved)))
-            .or_else(|| start.is_refused(pod).then_some(Obstacle::Refused))
+            .or_else(|| self.reserved.obstacle(pod, node).and(Some(WaitCause::Reserved)))
+            .or_else(|| start.is_refused(pod).then_some(WaitCause::Refused))
     }
 
     /// Whether the scheduler could start the pod without its data, or in the place of another pod that waits.
-    fn must_wait(&self, stopped: &StoppedPod, example: Option<&Pod>, obstacle: &Obstacle) -> bool {
+    fn must_wait(&self, stopped: &StoppedPod, example: Option<&Pod>, obstacle: &WaitCause) -> bool {
         if self.start.is_released(stopped) {
             return false;
         }
@@ -140,9 +140,9 @@ impl<'a> Sorter<'a, '_> {
         }
 
         match obstacle {
-            Obstacle::MissingDisk { .. } | Obstacle::HostNotExamined => true,
-            Obstacle::EarlierMember => stopped.uses_node(),
-            Obstacle::Reserved => self.sorted.waiting.pods().any(|other| other.node == stopped.node),
+            WaitCause::MissingDisk { .. } | WaitCause::HostNotExamined => true,
+            WaitCause::EarlierMember => stopped.uses_node(),
+            WaitCause::Reserved => self.sorted.waiting.pods().any(|other| other.node == stopped.node),
             _ => {
                 let node = self.facts.nodes.named(&stopped.node);
                 obstacle.is_absence() && node.is_some_and(|node| self.disks.can_check(stopped, node))
