@@ -54,7 +54,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     let alerts = match draft.read(SourceId::Alerts, &input.facts.alerts) {
         Read::Known(alerts) => alerts,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried if may_be_a_dump(input) => {
             return draft
                 .not_applicable(Reason::NotAsked, format!("checking alerts requires a live query to {backend}"));

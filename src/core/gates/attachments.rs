@@ -63,7 +63,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Attachments, input);
     let attachments = match draft.read(SourceId::VolumeAttachments, &input.facts.volume_attachments) {
         Read::Known(attachments) => attachments,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no VolumeAttachments"),
         Read::Absent => {
             // The kind is built in, so its absence is an invalid response.
@@ -73,7 +73,7 @@ fn check(input: &GateInput<'_>) -> Finding {
                 "the API server reports that the VolumeAttachment kind does not exist",
                 evidence,
             );
-            return draft.finish("");
+            return draft.finish_early();
         }
     };
     let nodes = NodeIndex::read(&mut draft, input);

@@ -74,7 +74,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
     let leases = read_built_in(&mut draft, SourceId::Leases, &input.facts.leases);
     let servers = draft.observe(SourceId::ApiServers, &input.facts.api_servers);
-    let (Some(nodes), Some(leases)) = (nodes, leases) else { return draft.finish("") };
+    let (Some(nodes), Some(leases)) = (nodes, leases) else { return draft.finish_early() };
     let servers = match servers {
         Read::Known(servers) => {
             check_expected_servers(&mut draft, input, &nodes, servers);

@@ -56,7 +56,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             },
         );
     let deployments = services.and_then(|services| dns::deployments(&mut draft, input, &services));
-    let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return draft.finish("") };
+    let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return draft.finish_early() };
     if behind.is_empty() {
         return draft.not_applicable(Reason::NotInstalled, "no Deployment backs the DNS Service");
     }

@@ -57,7 +57,7 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
             add_problem(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
         }
         (Some(known @ Observation::Known { .. }), Some(source)) => {
-            let Read::Known(faults) = draft.observe(source, known) else { return draft.finish("") };
+            let Read::Known(faults) = draft.observe(source, known) else { return draft.finish_early() };
             for (reason, evidence) in faults {
                 let Evidence { object, field, value, .. } = evidence;
                 let message = match reason {

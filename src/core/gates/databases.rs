@@ -118,7 +118,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let labelled = format!("{} passed", crate::text::count(others, "label-selected database"));
     let clusters = match draft.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
         Read::Known(clusters) => clusters,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried | Read::Absent if others > 0 => return draft.finish(labelled),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no PostgreSQL clusters"),
         Read::Absent => {

@@ -81,7 +81,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     for budget in budgets.iter().flat_map(|all| &all.items).filter(|budget| budget.metadata.namespace.is_empty()) {
         report_missing_field(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
     }
-    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
+    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish_early() };
     require_related(&mut draft, input, &view);
     let has_unread = draft.is_blocking();
     let plan = DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds);

@@ -129,7 +129,7 @@ fn check_paths(input: &GateInput<'_>) -> Finding {
     let matrix = required_value(&mut draft, SourceId::Matrix, &input.facts.matrix);
     let servers = required_value(&mut draft, SourceId::ApiServers, &input.facts.api_servers);
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return draft.finish("") };
+    let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return draft.finish_early() };
     if servers.is_empty() {
         let evidence = Evidence::new(SourceId::ApiServers.as_str(), "expected API servers", "none", "at least one");
         draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be checked", evidence);

@@ -90,7 +90,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Kured, input);
     let Some(daemon_sets) = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
     if input.moment == Moment::Settle {
         return settle(input, draft, &daemon_sets);

@@ -107,7 +107,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::LonghornSystem, input);
     let members = match draft.read(SourceId::LonghornNodes, &input.facts.longhorn_nodes) {
         Read::Known(members) => members,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn nodes"),
         Read::Absent if input.facts.longhorn_volumes.known().is_some() => {
             let evidence = Evidence::new("longhorn-nodes", "read", "absent", "a list, because volumes exist");
@@ -116,7 +116,7 @@ fn check(input: &GateInput<'_>) -> Finding {
                 "Longhorn volumes exist, but the Longhorn Node kind does not",
                 evidence,
             );
-            return draft.finish("");
+            return draft.finish_early();
         }
         Read::Absent => {
             return draft.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no nodes.longhorn.io)");

@@ -109,7 +109,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let facts = input.facts;
     let volumes = match draft.read(SourceId::LonghornVolumes, &facts.longhorn_volumes) {
         Read::Known(volumes) => volumes,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
         Read::Absent if facts.longhorn_replicas.valid().next().is_some() => {
             let evidence = Evidence::new("longhorn-volumes", "read", "absent", "a list, because replicas exist");
@@ -118,7 +118,7 @@ fn check(input: &GateInput<'_>) -> Finding {
                 "Longhorn replicas exist, but the Longhorn Volume kind does not",
                 evidence,
             );
-            return draft.finish("");
+            return draft.finish_early();
         }
         Read::Absent => {
             return draft.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no volumes.longhorn.io)");

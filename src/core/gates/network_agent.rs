@@ -68,7 +68,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::NetworkAgent, input);
     let Some(daemon_sets) = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
     let agents: Vec<(Plugin, &DaemonSet)> =
         daemon_sets.into_iter().filter_map(|set| Some((plugin_of(set)?, set))).collect();

@@ -45,7 +45,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     // If Leases cannot be read, the draft records an unknown. The conditions are still checked.
     let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
-    let Some(all) = all else { return draft.finish("") };
+    let Some(all) = all else { return draft.finish_early() };
     let leases = leases.map(by_node);
 
     let mut checked = nodes::idle_others(input, &all);

@@ -52,7 +52,7 @@ const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kub
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::StaticPods, input);
     let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let (Some(nodes), Some(mut pods)) = (nodes, read(&mut draft, input)) else { return draft.finish("") };
+    let (Some(nodes), Some(mut pods)) = (nodes, read(&mut draft, input)) else { return draft.finish_early() };
     let (skipped, checked): (Vec<&Node>, Vec<&Node>) = nodes.items.iter().partition(|node| is_skipped(input, node));
     if pods.complete {
         report_missing(&mut draft, input, &checked, &pods.items);

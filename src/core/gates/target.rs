@@ -59,14 +59,14 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Target, input);
     let name = input.target;
     let Some(all) = required(&mut draft, SourceId::Nodes, &input.facts.nodes) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
     let Some(node) = all.iter().find(|node| node.metadata.name == name) else {
         // A node that exists but is malformed is already recorded as an unknown.
         if !node_exists(input, name) {
             not_found(&mut draft, name, &all);
         }
-        return draft.finish("");
+        return draft.finish_early();
     };
     match input.moment {
         Moment::Start => {

@@ -61,7 +61,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let instances = match draft.read(SourceId::VirtualMachineInstances, &input.facts.virtual_machine_instances) {
         Read::Known(instances) => instances,
-        Read::Unreadable => return draft.finish(""),
+        Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => {
             return draft.not_applicable(Reason::NotAsked, "the input does not include virtual machines");
         }

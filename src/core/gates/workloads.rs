@@ -206,7 +206,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         _ => {}
     }
-    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
+    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish_early() };
     if input.moment == Moment::Handover {
         for entry in view.to_evict() {
             let name = entry.pod.metadata.full_name();
@@ -278,10 +278,10 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
 /// Checks that each DaemonSet that had a Ready pod on the node has one again.
 fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
     let Some(pods) = read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
     let Some(daemon_sets) = read_built_in(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
     let expected = input.run.map_or_default(|run| run.daemon_sets.as_slice());
     let ready = ready_daemon_sets(pods.items.iter().copied(), input.target);

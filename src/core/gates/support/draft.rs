@@ -206,6 +206,15 @@ impl<'a> Draft<'a> {
         self.build(Status::Pass, Reason::Passed, pass.into())
     }
 
+    /// Ends a gate that cannot go on, such as after a failed read. That is never a pass, even if nothing has recorded why.
+    pub fn finish_early(mut self) -> Finding {
+        if self.problems.is_empty() {
+            let evidence = Evidence::new(format!("gate {}", self.gate), "evaluation", "incomplete", "complete");
+            self.unknown(Reason::ObservationFailed, "the gate lacks facts that it needs", evidence);
+        }
+        self.build(Status::Unknown, Reason::ObservationFailed, String::new())
+    }
+
     /// Returns a not-applicable finding, unless the draft contains a problem.
     pub fn not_applicable(self, reason: Reason, message: impl Into<String>) -> Finding {
         self.build(Status::NotApplicable, reason, message.into())
@@ -337,6 +346,13 @@ mod tests {
         assert_eq!((finding.status, finding.reason), (Status::Block, Reason::Halted));
         assert_eq!(finding.message, "a block; and 2 more (ObservationFailed, PostCheckMissing)");
         assert_eq!(finding.evidence.len(), 3);
+    }
+
+    #[test]
+    fn a_gate_that_ends_early_never_passes() {
+        let case = Case::default();
+        let input = case.input();
+        assert_eq!(Draft::new(GateId::Control, &input).finish_early().status, Status::Unknown);
     }
 
     #[test]

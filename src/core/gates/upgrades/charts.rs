@@ -78,7 +78,7 @@ pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -
         return draft.not_applicable(Reason::NotAsked, "the input does not include Jobs");
     }
     let Some(mut jobs) = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs).map(|jobs| jobs.items) else {
-        return draft.finish("");
+        return draft.finish_early();
     };
 
     jobs.retain(|job| !job.metadata.is_untrusted && resembles_helm_job(job) && is_of_system(job, input.settings));
