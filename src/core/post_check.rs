@@ -120,7 +120,7 @@ pub struct CheckEntry {
     pub explanation: Option<crate::api::Explanation>,
     /// The problems that the message summarizes. They are not stored.
     #[serde(skip)]
-    pub parts: Vec<Problem>,
+    pub problems: Vec<Problem>,
 }
 
 impl CheckEntry {
@@ -189,7 +189,7 @@ impl PostCheck {
         };
         let parts = lines
             .filter(|line| line.status == Status::Block)
-            .flat_map(|line| line.parts.iter().map(move |part| (line, part)));
+            .flat_map(|line| line.problems.iter().map(move |part| (line, part)));
         parts.filter(|(_, part)| is_confirmed(part)).collect()
     }
 
@@ -542,7 +542,7 @@ fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &
 fn line(id: &str, finding: Finding) -> CheckEntry {
     let hint = finding.hint();
     let explanation = hint.is_some().then(|| finding.explain());
-    let Finding { status, reason, message, evidence, evidence_left_out, since, parts, .. } = finding;
+    let Finding { status, reason, message, evidence, evidence_left_out, since, problems, .. } = finding;
     let id = id.to_owned();
     CheckEntry {
         id,
@@ -555,6 +555,6 @@ fn line(id: &str, finding: Finding) -> CheckEntry {
         until: None,
         hint,
         explanation,
-        parts,
+        problems,
     }
 }

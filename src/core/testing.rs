@@ -72,7 +72,7 @@ pub(crate) fn finding(gate: GateId, status: Status, reason: Reason, evidence: Ve
         evidence,
         evidence_left_out: 0,
         explanation: None,
-        parts: Vec::new(),
+        problems: Vec::new(),
         outlook: None,
         observed_at: None,
         since: None,

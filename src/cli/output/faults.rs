@@ -54,7 +54,7 @@ fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
     let mut stopping: Vec<(&str, &Finding)> = stopping.collect();
     stopping.sort_by_key(|(_, finding)| finding.standing().precedence());
     for (node, finding) in stopping {
-        for problem in finding.problems(|problem| problem.status == status) {
+        for problem in finding.problems_where(|problem| problem.status == status) {
             Obstacle::add(&mut faults, node, &problem);
         }
     }
@@ -96,11 +96,16 @@ struct Warning<'a> {
 fn warnings(nodes: &[NodeReport]) -> Vec<Warning<'_>> {
     let mut all: Vec<Warning<'_>> = Vec::new();
     for (node, finding) in findings(nodes) {
-        // The finding's message only counts its lasting effects, and one can be about data.
-        let own = (finding.status == Status::Warn).then_some((finding.reason, finding.message.as_str()));
-        let effects = finding.other_effects().map(|effect| (effect.reason, effect.message.as_str()));
+        let mut own = Vec::new();
+        if finding.status == Status::Warn {
+            // Its message only counts its lasting effects, and one can be about data.
+            own.push((finding.reason, finding.message.as_str()));
+            own.extend(finding.other_effects().map(|effect| (effect.reason, effect.message.as_str())));
+        } else {
+            own.extend(finding.warnings().map(|warning| (warning.reason, warning.message.as_str())));
+        }
 
-        for (reason, message) in own.into_iter().chain(effects) {
+        for (reason, message) in own {
             match all.iter_mut().find(|known| known.reason == reason && known.message == message) {
                 Some(known) => known.nodes.push(node),
                 None => all.push(Warning { reason, message, nodes: vec![node] }),

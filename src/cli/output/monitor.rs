@@ -67,7 +67,7 @@ fn line(stored: &FindingStatus) -> CheckEntry {
         evidence_left_out: stored.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
         since: stored.since.as_ref().and_then(Time::instant),
         until: stored.outlook.as_ref().and_then(|outlook| outlook.wait_ends.as_ref()).and_then(Time::instant),
-        parts: Vec::new(),
+        problems: Vec::new(),
         hint: Some(Command::explain(&stored.reason)),
     }
 }

@@ -141,7 +141,7 @@ impl PlanReport {
     /// Whether a gate blocks for a cause that waiting does not end.
     pub fn is_blocked_for_good(&self) -> bool {
         let is_lasting = |part: &api::Problem| part.status == Status::Block && part.standing().is_lasting();
-        self.gates.stopping.iter().any(|finding| !finding.problems(is_lasting).is_empty())
+        self.gates.stopping.iter().any(|finding| !finding.problems_where(is_lasting).is_empty())
     }
 }
 

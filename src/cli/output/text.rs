@@ -327,7 +327,7 @@ mod tests {
             evidence,
             evidence_left_out: 0,
             explanation: None,
-            parts: Vec::new(),
+            problems: Vec::new(),
             outlook: None,
             observed_at: Some(now()),
             since: (status == Status::Block).then(|| "2026-11-30T01:23:45Z".parse().expect("a time")),

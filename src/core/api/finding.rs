@@ -92,7 +92,7 @@ impl From<&Finding> for FindingStatus {
             }),
             explanation: finding.explanation.is_some().then(|| finding.explain()),
             evidence: finding.evidence.iter().map(EvidenceStatus::from).collect(),
-            warned: Problem::warned_beside_blocks(&finding.parts),
+            warned: Problem::warned_beside_blocks(&finding.problems),
         }
     }
 }
@@ -119,7 +119,7 @@ impl FindingStatus {
             }),
             observed_at: None,
             explanation: self.explanation.clone().map(Box::new),
-            parts: Vec::new(),
+            problems: Vec::new(),
             since: self.since.as_ref().and_then(Time::instant),
         })
     }
@@ -164,11 +164,10 @@ pub struct Finding {
     /// The gate's own text, if it has one. Use [`Finding::explain`], which has the parts of every finding.
     #[serde(skip)]
     pub explanation: Option<Box<Explanation>>,
-    /// At moment `settle`: each problem, worst first, to compare it with the start of the run. At other moments, those
-    /// with [`Property::OutlastsRun`], the blocks at `handover` and `verify`, and at `start` the warnings about the target
-    /// and, in a small cluster, what may need a user. It is not stored.
+    /// Each problem, the one to name first at the front. In a large cluster, the findings of all nodes would repeat one long
+    /// list, so the start keeps only [`Finding::MAX_EVIDENCE`] for each reason about the cluster. It is not stored.
     #[serde(skip)]
-    pub parts: Vec<Problem>,
+    pub problems: Vec<Problem>,
 }
 
 impl Finding {
@@ -187,10 +186,10 @@ impl Finding {
         self.lasting_effects().filter(|part| part.reason != self.reason || part.subject() != self.evidence.first())
     }
 
-    /// The problems that pass a test. None is worse than the finding, which stands for itself if no part explains its status.
-    pub fn problems(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<Problem> {
+    /// The problems that pass a test. None is worse than the finding, which stands for itself if no problem explains its status.
+    pub fn problems_where(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<Problem> {
         let lowered = |part: &Problem| Problem { status: part.status.min(self.status), ..part.clone() };
-        let parts: Vec<Problem> = self.parts.iter().map(lowered).filter(&is_wanted).collect();
+        let parts: Vec<Problem> = self.problems.iter().map(lowered).filter(&is_wanted).collect();
         if parts.iter().any(|part| part.status == self.status) {
             return parts;
         }
@@ -201,9 +200,9 @@ impl Finding {
         Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
     }
 
-    /// The parts that only warn.
+    /// The problems that only warn.
     pub fn warnings(&self) -> impl Iterator<Item = &Problem> + Clone {
-        self.parts.iter().filter(|part| part.status.min(self.status) == Status::Warn)
+        self.problems.iter().filter(|part| part.status.min(self.status) == Status::Warn)
     }
 
     /// The maximum number of evidence entries per finding. Further entries are only counted.

@@ -28,7 +28,7 @@ use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::reading::may_be_a_dump;
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::code;
 use crate::facts::flux::{FluxObject, FluxState};
 use crate::facts::{Condition, Listed, Metadata};
@@ -62,9 +62,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     let releases = releases.unwrap_or_default().into_iter().map(|release| ("HelmRelease", &release.0));
     let mut all: Vec<(&str, &FluxObject)> = kustomizations.chain(releases).collect();
     all.sort_by_key(|(_, object)| rank(object));
+    let is_awaited = all.iter().any(|(_, object)| waits_for_another(object));
     for (kind, object) in &all {
         if object.metadata.deletion_timestamp.is_none() {
-            check_object(input, &mut draft, kind, object);
+            check_object(input, &mut draft, kind, object, is_awaited);
         }
     }
     let count = all.len();
@@ -74,9 +75,16 @@ fn check(input: &GateInput<'_>) -> Finding {
 /// The first problem leads the finding, so a cause comes before the objects that wait for it.
 fn rank(object: &FluxObject) -> u8 {
     match object.state() {
-        FluxState::Failing(condition) | FluxState::Reconciling(Some(condition)) if condition.reason == WAITING => 2,
+        _ if waits_for_another(object) => 2,
         FluxState::Failing(_) => 0,
         FluxState::Ready | FluxState::Suspended | FluxState::Reconciling(_) => 1,
+    }
+}
+
+fn waits_for_another(object: &FluxObject) -> bool {
+    match object.state() {
+        FluxState::Failing(condition) | FluxState::Reconciling(Some(condition)) => condition.reason == WAITING,
+        FluxState::Ready | FluxState::Suspended | FluxState::Reconciling(None) => false,
     }
 }
 
@@ -95,7 +103,8 @@ fn read<'a, T>(
     }
 }
 
-fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other: &FluxObject) {
+/// `is_awaited` says whether any object waits for another.
+fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other: &FluxObject, is_awaited: bool) {
     let (name, object) = (other.metadata.full_name(), format!("{kind} {}", other.metadata.full_name()));
     let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
     let (status, reason, message, since, evidence) = match other.state() {
@@ -131,7 +140,12 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other:
     if status == Status::Block && after && was_failing(input, GateId::Gitops, &evidence) {
         draft.push(Problem::warn(reason, format!("{message}; already failing before the run"), evidence).since(since));
     } else {
-        draft.push(Problem::new(status, reason, message, evidence).since(since));
+        let mut problem = Problem::new(status, reason, message, evidence).since(since);
+        if is_awaited && reason == Reason::GitOpsReconciling {
+            // The block lasts until those that wait are applied too, which may fail. This also keeps it ahead of them.
+            problem.outlook.heals = SelfResolving::Perhaps;
+        }
+        draft.push(problem);
     }
 }
 

@@ -93,7 +93,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
 /// The regression as it is now, or `None` if it no longer counts.
 fn current(input: &HealthInput<'_>, open: &Open<'_>, finding: Option<&Finding>) -> Option<Regression> {
     let stored = open.regression.clone();
-    let parts = || finding.iter().flat_map(|finding| &finding.parts);
+    let parts = || finding.iter().flat_map(|finding| &finding.problems);
     if let Some(part) = parts().find(|part| part.subject().is_some_and(|evidence| evidence.object == stored.object)) {
         let (reason, message, needs) = (part.reason.to_string(), part.message.clone(), part.outlook.needs.clone());
         return Some(Regression { reason, message, needs, ..stored });

@@ -36,7 +36,7 @@ pub(super) fn add(accepted: &mut Accepted, report: &MaintenanceReport, found: &P
     }
 
     // The hosts of an accepted post-check are recorded as they are, so their faults need no node.
-    let faults = found.lines.iter().flat_map(|line| named(&line.id, &line.parts, &check.findings, ""));
+    let faults = found.lines.iter().flat_map(|line| named(&line.id, &line.problems, &check.findings, ""));
     let covered = Boots::collect(&check.boots);
     let nodes = input.facts.nodes.valid().filter(|node| covered.has_boot(node)).take(MAX_NAMED);
     accepted.acceptances.push(AcceptedFaults {
@@ -57,7 +57,7 @@ pub(super) fn has_only_new_faults(report: &MaintenanceReport, found: &PostCheck,
     };
 
     let failing = found.lines.iter().filter(|line| line.status >= Status::Unknown);
-    let parts: Vec<_> = failing.flat_map(|line| &line.parts).filter(|part| part.status >= Status::Unknown).collect();
+    let parts: Vec<_> = failing.flat_map(|line| &line.problems).filter(|part| part.status >= Status::Unknown).collect();
     let mut faults = parts.iter().filter_map(|part| Some(AcceptedFault::new(part.reason, part.subject()?, "")));
     parts.iter().any(|part| part.status == Status::Block)
         && own.faults.len() < MAX_NAMED

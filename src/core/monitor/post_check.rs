@@ -173,7 +173,7 @@ fn end_acceptance(input: &Input<'_>, update: &mut Update) {
 
 /// The accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
 fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a String> {
-    let evidence = || found.lines.iter().flat_map(|line| &line.parts).filter_map(|part| part.subject());
+    let evidence = || found.lines.iter().flat_map(|line| &line.problems).filter_map(|part| part.subject());
     let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
     let is_found = |object: &String| evidence().any(|evidence| evidence.object == *object);
     faults
@@ -234,7 +234,7 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
 
     let report = update.for_text(found);
     let blocking = found.lines.iter().filter(|line| line.status >= Status::Unknown);
-    let problems = ProblemKey::of_parts(blocking.map(|line| &line.parts[..]));
+    let problems = ProblemKey::of_parts(blocking.map(|line| &line.problems[..]));
     let are_all_named = !problems.is_empty();
     let mut alert = report.failed(&fail, facts, settings, now).needs_action(!is_accepted);
     alert = alert.about(problems.into_iter().chain(report.lost()));
@@ -298,7 +298,7 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
         since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(MAX_EVIDENCE).map(EvidenceStatus::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
-        warned: crate::api::Problem::warned_beside_blocks(&line.parts),
+        warned: crate::api::Problem::warned_beside_blocks(&line.problems),
         // Only this gate has text of its own.
         explanation: line.explanation.clone().filter(|_| line.id == GateId::KubeletReachability.as_str()),
         outlook: line.until.map(|until| RemediationStatus {

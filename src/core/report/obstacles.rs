@@ -188,8 +188,11 @@ impl Obstacle {
         }
         self.is_lasting |= other.is_lasting;
         self.resolution = self.resolution.take().filter(|_| other.resolution.is_some());
-        self.nodes.extend(other.nodes);
-        self.nodes.dedup();
+        for node in other.nodes {
+            if !self.nodes.contains(&node) {
+                self.nodes.push(node);
+            }
+        }
 
         let is_new = |new: &BlockingObject| {
             !self.objects.is_empty()

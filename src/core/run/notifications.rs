@@ -24,7 +24,7 @@ const GO_REMINDER_SECONDS: i64 = 600;
 impl Run<'_> {
     pub fn notify_started(&mut self) {
         // These findings are from before the overrides, so one that the user has accepted still blocks there.
-        let parts = self.evaluated_at(Moment::Start).into_iter().flatten().flat_map(|finding| &finding.parts);
+        let parts = self.evaluated_at(Moment::Start).into_iter().flatten().flat_map(|finding| &finding.problems);
         let moves: Vec<_> = parts.filter(|part| part.reason == Reason::HostPathDataLeftBehind).collect();
         // While maint is down, it cannot report that the node has not returned.
         let goes_down = if expects_outage(&self.status) {
@@ -108,7 +108,7 @@ impl Run<'_> {
             return held;
         }
         let blocking = self.evaluated_at(Moment::Settle).into_iter().flatten().filter(|finding| finding.blocks());
-        held.about(ProblemKey::of_parts(blocking.map(|finding| &finding.parts[..])))
+        held.about(ProblemKey::of_parts(blocking.map(|finding| &finding.problems[..])))
     }
 
     pub fn notify_held(&mut self, severity: Severity) {

@@ -279,7 +279,7 @@ fn finding(gate: GateId, status: Status, reason: Reason, objects: &[&str]) -> Fi
         evidence: objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect(),
         evidence_left_out: 0,
         explanation: None,
-        parts: Vec::new(),
+        problems: Vec::new(),
         outlook: None,
         observed_at: Some(now()),
         since: None,

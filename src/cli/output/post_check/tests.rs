@@ -23,7 +23,7 @@ fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
         evidence_left_out: 0,
         since: None,
         until: None,
-        parts: Vec::new(),
+        problems: Vec::new(),
         hint: (!passing).then(|| maint_core::text::command::Command::explain(reason)),
     }
 }

@@ -466,7 +466,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         evidence: vec![Evidence::new(object, field, "set", "absent")],
         evidence_left_out: 0,
         explanation: None,
-        parts: Vec::new(),
+        problems: Vec::new(),
         outlook: Some(Remediation {
             needs: "a release".into(),
             heals: SelfResolving::Yes,

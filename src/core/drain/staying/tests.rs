@@ -23,7 +23,7 @@ fn finding(case: &Case, gate: GateId) -> Finding {
 /// What happens to the pod, and what gate `workloads` says about harm that outlasts the run.
 fn outcome(case: &Case) -> String {
     let verb = if view(case).kept().next().is_some() { "stays" } else { "leaves" };
-    let mut parts = finding(case, GateId::Workloads).parts;
+    let mut parts = finding(case, GateId::Workloads).problems;
     parts.retain(|part| part.status != crate::api::Status::Warn || part.reason.has(crate::api::Property::OutlastsRun));
     parts.first().map_or_else(|| verb.to_owned(), |part| format!("{verb}, {} {}", part.status, part.reason))
 }

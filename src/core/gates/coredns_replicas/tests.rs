@@ -412,7 +412,7 @@ fn the_fix_for_one_replica_changes_what_sets_the_count() {
         json_patch::merge(&mut world.of(HorizontalPodAutoscalers)[0], &limits);
         world.of(HorizontalPodAutoscalers).retain(|_| minimum.is_some());
 
-        let part = &world.case().evaluate(&GATE).parts[0];
+        let part = &world.case().evaluate(&GATE).problems[0];
         let command = part.fix.as_ref().and_then(|fix| fix.command.line().strip_prefix("kubectl -n kube-system "));
         assert_eq!((command, part.standing().is_lasting()), (expected, expected.is_some()), "{part:?}");
     }

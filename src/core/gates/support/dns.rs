@@ -414,7 +414,7 @@ pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) ->
     }
     let message = format!("no worse than at the start: {}", finding.message);
     // Its evidence can name other pods than the baseline does, but none of its problems is new.
-    Finding { status: Status::Warn, message, parts: Vec::new(), ..finding }
+    Finding { status: Status::Warn, message, problems: Vec::new(), ..finding }
 }
 
 #[cfg(test)]

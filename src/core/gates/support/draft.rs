@@ -3,6 +3,8 @@
 mod exemptions;
 mod explained;
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 
 use super::accepted;
@@ -222,8 +224,15 @@ impl<'a> Draft<'a> {
 
     fn build(mut self, status: Status, reason: Reason, message: String) -> Finding {
         self.remove_doubtful_blocks();
-        // The sort is stable, so the first problem wins a tie.
-        self.problems.sort_by_key(|problem| std::cmp::Reverse(problem.status));
+        for problem in &mut self.problems {
+            problem.outlook = outlook_in_cluster(problem, self.gate, self.input);
+        }
+        // The sort is stable, so the first problem wins a tie. Warnings keep the gate's order.
+        self.problems.sort_by_key(|problem| {
+            let blocks = problem.status >= Status::Unknown;
+            (std::cmp::Reverse(problem.status), blocks.then(|| problem.standing().precedence()))
+        });
+
         let (status, reason, message, since) = match self.problems.split_first() {
             None => (status, reason, message, None),
             Some((worst, rest)) => {
@@ -237,36 +246,11 @@ impl<'a> Draft<'a> {
             own.cause.push_str(&others_suffix(worst.reason, rest));
             Some(own)
         });
-        let outlook_of = |problem: &Problem| {
-            let remediation = problem.outlook.clone();
-            let lacks_node = problem.reason.has(Property::NeedsAnotherNode) && is_only_node(self.input.facts);
-            let remediation =
-                if lacks_node { remediation.with_resolution(SelfResolving::No, None) } else { remediation };
-            remediation.aged(self.gate, problem.since, self.input.now)
-        };
         // If anything blocks, warnings do not contribute to the remediation.
         let relevant = self.problems.iter().filter(|problem| problem.status >= status.min(Status::Unknown));
-        let remediations: Vec<Remediation> = relevant.map(outlook_of).collect();
-        let part_of = |problem: &Problem| Problem {
-            evidence: Vec::from_iter(problem.subject().cloned()),
-            outlook: outlook_of(problem),
-            ..problem.clone()
-        };
-        // In a large cluster, the findings of all nodes would repeat the same long list.
-        let lists_blocks =
-            self.input.moment == Moment::Start && is_small_cluster(self.input.facts, self.input.settings);
-        let is_part = |problem: &&Problem| {
-            let is_of_target = problem.reason.extent() == Extent::Target || problem.reason.has(Property::InterruptsApi);
-            let warns_of_target = problem.status == Status::Warn && is_of_target;
-            self.input.moment == Moment::Settle
-                || (matches!(self.input.moment, Moment::Handover | Moment::Verify) && problem.status == Status::Block)
-                || (self.input.moment == Moment::Start && warns_of_target)
-                || problem.reason.has(Property::OutlastsRun)
-                || (lists_blocks
-                    && problem.status >= Status::Unknown
-                    && outlook_of(problem).heals != SelfResolving::Yes)
-        };
-        let parts = self.problems.iter().filter(is_part).map(part_of).collect();
+        let remediations: Vec<Remediation> = relevant.map(|problem| problem.outlook.clone()).collect();
+
+        let problems = self.kept_problems();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         evidence.truncate(Finding::MAX_EVIDENCE);
@@ -282,9 +266,34 @@ impl<'a> Draft<'a> {
             since,
             outlook: Remediation::combine(&remediations),
             explanation,
-            parts,
+            problems,
         }
     }
+
+    /// The problems for the finding, each with only the evidence that identifies it.
+    fn kept_problems(&self) -> Vec<Problem> {
+        let is_capped = self.input.moment == Moment::Start && !is_small_cluster(self.input.facts, self.input.settings);
+
+        let mut counts: BTreeMap<Reason, usize> = BTreeMap::new();
+        let mut kept = Vec::new();
+        for problem in &self.problems {
+            let count = counts.entry(problem.reason).or_default();
+            *count += 1;
+            if !is_capped || *count <= Finding::MAX_EVIDENCE || problem.reason.extent() == Extent::Target {
+                kept.push(Problem { evidence: Vec::from_iter(problem.subject().cloned()), ..problem.clone() });
+            }
+        }
+        kept
+    }
+}
+
+/// How the problem resolves in this cluster, and at its age.
+fn outlook_in_cluster(problem: &Problem, gate: GateId, input: &GateInput<'_>) -> Remediation {
+    let mut outlook = problem.outlook.clone();
+    if problem.reason.has(Property::NeedsAnotherNode) && is_only_node(input.facts) {
+        outlook = outlook.with_resolution(SelfResolving::No, None);
+    }
+    outlook.aged(gate, problem.since, input.now)
 }
 
 impl Extend<Problem> for Draft<'_> {
@@ -346,6 +355,21 @@ mod tests {
         assert_eq!((finding.status, finding.reason), (Status::Block, Reason::Halted));
         assert_eq!(finding.message, "a block; and 2 more (ObservationFailed, PostCheckMissing)");
         assert_eq!(finding.evidence.len(), 3);
+    }
+
+    #[test]
+    fn a_lasting_block_leads_and_a_passing_one_is_kept() {
+        let case = Case::default();
+        let input = case.input();
+        let mut draft = Draft::new(GateId::LonghornVolumes, &input);
+        let reasons = [Reason::LonghornDetachedReplicaOnTarget, Reason::LonghornVolumeRebuilding];
+        for reason in reasons.into_iter().rev() {
+            draft.block(reason, "a block", Evidence::new("Volume a", "f", "v", "w"));
+        }
+
+        let finding = draft.finish("fine");
+        assert_eq!((finding.reason, finding.standing().heals), (reasons[0], SelfResolving::Perhaps));
+        assert_eq!(Vec::from_iter(finding.problems.iter().map(|problem| problem.reason)), reasons);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub fn regressions<'a>(
                 && part.outlook.heals != SelfResolving::Yes
                 && if has_baseline { is_new(before, finding, part, is_recent) } else { is_recent == Some(true) }
         };
-        found.extend(finding.parts.iter().filter(is_regression).map(|part| (finding.gate, part)));
+        found.extend(finding.problems.iter().filter(is_regression).map(|part| (finding.gate, part)));
     }
     found
 }

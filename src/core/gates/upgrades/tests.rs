@@ -515,10 +515,11 @@ fn an_agent_waits_for_the_servers_and_needs_a_user_if_one_gets_no_upgrade() {
             };
             let message =
                 "worker2 would start v1.33.13-k3s2, which the servers must run first: worker1 runs v1.33.1+k3s1";
-            assert!(finding.status == Block && finding.message.starts_with(message), "{finding:?}");
-            let outlook = finding.outlook.expect("an outlook");
-            assert_eq!(outlook.heals, heals, "{running} {installed:?}: {outlook:?}");
-            assert!(crate::text::command::plain(&outlook.needs).contains(needs), "{outlook:?}");
+            let wait = finding.problems.iter().find(|problem| problem.message.starts_with(message)).expect("the wait");
+            // An upgrade that is being applied is the cause, and leads.
+            assert_eq!((wait.status, finding.reason == wait.reason), (Block, !is_applying), "{finding:?}");
+            assert_eq!(finding.standing().heals, heals, "{running} {installed:?}: {finding:?}");
+            assert!(crate::text::command::plain(&wait.outlook.needs).contains(needs), "{wait:?}");
         }
     }
 }

@@ -64,7 +64,7 @@ impl Run<'_> {
                 continue;
             }
 
-            let unread = finding.parts.iter().find(|part| part.reason == Reason::ObservationFailed);
+            let unread = finding.problems.iter().find(|part| part.reason == Reason::ObservationFailed);
             let is_unread = matches!(
                 finding.reason,
                 Reason::ObservationFailed | Reason::ObservationMalformed | Reason::ObservationStale

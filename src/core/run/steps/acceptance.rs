@@ -14,7 +14,7 @@ use crate::text::{list, plural};
 pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]) {
     let name = &node.metadata.name;
     let shown = run.input.maintenance.status.as_ref().map_or_default(|status| status.findings.as_slice());
-    let faults = findings.iter().flat_map(|finding| named(finding.gate.as_str(), &finding.parts, shown, name));
+    let faults = findings.iter().flat_map(|finding| named(finding.gate.as_str(), &finding.problems, shown, name));
     let mut faults: Vec<_> = faults.filter(|fault| fault.is_of_workload() || fault.is_of_host()).collect();
     // A run counts a DaemonSet's pods on one node, and a post-check those on all.
     for fault in &mut faults {

@@ -137,7 +137,7 @@ fn suspected_software(finding: &Finding) -> Option<&Problem> {
     if finding.gate != GateId::Workloads || finding.status != Status::Block {
         return None;
     }
-    let mut blocking = finding.parts.iter().filter(|part| part.status == Status::Block);
+    let mut blocking = finding.problems.iter().filter(|part| part.status == Status::Block);
     blocking.find(|part| matches!(part.reason, Reason::WorkloadNotRecovered | Reason::KernelSuspected))
 }
 

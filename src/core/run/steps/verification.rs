@@ -111,7 +111,7 @@ pub fn is_hold_due(run: &Run<'_>, findings: &[Finding]) -> bool {
     };
 
     let is_unknown = |finding: &Finding| {
-        finding.status == Status::Unknown || finding.parts.iter().any(|part| part.status == Status::Unknown)
+        finding.status == Status::Unknown || finding.problems.iter().any(|part| part.status == Status::Unknown)
     };
     let has_new_broken_path = run.status.findings.iter().any(|stored| {
         let is_new = stored.since.as_ref().and_then(Time::instant) >= Some(after(deadline, -LOST_PROBE_SECONDS));

@@ -61,7 +61,10 @@ fn check_status_details_and_event_agree() {
     let (maintenance, finding) = (sim.scene.maintenance.clone().expect("a record"), on_hold(&sim));
     let text = report::events::blocking(&maintenance, &sim.status(), sim.scene.now).remove(0).note;
     // The tests of `src/cli/output/status.rs` cover how the subcommands print this finding.
-    assert_eq!(finding.parse(), Some(Finding { observed_at: None, ..check(&mut sim, &maintenance) }));
+    assert_eq!(
+        finding.parse(),
+        Some(Finding { observed_at: None, problems: Vec::new(), ..check(&mut sim, &maintenance) })
+    );
     let since = finding.since.expect("a time");
     let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
     for part in [

@@ -219,7 +219,7 @@ fn persistent_problems(finding: &Finding) -> Vec<Problem> {
         (part.status >= Status::Unknown || (part.status == Status::Warn && is_predicted(part.reason)))
             && part.outlook.heals != SelfResolving::Yes
     };
-    finding.problems(persists)
+    finding.problems_where(persists)
 }
 
 /// The problems of kured's flags, one by one. Its gate would report only the worst.

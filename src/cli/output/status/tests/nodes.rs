@@ -80,7 +80,7 @@ fn lasting_blocker() -> Blocker {
         evidence: Vec::new(),
         evidence_left_out: 0,
         explanation: None,
-        parts: Vec::new(),
+        problems: Vec::new(),
         outlook: Some(Remediation { needs: "another replica".into(), heals: SelfResolving::No, wait_ends: None }),
         observed_at: None,
         since: None,

@@ -50,7 +50,7 @@ fn a_pod_that_no_node_could_start_again_blocks_only_an_unattended_run() {
     ];
     for (row, (changes, missing)) in rows.into_iter().enumerate() {
         for (trigger, status) in [(Trigger::Unattended, Block), (Trigger::Manual, Warn)] {
-            let parts = finding(&Case { trigger, ..cluster(changes).case() }, GateId::Workloads).parts;
+            let parts = finding(&Case { trigger, ..cluster(changes).case() }, GateId::Workloads).problems;
             let found = parts.iter().find(|part| part.reason == crate::api::Reason::PodMatchesNoNode);
             assert_eq!(found.map(|part| part.status), missing.map(|_| status), "row {row}");
             assert!(found.zip(missing).is_none_or(|(part, missing)| part.message.contains(missing)), "{found:?}");

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::Finding;
+use crate::api::{Evidence, Finding};
 use crate::facts::Node;
 use crate::gates::parallel::busy_nodes;
 use crate::gates::{GateInput, GateSpec};
@@ -58,15 +58,20 @@ pub(crate) fn nodes_that<'a>(input: &GateInput<'a>, matches: impl Fn(&Node) -> b
 /// Copies a finding and replaces the node name in it.
 fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
     let mut finding = finding.clone();
-    let evidence = finding.evidence.iter_mut();
+    let mut evidence: Vec<&mut Evidence> = finding.evidence.iter_mut().collect();
+    let mut messages = vec![&mut finding.message];
+    for problem in &mut finding.problems {
+        evidence.extend(&mut problem.evidence);
+        messages.push(&mut problem.message);
+    }
     let texts = evidence
+        .into_iter()
         .flat_map(|evidence| [&mut evidence.object, &mut evidence.field, &mut evidence.value, &mut evidence.wanted]);
     let own = finding.explanation.iter_mut().flat_map(|own| {
         let crate::api::Explanation { headline, cause, remedy, evidence, .. } = &mut **own;
         [headline, cause, remedy].into_iter().chain(evidence)
     });
-    let parts = finding.parts.iter_mut().map(|part| &mut part.message);
-    for text in texts.chain(own).chain(parts).chain([&mut finding.message]) {
+    for text in texts.chain(own).chain(messages) {
         *text = replace_node_name(text, from, to);
     }
     finding
