@@ -89,9 +89,10 @@ async fn cancelled(cluster: Arc<Cluster>) -> Result<()> {
     drain.ensure_drained().await?;
 
     let remedy = maint.suggested(1, &format!("resume {RUN_NAME} --accept"));
-    for text in [maint.cli(1, &["status"], 5).await?, maint.cli(1, &["check", "worker3", "--manual"], 3).await?] {
-        ensure!(text.contains(NAMED) && text.contains(&remedy), "{text}");
-    }
+    let status = maint.cli(1, &["status"], 5).await?;
+    ensure!(status.contains("DOWN: late is down since the run of worker2") && status.contains(&remedy), "{status}");
+    let check = maint.cli(1, &["check", "worker3", "--manual"], 3).await?;
+    ensure!(check.contains(NAMED) && check.contains(&remedy), "{check}");
     maint.cli(1, &["resume", RUN_NAME, "--accept", "--as", "a case"], 0).await?;
     wait::until(RUN, "the acceptance", || async {
         Ok(maint.get_run(RUN_NAME).await?["status"]["unrecovered"].is_null().then_some(()))
