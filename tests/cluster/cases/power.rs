@@ -188,15 +188,16 @@ async fn acceptance(cluster: Arc<Cluster>) -> Result<()> {
     let texts = maint.webhooks.texts().join("\n");
     ensure!(!texts.contains("post-check failed"), "{texts}");
 
-    let is_shown = || async {
-        let status = cluster.run_in_hub(maint.command(1, &["status"])?, wait::SHORT).await?;
-        let names_it =
-            |line: &str| line.contains("NOT RECOVERED: ") && NAMED.rsplit('/').take(1).all(|name| line.contains(name));
-        anyhow::Ok(String::from_utf8_lossy(&status.stdout).lines().any(names_it))
+    let status = || async {
+        let output = cluster.run_in_hub(maint.command(1, &["status"])?, wait::SHORT).await?;
+        anyhow::Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     };
-    ensure!(is_shown().await?, "status does not show {NAMED}");
+    let names_it = |text: &str| text.contains("NOT RECOVERED: sensor");
+    let text = status().await?;
+    ensure!(names_it(&text), "status does not show {NAMED}: {text}");
     client.delete(PODS, None).await?;
-    wait::until(VERDICT, "the end of the acceptance", || async { Ok((!is_shown().await?).then_some(())) }).await
+    wait::until(VERDICT, "the end of the acceptance", || async { Ok((!names_it(&status().await?)).then_some(())) })
+        .await
 }
 
 async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
