@@ -21,7 +21,9 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
     let budget = json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": { "name": "stays" },
         "spec": { "minAvailable": 1, "selector": { "matchLabels": { "app": "stays" } } } });
     client.create("/apis/policy/v1/namespaces/case-partner/poddisruptionbudgets", &budget).await?;
-    let mut partners = installed(&cluster, &[("--drain-timeout=12s", "--drain-timeout=5s")]).await?;
+    // With the selector that maint advises, kured's drain has nothing to evict.
+    let evicts_it = ("--drain-pod-selector=maint.dev/drained-by-kured", "--drain-pod-selector=app=stays");
+    let mut partners = installed(&cluster, &[("--drain-timeout=12s", "--drain-timeout=5s"), evicts_it]).await?;
     let name = start_partners(&mut partners, Route::WithholdGo).await?;
     partners.wait_withheld(NODE, &name).await?;
     // The leader must not see the pod before kured does.
