@@ -57,7 +57,7 @@ pub use pod::cannot_stay::CannotStay;
 pub use pod::classify::{Disposition, StayReason, UnevictableReason, allow_eviction};
 pub use pod::guarded::guarded_namespaces;
 pub use pod::loss::{Loss, NodeAddress, NodeDependencies};
-pub use pod::obstacle::Obstacle;
+pub use pod::obstacle::EvictionHarm;
 pub(crate) use pod::operator::Controller;
 pub use pod::operator::Operator;
 pub use pod::pinning::{ReturnCause, has_no_other_node, is_only_node, is_pinned};

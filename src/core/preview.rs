@@ -40,7 +40,7 @@ pub use forecast::{
 };
 pub use need::{Need, Requester};
 pub(crate) use night::ESTIMATE_RUNS;
-pub use night::{Basis, Estimate, LeftOut, Night, NightRun, NightWindow, Obstacle};
+pub use night::{Basis, Estimate, LeftOut, LeftOutCause, Night, NightRun, NightWindow};
 pub use order::{Candidate, Candidates, InFlight, candidates};
 pub use period::{PERIOD_SOURCES, period_of_node, period_of_pool, period_of_run};
 pub use readiness::{Readiness, SetupFault, pod_of};

@@ -236,7 +236,7 @@ fn fields() {
         table("Values of `settingsSource.origin`", &values("core/state/installation.rs", "SettingsOrigin")),
         table("Values of `kured` in a status", &values("core/kured/gating.rs", "Gating")),
         table("Values of `expected` in a forecast", &values("core/preview/forecast.rs", "Expectation")),
-        table("Causes in a plan's `leftOut`", &values("core/preview/night.rs", "Obstacle")),
+        table("Causes in a plan's `leftOut`", &values("core/preview/night.rs", "LeftOutCause")),
         table("Values of a plan's `downtime[].until`", &values("core/drain/model/down_until.rs", "DownUntil")),
         table("Kinds of a plan's `notes`", &values("core/drain/preview/notes.rs", "NoteKind")),
         table("Kinds of a plan's `warnings`", &values("core/drain/preview/warnings.rs", "WarningKind")),

@@ -13,7 +13,7 @@ use super::order::{database, postponed, servers, surge};
 use super::placement::capacity::checks_capacity;
 use super::pod::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
 use super::pod::guarded;
-use super::pod::obstacle::Obstacle;
+use super::pod::obstacle::EvictionHarm;
 use super::pod::operator::Operator;
 use super::pod::pinning::{ReturnCause, has_returned, is_only_node, is_pinned};
 use super::pod::rules::Treatment;
@@ -67,7 +67,7 @@ impl<'a> DrainView<'a> {
                 other => other,
             };
             let controller = workloads.controller(pod);
-            let obstacle = Obstacle::find(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
+            let obstacle = EvictionHarm::find(pod, controller.map(|set| set.metadata), &treatment, facts, by_kured);
             let disposition = match &obstacle {
                 Some(obstacle) if obstacle.destroys_data() && !matches!(disposition, Disposition::Stays(_)) => {
                     Disposition::Unevictable(UnevictableReason::DestroysData(obstacle.clone()))

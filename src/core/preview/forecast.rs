@@ -38,7 +38,7 @@ use serde::Serialize;
 
 use super::need::{Need, unconfirmed_annotation};
 use super::night::{Entry, NightWindow, night};
-use super::{Candidates, Input, Night, Obstacle, Options, Preview, StartTime, candidates, nodes};
+use super::{Candidates, Input, LeftOutCause, Night, Options, Preview, StartTime, candidates, nodes};
 use crate::api::host::REBOOT_REQUIRED;
 use crate::api::names::ANNOTATION_SURGE;
 use crate::api::v1alpha1::{Maintenance as Stored, MaintenanceSpec};
@@ -131,7 +131,7 @@ pub struct NodeForecast {
     #[serde(skip)]
     pub times_out_at: Option<Timestamp>,
     /// Why it does not start.
-    pub obstacle: Option<Obstacle>,
+    pub obstacle: Option<LeftOutCause>,
     /// What blocks it, the most lasting first. A node that starts has only blockers that are expected to end in time.
     pub blockers: Vec<Blocker>,
     /// The pods, as `namespace/name`, that surge although that failed in its last run.
@@ -196,7 +196,7 @@ impl NodeForecast {
     pub fn needs_user(&self) -> bool {
         let is_chosen =
             [Reason::Halted, Reason::NodeOnHold, Reason::ObserveMode].map(|reason| self.is_blocked_by(reason));
-        let lacks_window = self.obstacle == Some(Obstacle::NoWindow) && !is_chosen.contains(&true);
+        let lacks_window = self.obstacle == Some(LeftOutCause::NoWindow) && !is_chosen.contains(&true);
         self.expected == Expectation::Waits && (self.needs_fix().is_some() || lacks_window)
     }
 
@@ -220,7 +220,7 @@ impl NodeForecast {
             None if !causes.is_empty() => {
                 return earliest.blocked(format!("only when this is resolved: {}", causes.join("; also ")));
             }
-            None if self.obstacle.is_none_or(|obstacle| obstacle == Obstacle::Blocked) => {
+            None if self.obstacle.is_none_or(|obstacle| obstacle == LeftOutCause::Blocked) => {
                 return earliest.blocked(format!("only when this is resolved: {}", self.message));
             }
             None => format!("; {node} is not expected in that window: {}", self.message),
@@ -404,10 +404,10 @@ fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed:
         node.expected = if is_unknown { Expectation::Unknown } else { Expectation::Waits };
         (node.obstacle, node.message) = (Some(left.reason), left.message.clone());
         node.next_attempt =
-            node.next_attempt.filter(|_| matches!(left.reason, Obstacle::Blocked | Obstacle::LaterWindow));
+            node.next_attempt.filter(|_| matches!(left.reason, LeftOutCause::Blocked | LeftOutCause::LaterWindow));
     }
     for run in if_allowed.iter().flat_map(|night| &night.runs) {
-        if let Some(node) = found.get_mut(run.node.as_str()).filter(|node| node.obstacle == Some(Obstacle::Mode)) {
+        if let Some(node) = found.get_mut(run.node.as_str()).filter(|node| node.obstacle == Some(LeftOutCause::Mode)) {
             node.starts_if_allowed = Some(run.starts_at);
         }
     }

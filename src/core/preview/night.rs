@@ -41,7 +41,7 @@ pub(super) struct Entry {
     /// Describes the blocker that ends last, of those that only delay the node.
     pub(super) delay: Option<String>,
     /// What keeps the node from starting in its window.
-    pub(super) block: Option<(Obstacle, String)>,
+    pub(super) block: Option<(LeftOutCause, String)>,
 }
 
 /// The timetable.
@@ -130,7 +130,7 @@ pub struct NightRun {
 
 crate::api::names! {
     /// Why a node would not start.
-    Obstacle, "obstacle", {
+    LeftOutCause, "obstacle", {
         /// A gate or the drain blocks it.
         Blocked = "blocked",
         /// The mode is `observe`, or the node has no approval.
@@ -153,7 +153,7 @@ pub struct LeftOut {
     /// The node.
     pub node: String,
     /// The category.
-    pub reason: Obstacle,
+    pub reason: LeftOutCause,
     /// When a timeout is expected to end its manual request: its own, or an earlier one in its roll.
     #[serde(skip)]
     pub times_out_at: Option<Timestamp>,

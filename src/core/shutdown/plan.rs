@@ -9,7 +9,7 @@ use super::unread::Unread;
 use super::warnings::{self, Warning};
 use crate::api::Verdict;
 use crate::config::Settings;
-use crate::drain::{DeletionCheck, Obstacle, precedes};
+use crate::drain::{DeletionCheck, EvictionHarm, precedes};
 use crate::facts::{Facts, Pod};
 
 /// Pods that are deleted together.
@@ -154,7 +154,7 @@ fn stays(
 
     match deletion.obstacle(pod) {
         _ if node.is_some_and(|node| !node.is_ready()) => Some(Stays::NodeNotReady),
-        Some(Obstacle::DeletedController(_)) => Some(Stays::NotReplaced),
+        Some(EvictionHarm::DeletedController(_)) => Some(Stays::NotReplaced),
         Some(_) => Some(Stays::DestroysVolume),
         None if deletion.has_unknown_claims(pod) => Some(Stays::ClaimsUnknown),
         None if !deletion.has_controller(pod) => Some(Stays::NoController),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maint_core::config::{Mode, Zone};
-use maint_core::preview::{Basis, Estimate, Expectation, Forecast, Night, NightRun, NodeForecast, Obstacle};
+use maint_core::preview::{Basis, Estimate, Expectation, Forecast, LeftOutCause, Night, NightRun, NodeForecast};
 use maint_core::scheduling::windows::{local, local_and_utc};
 use maint_core::text::{count, duration, list, sanitize};
 
@@ -20,9 +20,9 @@ pub(super) fn push_night(text: &mut String, report: &PlanOrderReport) {
     if !night.runs.is_empty() || !night.windows.is_empty() {
         push_runs(text, night, *requested);
     }
-    let mut left_out: BTreeMap<(Option<Obstacle>, &str), Vec<&str>> = BTreeMap::new();
+    let mut left_out: BTreeMap<(Option<LeftOutCause>, &str), Vec<&str>> = BTreeMap::new();
     // Without a request or a window, every node would be listed for that reason alone.
-    for omitted in night.left_out.iter().filter(|omitted| *requested || omitted.reason != Obstacle::NoWindow) {
+    for omitted in night.left_out.iter().filter(|omitted| *requested || omitted.reason != LeftOutCause::NoWindow) {
         left_out.entry((Some(omitted.reason), &omitted.message)).or_default().push(&omitted.node);
     }
     let is_annotated = |node: &&NodeForecast| node.expected == Expectation::NotNeeded && !node.message.is_empty();

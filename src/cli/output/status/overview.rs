@@ -7,7 +7,7 @@ use maint_core::api::{NextStep, Phase, Reason, Status};
 use maint_core::config::Zone;
 use maint_core::gates::replace_node_name;
 use maint_core::health::Problem;
-use maint_core::preview::{Blocker, Expectation, NodeForecast, Obstacle};
+use maint_core::preview::{Blocker, Expectation, LeftOutCause, NodeForecast};
 use maint_core::text::{duration, list};
 use maint_core::{code, command};
 use serde::Serialize;
@@ -91,7 +91,7 @@ impl Overview {
             let node = nodes.get(forecast.node.as_str());
             let boot = node.and_then(|node| node.last_reboot);
             let blocker = stopping(forecast)
-                .or_else(|| forecast.blocker().filter(|_| forecast.obstacle == Some(Obstacle::Blocked)));
+                .or_else(|| forecast.blocker().filter(|_| forecast.obstacle == Some(LeftOutCause::Blocked)));
             Row {
                 name: forecast.node.clone(),
                 status: mark(forecast),
@@ -190,10 +190,10 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
         Expectation::Waits if node.is_blocked_by(Reason::Halted) => "after the halt",
         Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => "after the hold",
         Expectation::Waits => match (node.obstacle, node.next_attempt) {
-            (Some(Obstacle::Mode), _) if node.is_blocked_by(Reason::ApprovalRequired) => "if approved",
-            (Some(Obstacle::Mode | Obstacle::NoWindow), _) => "not by itself",
+            (Some(LeftOutCause::Mode), _) if node.is_blocked_by(Reason::ApprovalRequired) => "if approved",
+            (Some(LeftOutCause::Mode | LeftOutCause::NoWindow), _) => "not by itself",
             (_, Some(at)) => return time(at),
-            (Some(Obstacle::Blocked), None) => "when unblocked",
+            (Some(LeftOutCause::Blocked), None) => "when unblocked",
             (_, None) => "a later window",
         },
     };

@@ -12,7 +12,7 @@ use crate::api::{Action, Trigger};
 use crate::config::{Scope, Settings, Then};
 use crate::drain::pod::cannot_stay::CannotStay;
 use crate::drain::pod::classify::{Disposition, StayReason};
-use crate::drain::pod::obstacle::Obstacle;
+use crate::drain::pod::obstacle::EvictionHarm;
 use crate::drain::pod::operator::Operator;
 use crate::drain::pod::pinning::{ReturnCause, is_only_node};
 use crate::drain::pod::rules::Treatment;
@@ -113,7 +113,7 @@ pub struct PodEntry<'a> {
     /// Why the pod's replacement can start on the cordoned node.
     pub returns: Option<ReturnCause>,
     /// Why the pod cannot come back once it is stopped.
-    pub obstacle: Option<Obstacle>,
+    pub obstacle: Option<EvictionHarm>,
     /// Why the pod is evicted although a move harms it.
     pub cannot_stay: Option<CannotStay>,
     /// A second replica could serve from another node.

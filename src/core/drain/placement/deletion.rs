@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use crate::config::Settings;
 use crate::drain::model::workloads::Workloads;
 use crate::drain::pod::classify::DaemonSets;
-use crate::drain::pod::obstacle::{Obstacle, pod_security, unknown_claims};
+use crate::drain::pod::obstacle::{EvictionHarm, pod_security, unknown_claims};
 use crate::drain::pod::rules::Treatment;
 use crate::facts::{Constraints, Facts, Node, Pod, Taints};
 use crate::text::excerpt;
@@ -24,7 +24,7 @@ pub struct DeletionCheck<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rejection {
     /// The pod violates the Pod Security level of its namespace.
-    PodSecurity(Obstacle),
+    PodSecurity(EvictionHarm),
     /// Its ReplicaSet cannot create pods now, for this cause.
     ReplicaFailure(String),
     /// Its DaemonSet creates no pod for this node, which has a taint that the pod does not tolerate.
@@ -54,9 +54,9 @@ impl<'a> DeletionCheck<'a> {
     }
 
     /// The claim, volume or controller of the pod that is being deleted.
-    pub fn obstacle(&self, pod: &Pod) -> Option<Obstacle> {
+    pub fn obstacle(&self, pod: &Pod) -> Option<EvictionHarm> {
         let controller = self.workloads.controller(pod).map(|set| set.metadata);
-        Obstacle::find(pod, controller, &Treatment::for_pod(pod, &self.settings.drain), self.facts, false)
+        EvictionHarm::find(pod, controller, &Treatment::for_pod(pod, &self.settings.drain), self.facts, false)
     }
 
     /// Whether it is unknown if the pod's claims are being deleted.

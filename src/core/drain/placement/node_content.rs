@@ -7,7 +7,7 @@
 
 use super::destination::{Destination, destinations};
 use crate::drain::model::view::{DrainView, PodEntry};
-use crate::drain::pod::obstacle::Obstacle;
+use crate::drain::pod::obstacle::EvictionHarm;
 use crate::drain::pod::workload::{is_same_workload, workload_of};
 use crate::facts::{Constraints, Facts, HOST_NAME, ImageName, Node, Pod, Taints};
 
@@ -67,13 +67,13 @@ pub(in crate::drain) fn may_lack_image(view: &DrainView<'_>, pod: &Pod, image: &
     nodes.named(view.node).is_some_and(|own| !omits(view, own, image)) && nodes.valid().any(may_lack)
 }
 
-pub(in crate::drain) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+pub(in crate::drain) fn missing_image<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<EvictionHarm> {
     images(view, entry).into_iter().find_map(|image| {
         // For an application, a list that may be cut off is no reason to continue.
         let may_lack = |node: &&Node| omits(view, node, image) || (entry.is_protected() && is_unlisted(node, image));
         let lacking = other_nodes(view, entry).filter(may_lack);
         let nodes: Vec<String> = lacking.map(|node| node.metadata.name.clone()).collect();
-        (!nodes.is_empty()).then(|| Obstacle::MissingImage {
+        (!nodes.is_empty()).then(|| EvictionHarm::MissingImage {
             image: image.clone(),
             nodes,
             selector: node_selector(view.node, view.facts),
@@ -126,15 +126,15 @@ pub(crate) fn device_paths(pod: &Pod, facts: &Facts) -> Vec<String> {
     pod.node_content.plugged_devices.iter().chain(claimed).filter(|_| workload_of(pod).is_some()).cloned().collect()
 }
 
-pub(in crate::drain) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+pub(in crate::drain) fn host_data<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<EvictionHarm> {
     let paths = data_paths(entry.pod, view.facts);
     let is_left = !paths.is_empty() && !entry.treatment.accepts_move && other_nodes(view, entry).next().is_some();
-    is_left.then(|| Obstacle::HostData { paths, selector: node_selector(view.node, view.facts) })
+    is_left.then(|| EvictionHarm::HostData { paths, selector: node_selector(view.node, view.facts) })
 }
 
 /// The API does not show which nodes have a device, and few clusters have two of a kind.
-pub(in crate::drain) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Obstacle> {
+pub(in crate::drain) fn host_device<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<EvictionHarm> {
     let paths = device_paths(entry.pod, view.facts);
     let is_left = !paths.is_empty() && !entry.treatment.accepts_move && other_nodes(view, entry).next().is_some();
-    is_left.then(|| Obstacle::HostDevice { paths, selector: node_selector(view.node, view.facts) })
+    is_left.then(|| EvictionHarm::HostDevice { paths, selector: node_selector(view.node, view.facts) })
 }

@@ -9,7 +9,7 @@ use crate::config::Then;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::loss::Loss;
-use crate::drain::pod::obstacle::{Obstacle, pod_security};
+use crate::drain::pod::obstacle::{EvictionHarm, pod_security};
 use crate::drain::pod::workload::workload_of;
 use crate::facts::{Node, Pod};
 
@@ -30,7 +30,7 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
     }
 
     /// Returns the obstacles for a pod that the drain removes.
-    pub fn after_drain(&self, entry: &PodEntry<'a>) -> Vec<Obstacle> {
+    pub fn after_drain(&self, entry: &PodEntry<'a>) -> Vec<EvictionHarm> {
         if !is_replaced(entry) {
             return Vec::new();
         }
@@ -47,13 +47,13 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
     }
 
     /// Whether the pod must not be evicted until a user accepts the harm.
-    pub fn needs_user(entry: &PodEntry<'_>, obstacle: &Obstacle) -> bool {
+    pub fn needs_user(entry: &PodEntry<'_>, obstacle: &EvictionHarm) -> bool {
         obstacle.breaks_application() && entry.is_protected()
     }
 
     /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
     /// controller creates another.
-    pub fn after_reboot(&self, pod: &Pod) -> Vec<Obstacle> {
+    pub fn after_reboot(&self, pod: &Pod) -> Vec<EvictionHarm> {
         pod_security(self.view.facts, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
     }
 }
@@ -64,7 +64,7 @@ fn is_replaced(entry: &PodEntry<'_>) -> bool {
 }
 
 /// The losses of a pod that cannot stay, except those that are also found for pods that the user lets move.
-fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle> {
+fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<EvictionHarm> {
     let Some(why) = &entry.cannot_stay else { return Vec::new() };
     let selector = || node_content::node_selector(view.node, view.facts);
     let can_leave = || node_content::other_nodes(view, entry).next().is_some();
@@ -73,12 +73,12 @@ fn other_losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<Obstacle>
     for loss in move_cost::losses(view, entry) {
         let blocks = why.blocks(&loss, view.trigger);
         obstacles.push(match loss {
-            Loss::OnlyNode(taint) => Obstacle::Tainted(taint),
-            Loss::State(volumes) => Obstacle::State { volumes, blocks },
-            Loss::PossibleState(volumes) => Obstacle::PossibleState(volumes),
-            Loss::Certificates(volumes) => Obstacle::Certificates(volumes),
-            Loss::SystemData(paths) if can_leave() => Obstacle::SystemData { paths, selector: selector() },
-            Loss::Address(address) if can_leave() => Obstacle::Address { address, selector: selector() },
+            Loss::OnlyNode(taint) => EvictionHarm::Tainted(taint),
+            Loss::State(volumes) => EvictionHarm::State { volumes, blocks },
+            Loss::PossibleState(volumes) => EvictionHarm::PossibleState(volumes),
+            Loss::Certificates(volumes) => EvictionHarm::Certificates(volumes),
+            Loss::SystemData(paths) if can_leave() => EvictionHarm::SystemData { paths, selector: selector() },
+            Loss::Address(address) if can_leave() => EvictionHarm::Address { address, selector: selector() },
             Loss::Dependencies(_) | Loss::Admission | Loss::SystemData(_) | Loss::Address(_) => continue,
         });
     }
@@ -90,7 +90,7 @@ fn missing_driver<'a>(
     view: &DrainView<'a>,
     entry: &PodEntry<'a>,
     lacking: &OnceCell<Vec<&'a Node>>,
-) -> Option<Obstacle> {
+) -> Option<EvictionHarm> {
     let (facts, pod) = (view.facts, entry.pod);
     // Unless the pod's own node lists a driver, the input does not show where it runs.
     let here = facts.nodes.named(view.node).filter(|node| !node.csi_drivers.is_empty())?;
@@ -109,7 +109,7 @@ fn missing_driver<'a>(
     let driver = *drivers.iter().find(|driver| nodes.iter().any(|node| !has(node, driver)))?;
     let can_work =
         destinations(view, entry, facts.nodes.valid()).any(|node| drivers.iter().all(|driver| has(node, driver)));
-    Some(Obstacle::MissingDriver {
+    Some(EvictionHarm::MissingDriver {
         driver: driver.clone(),
         nodes: nodes.iter().filter(|node| !has(node, driver)).map(|node| node.metadata.name.clone()).collect(),
         // `force` accepts the loss of the pod.
@@ -121,7 +121,7 @@ fn missing_driver<'a>(
 }
 
 /// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.
-fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<Obstacle> {
+fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<EvictionHarm> {
     let pod = entry.pod;
     let requires =
         |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
@@ -158,7 +158,7 @@ fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Po
         let here = view.entries.iter().filter(may_part).map(|other| other.pod).min_by_key(|other| !is_neighbor(other));
         let other = here.or_else(|| elsewhere.iter().copied().find(takes_over))?.metadata.full_name();
         let (namespace, claim) = volume.claim.as_ref()?;
-        Some(Obstacle::SharedClaim {
+        Some(EvictionHarm::SharedClaim {
             claim: format!("{namespace}/{claim}"),
             other,
             is_neighbor: here.is_some_and(is_neighbor),

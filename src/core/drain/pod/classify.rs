@@ -13,7 +13,7 @@
 //! | of a StatefulSet without a budget | evicted one at a time, when the set's pods on other nodes are Ready |
 
 use super::loss::Loss;
-use super::obstacle::Obstacle;
+use super::obstacle::EvictionHarm;
 use super::pinning::ReturnCause;
 use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
@@ -92,7 +92,7 @@ pub enum UnevictableReason {
     /// Its replacement can return to the node, with this consequence.
     Returns(ReturnCause, String),
     /// Its eviction could destroy data.
-    DestroysData(Obstacle),
+    DestroysData(EvictionHarm),
 }
 
 impl std::fmt::Display for UnevictableReason {

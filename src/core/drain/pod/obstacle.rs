@@ -8,7 +8,7 @@ use crate::text;
 
 /// Why a pod cannot come back, or may not. An object that is being deleted is named as `Kind namespace/name`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum EvictionHarm {
     /// Its claim is being deleted. The deletion finishes when the last pod is gone, which can destroy the data.
     DeletedClaim(String),
     /// Its volume is being deleted, and is not attached again.
@@ -96,7 +96,7 @@ pub enum Obstacle {
     },
 }
 
-impl Obstacle {
+impl EvictionHarm {
     /// Returns the most harmful deletion, if the facts show one. `controller` is the pod's ReplicaSet or StatefulSet.
     pub(in crate::drain) fn find(
         pod: &Pod,
@@ -239,7 +239,7 @@ impl Obstacle {
 }
 
 /// An explanation that follows the pod's name.
-impl std::fmt::Display for Obstacle {
+impl std::fmt::Display for EvictionHarm {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (relation, object, consequence) = match self {
             Self::DeletedClaim(object) => ("uses", object, "its data can be lost when the pod stops"),
@@ -303,7 +303,7 @@ impl std::fmt::Display for Obstacle {
 }
 
 /// Admission checks a pod only when it is created, so a running pod can violate the level of its namespace.
-pub(in crate::drain) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<Obstacle> {
+pub(in crate::drain) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> Option<EvictionHarm> {
     let namespace = facts.namespaces.named(&pod.metadata.namespace)?;
     let policy = namespace.enforces?;
     // A pod that was admitted under this policy is exempt from it.
@@ -312,25 +312,25 @@ pub(in crate::drain) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> O
     }
     let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
     let controls = pod.violations.under(policy, node.and_then(Node::minor_version));
-    (!controls.is_empty()).then_some(Obstacle::PodSecurity { level: policy.level, controls, stays })
+    (!controls.is_empty()).then_some(EvictionHarm::PodSecurity { level: policy.level, controls, stays })
 }
 
-fn deleted_claim(pod: &Pod, facts: &Facts) -> Option<Obstacle> {
+fn deleted_claim(pod: &Pod, facts: &Facts) -> Option<EvictionHarm> {
     let claim = pod.placement.lasting_claims().find_map(|name| {
         let is_it = |claim: &&PersistentVolumeClaim| claim.namespace == pod.metadata.namespace && claim.name == *name;
         facts.persistent_volume_claims.valid().filter(|claim| claim.is_being_deleted).find(is_it)
     })?;
-    Some(Obstacle::DeletedClaim(format!("PersistentVolumeClaim {}", claim.full_name())))
+    Some(EvictionHarm::DeletedClaim(format!("PersistentVolumeClaim {}", claim.full_name())))
 }
 
-fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<Obstacle> {
+fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<EvictionHarm> {
     let volume = facts.volumes_of(pod).find(|volume| volume.is_being_deleted)?;
-    Some(Obstacle::DeletedVolume(format!("PersistentVolume {}", volume.name)))
+    Some(EvictionHarm::DeletedVolume(format!("PersistentVolume {}", volume.name)))
 }
 
 /// A Deployment or CronJob that is being deleted does not count: its ReplicaSet or Job creates pods until it is deleted
 /// itself.
-fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -> Option<Obstacle> {
+fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -> Option<EvictionHarm> {
     let kind = pod.controller.as_ref().filter(|_| !pod.mirror)?.kind.as_str();
     let controller = controller.or_else(|| facts.jobs.controlling(pod).map(|job| &job.metadata));
     // The pod of a DaemonSet can restart in place, without admission.
@@ -338,7 +338,7 @@ fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -
     let owners = [(kind, controller), ("Namespace", namespace.map(|namespace| &namespace.metadata))];
     owners.into_iter().find_map(|(kind, owner)| {
         let owner = owner.filter(|owner| owner.deletion_timestamp.is_some())?;
-        Some(Obstacle::DeletedController(format!("{kind} {}", owner.full_name())))
+        Some(EvictionHarm::DeletedController(format!("{kind} {}", owner.full_name())))
     })
 }
 

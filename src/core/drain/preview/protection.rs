@@ -13,17 +13,20 @@ use crate::drain::placement::labels::identifying_labels;
 use crate::drain::placement::move_cost;
 use crate::drain::placement::node_content::{claimed_data_paths, data_paths, node_selector};
 use crate::drain::pod::guarded::serves_dns;
-use crate::drain::pod::obstacle::Obstacle;
+use crate::drain::pod::obstacle::EvictionHarm;
 use crate::drain::pod::workload::{is_same_workload, workload_of};
 use crate::drain::staying::address_of;
 use crate::facts::{HOST_NAME, Pod};
 use crate::text::{list, quoted};
 
-/// The fix for an obstacle that [breaks an application](Obstacle::breaks_application), if one command is enough.
-pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Option<Fix> {
+/// The fix for an obstacle that [breaks an application](EvictionHarm::breaks_application), if one command is enough.
+pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &EvictionHarm) -> Option<Fix> {
     match obstacle {
-        Obstacle::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
-        Obstacle::State { .. } | Obstacle::PossibleState(_) | Obstacle::Certificates(_) | Obstacle::Tainted(_) => None,
+        EvictionHarm::SharedClaim { claim, other, .. } => keep_together(view, entry, claim, other),
+        EvictionHarm::State { .. }
+        | EvictionHarm::PossibleState(_)
+        | EvictionHarm::Certificates(_)
+        | EvictionHarm::Tainted(_) => None,
         // The replicas of DNS must run on different nodes.
         _ if serves_dns(entry.pod, view.settings) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),

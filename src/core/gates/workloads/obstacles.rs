@@ -1,11 +1,11 @@
-//! Checks that each pod that the maintenance stops can come back. [`crate::drain::Obstacle`] decides that.
+//! Checks that each pod that the maintenance stops can come back. [`crate::drain::EvictionHarm`] decides that.
 
 #[cfg(test)]
 pub(super) mod tests;
 
 use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger, reboot_command};
 use crate::drain::{
-    CannotStay, Disposition, DrainView, EvictionQueue, Obstacle, PodEntry, ReplacementCheck, missing_for_start,
+    CannotStay, Disposition, DrainView, EvictionHarm, EvictionQueue, PodEntry, ReplacementCheck, missing_for_start,
     own_state, protection, rule_in_words,
 };
 use crate::facts::{Observation, Pod};
@@ -64,7 +64,7 @@ fn cannot_start_again(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEn
 }
 
 /// A move that breaks an application blocks every run. A user accepts it with a drain rule or an override.
-fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Obstacle) -> Problem {
+fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &EvictionHarm) -> Problem {
     let needs_user = ReplacementCheck::needs_user(entry, obstacle);
     let status = if obstacle.is_certain() || needs_user { Status::Block } else { Status::Warn };
 
@@ -77,7 +77,7 @@ fn problem(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEntry<'_>, ob
 
     // The remedies below keep the data, and this accepts its loss.
     let accept = match obstacle {
-        Obstacle::State { .. } => format!("to accept the loss, add {}; ", rule_in_words(view, entry)),
+        EvictionHarm::State { .. } => format!("to accept the loss, add {}; ", rule_in_words(view, entry)),
         _ => String::new(),
     };
     if entry.cannot_stay == Some(CannotStay::Kured) {

@@ -8,7 +8,7 @@ use super::{Expectation, NodeForecast, SAME_TIME_SECONDS};
 use crate::api::{POWER_OFF_SCOPE, Phase, Reason, Status, after};
 use crate::config::{Scope, Zone};
 use crate::preview::need::{Need, kured_silent_until};
-use crate::preview::{Input, NightWindow, Obstacle};
+use crate::preview::{Input, LeftOutCause, NightWindow};
 use crate::scheduling::windows::local_time;
 use crate::text::{list, plural};
 
@@ -60,9 +60,11 @@ impl Fate {
             Expectation::Waits if node.is_blocked_by(Reason::Halted) => Self::Halted,
             Expectation::Waits if node.is_blocked_by(Reason::NodeOnHold) => Self::OnHold,
             Expectation::Waits => match node.obstacle {
-                Some(Obstacle::Mode | Obstacle::NoWindow) if node.is_blocked_by(Reason::ObserveMode) => Self::Observed,
-                Some(Obstacle::Mode) => Self::NeedsApproval,
-                Some(Obstacle::Blocked) => Self::Blocked,
+                Some(LeftOutCause::Mode | LeftOutCause::NoWindow) if node.is_blocked_by(Reason::ObserveMode) => {
+                    Self::Observed
+                }
+                Some(LeftOutCause::Mode) => Self::NeedsApproval,
+                Some(LeftOutCause::Blocked) => Self::Blocked,
                 _ => Self::Later,
             },
         })

@@ -14,7 +14,7 @@ use crate::config::{Mode, Scope, Zone};
 use crate::facts::{KuredPod, LastWait, Observation};
 use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
 use crate::kured;
-use crate::preview::night::{Entry, NightWindow, Obstacle};
+use crate::preview::night::{Entry, LeftOutCause, NightWindow};
 use crate::preview::{Drain, Input, Need, Preview, Requester, SetupFault, TIME_DEPENDENT_GATES, clock, gate_input};
 use crate::scheduling::fleet::is_active;
 use crate::scheduling::requests::trigger_action;
@@ -238,12 +238,12 @@ impl Outlook {
             (Some(blocker), _) => {
                 let zone = self.window.as_ref().map_or(Zone::UTC, |window| window.time_zone.clone());
                 let next = self.next_attempt().map(|at| format!("; next attempt at {}", local(at, &zone)));
-                Some((Obstacle::Blocked, blocker.describe() + &next.unwrap_or_default()))
+                Some((LeftOutCause::Blocked, blocker.describe() + &next.unwrap_or_default()))
             }
-            (None, Some(why)) => Some((Obstacle::Blocked, why.to_owned())),
+            (None, Some(why)) => Some((LeftOutCause::Blocked, why.to_owned())),
             (None, None) => {
                 let mode = stopping.next().filter(|_| !is_allowed && self.entry.earliest.is_some());
-                mode.map(|blocker| (Obstacle::Mode, blocker.finding.message.clone()))
+                mode.map(|blocker| (LeftOutCause::Mode, blocker.finding.message.clone()))
             }
         };
 

@@ -151,7 +151,7 @@ fn nodes_start_as_the_rules_allow() {
 fn blocked_nodes_are_skipped() {
     let entries = [
         Entry { manual: true, ..entry("b1") },
-        Entry { block: Some((Obstacle::Blocked, "blocked".to_owned())), ..entry("a1") },
+        Entry { block: Some((LeftOutCause::Blocked, "blocked".to_owned())), ..entry("a1") },
         Entry { earliest: "2026-12-07T00:30:00Z".parse().ok(), ..entry("a3") },
         Entry { earliest: None, ..entry("b2") },
         entry("b3"),

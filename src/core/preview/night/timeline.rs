@@ -6,7 +6,7 @@ use std::iter;
 use jiff::Timestamp;
 
 use super::durations::Durations;
-use super::{Entry, LeftOut, Night, NightRun, NightWindow, Obstacle};
+use super::{Entry, LeftOut, LeftOutCause, Night, NightRun, NightWindow};
 use crate::api::{Action, after};
 use crate::config::Pool;
 use crate::facts::{Node, Restriction};
@@ -198,16 +198,16 @@ impl<'a> Timeline<'a> {
     }
 
     /// Why the windows exclude a node from its pool's round.
-    fn window_obstacle(&self, entry: &Entry) -> Option<(Obstacle, String)> {
+    fn window_obstacle(&self, entry: &Entry) -> Option<(LeftOutCause, String)> {
         let round = self.rounds.get(&self.queue.fleet.topology(&entry.node).pool_name());
         match round.zip(entry.earliest) {
             _ if entry.manual => None,
             Some((round, earliest)) if earliest <= round.window.latest_start => None,
             Some((round, earliest)) => {
                 let at = local(earliest, &round.window.time_zone);
-                Some((Obstacle::LaterWindow, format!("may start only in a later window; next attempt at {at}")))
+                Some((LeftOutCause::LaterWindow, format!("may start only in a later window; next attempt at {at}")))
             }
-            None => Some((Obstacle::NoWindow, "no window allows an unattended run".to_owned())),
+            None => Some((LeftOutCause::NoWindow, "no window allows an unattended run".to_owned())),
         }
     }
 
@@ -250,35 +250,38 @@ impl<'a> Timeline<'a> {
     }
 
     /// Why a node's turn did not come.
-    fn late_obstacle(&self, entry: &Entry) -> (Obstacle, String) {
+    fn late_obstacle(&self, entry: &Entry) -> (LeftOutCause, String) {
         if let Some(node) = self.awaited(entry) {
-            return (Obstacle::Blocked, format!("it follows {node} in a rolling reboot"));
+            return (LeftOutCause::Blocked, format!("it follows {node} in a rolling reboot"));
         }
         if let Some(server) = entry.servers.iter().find(|server| !self.ends.contains_key(server.as_str())) {
             return (
-                Obstacle::Blocked,
+                LeftOutCause::Blocked,
                 format!("server {server} must run the new k3s first, and does not reboot before it"),
             );
         }
         let topology = self.queue.fleet.topology(&entry.node);
         let lasting = self.slots.iter().filter(|slot| slot.frees == Timestamp::MAX).map(|slot| slot.node);
         if self.queue.fleet.free_slots_beside(&entry.node, lasting, iter::empty()) == 0 {
-            return (Obstacle::Blocked, "too many other nodes are unavailable".to_owned());
+            return (LeftOutCause::Blocked, "too many other nodes are unavailable".to_owned());
         }
         if entry.timeout.is_some() {
-            return (Obstacle::Blocked, entry.delay.clone().unwrap_or_else(|| "it waits for other nodes".to_owned()));
+            return (
+                LeftOutCause::Blocked,
+                entry.delay.clone().unwrap_or_else(|| "it waits for other nodes".to_owned()),
+            );
         }
         let round = self.rounds.get(&topology.pool_name());
         if round.is_some_and(|round| matches!(round.canary, CanaryNode::Soaking(_, until) if until == Timestamp::MAX)) {
-            return (Obstacle::Blocked, "the canary of its pool has not recovered".to_owned());
+            return (LeftOutCause::Blocked, "the canary of its pool has not recovered".to_owned());
         }
         match self.queue.fleet.nodes_per_window(topology.pool).filter(|_| self.is_window_full(&topology)) {
             Some(limit) => {
                 let of_pool = topology.pool_name().map_or_default(|pool| format!(" of pool {pool}"));
                 let limit = count(limit, "node");
-                (Obstacle::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
+                (LeftOutCause::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
             }
-            None => (Obstacle::NoTime, "the latest start passes before its turn".to_owned()),
+            None => (LeftOutCause::NoTime, "the latest start passes before its turn".to_owned()),
         }
     }
 
