@@ -18,20 +18,6 @@ use crate::failures::Failure;
 use crate::messages::Notification;
 use crate::messages::alerts::{Alert, Repeat};
 
-/// The kinds of report that the monitor writes.
-const KINDS: [ReportKind; 11] = [
-    ReportKind::PostCheck,
-    ReportKind::Sweep,
-    ReportKind::Halt,
-    ReportKind::Dns,
-    ReportKind::Breaker,
-    ReportKind::Forecast,
-    ReportKind::Shutdown,
-    ReportKind::Overdue,
-    ReportKind::Incident,
-    ReportKind::Kernel,
-    ReportKind::Kured,
-];
 /// Number of clear reports to retain per kind. A cluster with node churn creates one every few minutes.
 const MAX_RETAINED: usize = 20;
 
@@ -93,9 +79,14 @@ pub(super) struct Update {
     pub check: CheckStatus,
 }
 
+/// The others are about windows. A new kind thus needs no entry here.
+const fn is_of_monitor(kind: ReportKind) -> bool {
+    !matches!(kind, ReportKind::Window | ReportKind::Night)
+}
+
 /// Whether the monitor writes this kind of report.
 pub fn is_monitor_report(report: &MaintenanceReport) -> bool {
-    report.spec.kind.parse().is_ok_and(|kind| KINDS.contains(&kind))
+    report.spec.kind.parse().is_ok_and(is_of_monitor)
 }
 
 /// The report's verdict, or `None` while it is running. An unrecognized value counts as unknown.
@@ -281,7 +272,7 @@ fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> bool {
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
     let is_expired =
         |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
-    KINDS.into_iter().find_map(|kind| {
+    ReportKind::ALL.iter().copied().filter(|kind| is_of_monitor(*kind)).find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|report| verdict_of(report) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);
