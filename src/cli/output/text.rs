@@ -303,7 +303,7 @@ pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidenc
 
 #[cfg(test)]
 mod tests {
-    use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
+    use maint_core::api::{Evidence, Finding, Moment, Problem, Reason, Strategy, Trigger};
     use maint_core::text::command::plain;
 
     use super::super::{CheckParameters, Clock, Origin};
@@ -368,6 +368,23 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
                           maint explain LonghornVolumeRebuilding
 ";
         assert_eq!(plain(&text), expected);
+    }
+
+    #[test]
+    fn the_short_form_has_each_node_once_and_the_warnings_of_a_gate_that_blocks() {
+        let unread = |gate, problem: Problem| Finding {
+            outlook: Some(problem.outlook),
+            ..finding(gate, Status::Unknown, Reason::ObservationFailed, "cannot be read")
+        };
+        let failure = || Problem::unknown(Reason::ObservationFailed, "", Vec::new());
+        let both = || vec![unread(GateId::Gitops, failure()), unread(GateId::Backups, failure().lasting())];
+        let text = render(&report(vec![("a", both()), ("b", both()), ("c", vec![pass(), pass()])]), Style::PLAIN, true);
+        assert!(text.contains("ObservationFailed (a, b)"), "{text}");
+
+        let warning = Problem::warn(Reason::LonghornVolumeDegraded, "volume w lacks a replica", Vec::new());
+        let with_warning = Finding { problems: vec![warning], ..blocked() };
+        let text = render(&report(vec![("a", vec![with_warning])]), Style::PLAIN, true);
+        assert!(text.contains("volume v rebuilds") && text.contains("volume w lacks a replica"), "{text}");
     }
 
     #[test]
