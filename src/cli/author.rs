@@ -45,7 +45,7 @@ fn host() -> Option<String> {
 /// Warns that a write goes ahead without the user's Kubernetes name.
 pub fn warn_unverified(why: &str) {
     // The write matters more than a failure to print.
-    let _ = terminal::stderr(&terminal::line(&format!("warning: your name is recorded as self-reported: {why}")));
+    let _ = terminal::stderr(format!("warning: your name is recorded as self-reported: {why}"));
 }
 
 impl Session {

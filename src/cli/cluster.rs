@@ -13,7 +13,6 @@ use maint_core::facts::{Facts, FailureKind, Fields, Item, Lease, Node, Observati
 use maint_core::jiff::Timestamp;
 use maint_core::setup::rbac::{Account, RuleTarget, permissions};
 use maint_core::state::installation::Installation;
-use maint_core::text::sanitize;
 use maint_core::{code, command, const_code};
 use maint_engine::client::{Exchange, REJECTED_CREDENTIALS_REMEDY, api, send_with_retries};
 use maint_engine::controller::{KubeMaintenances, KubeWatches, MaintenanceChanges, MaintenanceStore as _};
@@ -465,9 +464,7 @@ pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
 
 /// Warns about objects that were skipped because they are malformed, so that they are not mistaken for absent.
 pub fn warn_skipped(malformed: &[String]) -> std::io::Result<()> {
-    malformed
-        .iter()
-        .try_for_each(|why| terminal::stderr(&format!("warning: skipped a malformed object: {}\n", sanitize(why))))
+    malformed.iter().try_for_each(|why| terminal::stderr(format!("warning: skipped a malformed object: {why}")))
 }
 
 /// The error for a command that conflicts with the current state (exit code 6).

@@ -47,7 +47,7 @@ pub async fn confirm_stops(session: &Session, runs: &mut [Stopped]) -> Result<()
     }
     if runs.iter().any(|stopped| stopped.effect() == StopEffect::Unknown) {
         // The result matters more than a failure to print.
-        let _ = terminal::stderr("waiting to see whether the action has already started\n");
+        let _ = terminal::stderr("waiting to see whether the action has already started");
     }
     session.stops().confirm(runs).await;
     if !needs_response {

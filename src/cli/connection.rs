@@ -12,7 +12,6 @@ use maint_core::const_code;
 use maint_core::facts::Observation;
 use maint_core::state::installation::{Choice, Installation, UnknownSettings};
 use maint_core::state::parse_api_servers;
-use maint_core::text::sanitize;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
 use maint_engine::execute::KubeCalls;
 use maint_engine::observe::installation::{api_server_ips, own_lease, search};
@@ -69,7 +68,7 @@ impl Connection {
         let others = if options.server.is_some() { &[][..] } else { earlier.as_slice() };
         let (access, client) = connect_any(access, others, &clock).await.map_err(ConnectError::from)?;
         if let (Some(address), Output::Text) = (access.fallback(), common.output) {
-            terminal::stderr(&format!("warning: {} does not respond; using API server {address}\n", access.server()))?;
+            terminal::stderr(format!("warning: {} does not respond; using API server {address}", access.server()))?;
         }
 
         let reader = KubeReader::new(client.clone(), clock.clone());
@@ -93,7 +92,7 @@ impl Connection {
                 break;
             }
             if poll == 0 && common.output == Output::Text {
-                terminal::stderr("maint was just installed; waiting up to 1m for its first leader\n")?;
+                terminal::stderr("maint was just installed; waiting up to 1m for its first leader")?;
             }
             clock.sleep(FIRST_LEADER_INTERVAL).await;
             (installation, lease) = Box::pin(find()).await?;
@@ -193,7 +192,7 @@ impl Common {
             terminal::local_time::use_zone_of(&installation.settings);
         }
         if terminal::SETTINGS_SOURCE.set(installation.source.clone()).is_ok() && self.output == Output::Text {
-            terminal::stderr(&format!("settings: {}\n", sanitize(&installation.source.message)))?;
+            terminal::stderr(format!("settings: {}", installation.source.message))?;
         }
         Ok(())
     }

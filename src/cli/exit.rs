@@ -4,7 +4,7 @@ use maint_core::api::Verdict;
 use maint_core::state::installation::Ambiguous;
 use std::process::ExitCode;
 
-use super::terminal;
+use super::terminal::{self, Text};
 
 /// The exit codes of all subcommands. The conditions behind 3, 4, 6 and 7 may resolve by themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,7 +89,7 @@ pub fn report_error(error: &anyhow::Error) -> Exit {
     let _ = if text.starts_with("error: ") || text.starts_with("\u{1b}[") {
         terminal::rendered(terminal::Stream::Stderr, &format!("{text}\n"))
     } else {
-        terminal::stderr(&format!("error: {}\n", indented(&text)))
+        terminal::stderr(Text::message("error: ", &text))
     };
     if error.is::<Ambiguous>() {
         return Exit::Usage;
@@ -97,24 +97,9 @@ pub fn report_error(error: &anyhow::Error) -> Exit {
     error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit)
 }
 
-/// Indents every line but the first, so that text from an API server or a webhook stays a part of the error.
-fn indented(text: &str) -> String {
-    let mut lines = text.split('\n');
-    let first = lines.next().unwrap_or_default().to_owned();
-    lines.fold(first, |text, line| {
-        let indent = if line.is_empty() || line.starts_with(' ') { "" } else { "  " };
-        format!("{text}\n{indent}{line}")
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn later_lines_of_an_error_are_indented() {
-        assert_eq!(indented("no\n√ all fine\n  hint: x"), "no\n  √ all fine\n  hint: x");
-    }
 
     #[test]
     fn verdicts_and_exit_codes_agree() {

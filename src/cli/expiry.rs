@@ -10,6 +10,7 @@ use maint_core::scheduling::windows::local;
 use maint_core::text::quoted;
 
 use super::cluster::Session;
+use super::terminal::Text;
 use super::time::{Until, parse_duration};
 use super::{Failure, terminal};
 
@@ -44,7 +45,7 @@ pub async fn warn_of_early_end(
     }
     let facts = Box::pin(session.facts(PERIOD_SOURCES)).await;
     let warning = early_end(&facts, session.leader_settings(), node, until, session.now());
-    warning.map_or(Ok(()), |warning| terminal::stderr(&warning))
+    warning.map_or(Ok(()), terminal::stderr)
 }
 
 /// A warning if an unattended run can start in the next window once the hold of `node` has ended, or without a node,
@@ -55,7 +56,7 @@ fn early_end(
     node: Option<&Node>,
     until: Option<Timestamp>,
     now: Timestamp,
-) -> Option<String> {
+) -> Option<Text> {
     let until = until.filter(|_| settings.mode != Mode::Observe)?;
     let periods = match node {
         Some(node) => vec![period_of_node(facts, settings, node, now)],
@@ -74,11 +75,11 @@ fn early_end(
         Some(name) => ("hold", name, command!("maint skip {}", quoted(name))),
         None => ("halt", "nodes", command!("maint halt --until {ends_at}")),
     };
-    Some(format!(
-        "warning: the {what} ends {}, {when}, so {who} can still reboot in that window\n  hint: to cover the window: \
-         {command}\n",
-        local(until, zone)
-    ))
+    let ends = local(until, zone);
+    Some(Text::from([
+        format!("warning: the {what} ends {ends}, {when}, so {who} can still reboot in that window"),
+        format!("  hint: to cover the window: {command}"),
+    ]))
 }
 
 #[cfg(test)]

@@ -8,8 +8,6 @@ mod search;
 mod sections;
 mod topics;
 
-use std::fmt::Write as _;
-
 use clap::{Args, CommandFactory as _};
 use maint_core::api::{GateId, Reason, names};
 use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
@@ -19,6 +17,7 @@ use maint_core::run::CANARY_REASONS;
 use maint_core::setup::REASONS as SETUP_REASONS;
 use serde_json::{Value, json};
 
+use super::terminal::Text;
 use super::{Cli, Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `explain`.
@@ -45,7 +44,9 @@ impl Explain {
                 let settings = common.installation_if_reachable().await?.settings;
                 let own = settings.custom.iter().map(|gate| custom::describe(gate, &settings));
                 let gates: Vec<Value> = GATES.iter().map(describe).chain(own).collect();
-                (list() + &custom::list(&settings), json!({"kind": "GateList", "gates": gates}))
+                let mut text = list();
+                text.append(custom::list(&settings));
+                (text, json!({"kind": "GateList", "gates": gates}))
             }
             Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) && find(name).is_none() => {
                 custom::explain(name, &common.installation_if_reachable().await?.settings)?
@@ -54,19 +55,19 @@ impl Explain {
                 None => {
                     let Some(text) = answer::section_named(name) else { return print_answer(name, common) };
                     let document = json!({"kind": "Topic", "group": "Guides", "name": name, "runbook": text});
-                    (terminal::refill(&text), document)
+                    (Text::prose(&text).refilled(), document)
                 }
                 Some(Subject::Gate(gate)) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Some(Subject::Reason(reason)) => {
                     let gates = gates_of(reason);
                     let runbook = runbooks::for_reason(reason, &gates);
-                    let text = terminal::refill(&without_links(&format_reason(reason, &runbook)));
+                    let text = Text::prose(&without_links(&format_reason(reason, &runbook))).refilled();
                     (text, json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbook}))
                 }
                 Some(Subject::Topic(topics::Topic { group, name, text })) => {
                     let document = json!({"kind": "Topic", "group": group, "name": name, "runbook": text});
                     let help = subcommand_help(name).map(|help| format!("\nFor the subcommand, see {help}.\n"));
-                    (terminal::refill(&(without_links(&text) + &help.unwrap_or_default())), document)
+                    (Text::prose(&(without_links(&text) + &help.unwrap_or_default())).refilled(), document)
                 }
             },
         };
@@ -91,7 +92,7 @@ fn print_answer(phrase: &str, common: &Common) -> anyhow::Result<Exit> {
 
     let nearest = match answer::to(phrase, known) {
         Ok(text) if common.output == Output::Text => {
-            terminal::stdout(&terminal::refill(&text))?;
+            terminal::stdout(text.refilled())?;
             return Ok(Exit::Usage);
         }
         Ok(_) => String::new(),
@@ -145,14 +146,11 @@ fn describe(gate: &GateSpec) -> Value {
     })
 }
 
-fn list() -> String {
-    let mut text =
-        String::from("Gates, in the order in which they are reported. Run `maint explain NAME` for details.\n");
+fn list() -> Text {
+    let mut text = Text::from("Gates, in the order in which they are reported. Run `maint explain NAME` for details.");
     for gate in GATES {
-        let _ = write!(text, "\n{} ({})\n  {}\n", gate.id, gate.default_policy, gate.doc);
-        for reason in gate.reasons {
-            let _ = writeln!(text, "    {reason}");
-        }
+        text.section(format!("{} ({})", gate.id, gate.default_policy)).line(gate.doc);
+        write_reasons(&mut text, gate.reasons);
     }
     for (title, reasons) in [
         ("any gate", COMMON_REASONS),
@@ -160,34 +158,33 @@ fn list() -> String {
         ("the post-check", POST_CHECK_REASONS),
         ("doctor and init", SETUP_REASONS),
     ] {
-        let _ = write!(text, "\n{title}\n");
-        for reason in reasons {
-            let _ = writeln!(text, "    {reason}");
-        }
+        text.group().line(title);
+        write_reasons(&mut text, reasons);
     }
     for group in topics::all().chunk_by(|a, b| a.group == b.group) {
-        let _ = write!(text, "\n{}\n", group.first().map_or("", |topic| topic.group).to_lowercase());
-        for topic in group {
-            let _ = writeln!(text, "    {}", topic.name);
-        }
+        text.group().line(group.first().map_or("", |topic| topic.group).to_lowercase());
+        text.indent(4).lines(group.iter().map(|topic| topic.name));
     }
     text
 }
 
-fn format_gate(gate: &GateSpec) -> String {
+fn write_reasons(text: &mut Text, reasons: &[Reason]) {
+    text.indent(4).lines(reasons.iter().map(|reason| reason.as_str()));
+}
+
+fn format_gate(gate: &GateSpec) -> Text {
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
     let reads: Vec<&str> = gate.reads.iter().map(|source| source.as_str()).collect();
-    let mut text = format!(
-        "{}\n  checks   {}\n  moments  {}\n  reads    {}\n  policy   {} unless set in [gates]\n  reasons\n",
-        gate.id,
-        gate.doc,
-        moments.join(", "),
-        if reads.is_empty() { "nothing".to_owned() } else { reads.join(", ") },
-        gate.default_policy
-    );
-    for reason in gate.reasons {
-        let _ = writeln!(text, "    {reason}");
-    }
+    let reads = if reads.is_empty() { "nothing".to_owned() } else { reads.join(", ") };
+
+    let mut text = Text::from(gate.id.as_str());
+    text.indent(2)
+        .line(format!("checks   {}", gate.doc))
+        .line(format!("moments  {}", moments.join(", ")))
+        .line(format!("reads    {reads}"))
+        .line(format!("policy   {} unless set in [gates]", gate.default_policy))
+        .line("reasons");
+    write_reasons(&mut text, gate.reasons);
     text
 }
 

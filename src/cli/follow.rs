@@ -2,7 +2,7 @@
 
 mod failed_reads;
 
-use std::fmt::Write as _;
+use std::fmt::Display;
 use std::time::Duration;
 
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
@@ -11,7 +11,6 @@ use maint_core::facts::stop::{Stop, StopEffect};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
 use maint_core::run::RunInFlight;
-use maint_core::text::sanitize;
 use maint_core::{code, command};
 use maint_engine::controller::MaintenanceStore as _;
 use maint_engine::execute::WriteError;
@@ -20,7 +19,7 @@ use maint_engine::runtime::Instant;
 
 use super::cluster::Session;
 use super::interrupt::Interrupts;
-use super::terminal::Screen;
+use super::terminal::{Screen, Text};
 use super::{Common, Exit, terminal};
 use crate::cli::output::{RunDocument, verdict};
 use failed_reads::FailedReads;
@@ -255,16 +254,16 @@ pub async fn conclude(
     match ended {
         WatchEnd::Finished(maintenance) => print_result(session, common, &maintenance),
         WatchEnd::Deleted => {
-            terminal::stderr(&format!("the Maintenance {name} was deleted\n  hint: {}\n", command!("maint status")))?;
+            terminal::stderr(with_hint(format!("the Maintenance {name} was deleted"), command!("maint status")))?;
             Ok(Exit::NeedsAttention)
         }
         WatchEnd::NoLeader => {
             let text = give_up(session, name, by).await;
-            terminal::stderr(&text)?;
+            terminal::stderr(text)?;
             Ok(Exit::TimedOut)
         }
         WatchEnd::Interrupted(maintenance) => {
-            terminal::stderr(&interrupted(name, maintenance.as_deref()))?;
+            terminal::stderr(interrupted(name, maintenance.as_deref()))?;
             Ok(Exit::Interrupted)
         }
     }
@@ -273,17 +272,17 @@ pub async fn conclude(
 /// Prints the result of a finished or Held run.
 fn print_result(session: &Session, common: &Common, maintenance: &Maintenance) -> anyhow::Result<Exit> {
     let now: Timestamp = session.now();
-    common.print(&RunDocument::new(maintenance, now), |_, style| format!("{}\n", verdict(maintenance, style, now)))?;
+    common.print(&RunDocument::new(maintenance, now), |_, style| verdict(maintenance, style, now))?;
     let name = maintenance.name().to_owned();
     match maintenance.phase() {
         Phase::Succeeded => {
             let status = maintenance.status.iter();
             for regression in status.flat_map(|status| status.away_from_data().chain(status.regressions.first())) {
-                terminal::stderr(&format!("{}\n", sanitize(&regression.next_step().to_string())))?;
+                terminal::stderr(regression.next_step().to_string())?;
             }
         }
-        Phase::Held => terminal::stderr(&held_hints(maintenance, &name))?,
-        _ => terminal::stderr(&format!("see: {}\n", command!("maint show {name}")))?,
+        Phase::Held => terminal::stderr(held_hints(maintenance, &name))?,
+        _ => terminal::stderr(format!("see: {}", command!("maint show {name}")))?,
     }
     Ok(exit_of(maintenance))
 }
@@ -299,14 +298,14 @@ fn held_hints(maintenance: &Maintenance, name: &str) -> String {
     let on_hold = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold);
     if on_hold {
         return format!(
-            "see: {}; continue: {}\n",
+            "see: {}; continue: {}",
             command!("maint show {name}"),
             command!("maint release {}", maintenance.spec.node_name)
         );
     }
     let resume = if maint_core::run::can_retry(maintenance) { "retry the action" } else { "continue" };
     format!(
-        "see: {}; {resume}: {}; end the run without verification: {}\n",
+        "see: {}; {resume}: {}; end the run without verification: {}",
         command!("maint show {name}"),
         command!("maint resume {name}"),
         command!("maint cancel {name} --accept")
@@ -314,47 +313,45 @@ fn held_hints(maintenance: &Maintenance, name: &str) -> String {
 }
 
 /// Cancels a run that no leader picked up, so that it does not start unexpectedly later. Returns the message to print.
-async fn give_up(session: &Session, name: &str, by: &Author) -> String {
+async fn give_up(session: &Session, name: &str, by: &Author) -> Text {
     let seconds = LEADER_TIMEOUT.as_secs();
-    let maintenance = match session.maintenances.get(name).await {
-        Ok(Some(maintenance)) => maintenance,
-        Ok(None) => return format!("no leader picked up {name} within {seconds}s, and it has been deleted\n"),
-        Err(error) => {
-            return format!(
-                "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run {}, or \
-                 it will start once a leader is elected\n",
-                code!("maint cancel {name}")
-            );
+    let not_picked_up = format!("no leader picked up {name} within {seconds}s");
+    let cancelled = match session.maintenances.get(name).await {
+        Ok(None) => return format!("{not_picked_up}, and it has been deleted").into(),
+        Ok(Some(maintenance)) if maintenance.status.is_some() => {
+            let line = format!("no leader handled the command within {seconds}s; it remains pending in {name}");
+            return with_hint(line, command!("maint status"));
         }
+        Ok(Some(maintenance)) => {
+            session.requests.send_command(name, Field::Cancel, &session.command(by, &maintenance), None).await
+        }
+        Err(error) => Err(error),
     };
-    if maintenance.status.is_some() {
-        return format!(
-            "no leader handled the command within {seconds}s; it remains pending in {name}\n  hint: {}\n",
-            command!("maint status")
-        );
-    }
-    match session.requests.send_command(name, Field::Cancel, &session.command(by, &maintenance), None).await {
-        Ok(()) => format!(
-            "no leader picked up {name} within {seconds}s; it was cancelled so that it does not start later\n  hint: \
-             check that `maint serve` is deployed; {} shows the leader\n",
-            code!("maint status")
+    match cancelled {
+        Ok(()) => with_hint(
+            format!("{not_picked_up}; it was cancelled so that it does not start later"),
+            format!("check that `maint serve` is deployed; {} shows the leader", code!("maint status")),
         ),
-        Err(error) => format!(
-            "no leader picked up {name} within {seconds}s, and cancelling it failed: {error}\n  hint: run {}, or it \
-             will start once a leader is elected\n",
-            code!("maint cancel {name}")
+        Err(error) => with_hint(
+            format!("{not_picked_up}, and cancelling it failed: {error}"),
+            format!("run {}, or it will start once a leader is elected", code!("maint cancel {name}")),
         ),
     }
 }
 
-fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> String {
+fn with_hint(line: String, hint: impl Display) -> Text {
+    Text::from([line, format!("  hint: {hint}")])
+}
+
+fn interrupted(name: &str, maintenance: Option<&Maintenance>) -> Text {
     let effect = maintenance.map_or(StopEffect::Ends, |run| Stop::Cancel.effect(run));
-    let mut text =
-        format!("\ninterrupted: stopped watching, but the run continues\n  see: {}\n", command!("maint show {name}"));
+    let mut text = Text::new();
+    let mut section = text.section("interrupted: stopped watching, but the run continues");
+    section.line(format!("see: {}", command!("maint show {name}")));
     if matches!(effect, StopEffect::Ends | StopEffect::Unknown) {
-        let _ = writeln!(text, "  cancel: {}", command!("maint cancel {name}"));
+        section.line(format!("cancel: {}", command!("maint cancel {name}")));
     } else {
-        text.push_str("  the run can no longer be cancelled: it is committed, and the node will be verified\n");
+        section.line("the run can no longer be cancelled: it is committed, and the node will be verified");
     }
     text
 }

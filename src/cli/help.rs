@@ -8,7 +8,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory as _};
 use maint_core::api::UnknownName;
 
 use super::subcommands::{EVERYDAY, GROUPS, is_subcommand};
-use super::terminal::{self, Stream};
+use super::terminal::{self, Stream, Text};
 use super::{Cli, Exit, exit};
 
 const FIRST_STEPS: &str = "\
@@ -224,7 +224,7 @@ pub fn report(error: &clap::Error) -> Exit {
     let subcommand =
         std::env::args_os().skip(1).filter_map(|word| word.into_string().ok()).find(|word| is_subcommand(word));
     let text = match (error.get(ContextKind::InvalidSubcommand), subcommand) {
-        (Some(word), None) if error.kind() == ErrorKind::InvalidSubcommand => unknown(&word.to_string()),
+        (Some(word), None) if error.kind() == ErrorKind::InvalidSubcommand => unknown(&word.to_string()).to_string(),
         (_, Some(subcommand)) if is_forced_run(error, &subcommand) => NO_FORCE.to_owned(),
         (_, subcommand) => {
             let text = if stream.has_color() { error.render().ansi().to_string() } else { error.render().to_string() };
@@ -251,7 +251,7 @@ fn mix_up(error: &clap::Error, subcommand: &str) -> Option<String> {
     (!is_option).then(|| format!("hint: {hint}\n"))
 }
 
-fn unknown(word: &str) -> String {
+fn unknown(word: &str) -> Text {
     let lower = word.to_lowercase();
     let known = GROUPS.iter().flat_map(|(_, names)| names.iter()).map(ToString::to_string).collect();
     let synonym = SYNONYMS.iter().find(|(words, _)| words.contains(&lower.as_str()));
@@ -260,7 +260,7 @@ fn unknown(word: &str) -> String {
         (None, Some(name)) => format!("did you mean `maint {name}`?"),
         (None, None) => "`maint help --all` lists the subcommands".to_owned(),
     };
-    format!("error: unrecognized subcommand '{}'\n  hint: {hint}\n", terminal::one_line(word))
+    Text::from([format!("error: unrecognized subcommand '{word}'"), format!("  hint: {hint}")])
 }
 
 #[cfg(test)]

@@ -87,7 +87,7 @@ impl Input {
         let dump = Dump::read(path, self.complete, Limits::default())?;
         let inferred = dump.newest_timestamp.iter().filter(|_| self.now.is_none()).map(|newest| &newest.note);
         for note in dump.notes.iter().chain(inferred) {
-            terminal::stderr(&format!("note: {}\n", maint_core::text::sanitize(note)))?;
+            terminal::stderr(format!("note: {note}"))?;
         }
         if choice.named_namespace().is_none() {
             choice.namespace = dump.snapshot().map(|snapshot| snapshot.namespace.clone());

@@ -20,7 +20,7 @@ pub async fn observe_when_ready(observer: &Observer, clock: &Clock, expected: &W
     let seconds = left.as_secs() + 1;
     // Continue even if stderr is closed.
     let wait = maint_core::text::duration(seconds);
-    let _ = terminal::stderr(&format!("probe pod-log: waiting {wait} for idle connections to close\n"));
+    let _ = terminal::stderr(format!("probe pod-log: waiting {wait} for idle connections to close"));
     clock.sleep(left).await;
     Box::pin(observer.observe(expected)).await
 }

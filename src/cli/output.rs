@@ -1,6 +1,5 @@
 //! The output of the subcommands. Each result is one value that is rendered as text or serialized as JSON.
 
-mod brief;
 mod check;
 mod closed_window;
 mod details;
@@ -8,6 +7,7 @@ mod dns;
 mod doctor;
 mod downtime;
 mod faults;
+mod finding;
 mod header;
 mod health;
 mod history;
@@ -21,7 +21,6 @@ mod post_check;
 mod reboot;
 mod shutdown;
 mod status;
-mod table;
 mod tally;
 #[cfg(test)]
 #[path = "../core/report/testing.rs"]

@@ -16,7 +16,7 @@ use maint_core::jiff::{SignedDuration, Timestamp};
 use maint_core::preview;
 use maint_core::scheduling::requests::ActionChoice;
 use maint_core::text::command::Command;
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 
@@ -25,7 +25,7 @@ use super::cluster::{Permission, Session, conflict, explain, name_and_phase};
 use super::commands::check::unread_sources;
 use super::live::ConnectError;
 use super::output::{self, Clock, Origin, PlanHeader, PlanReport};
-use super::terminal::Style;
+use super::terminal::{Line, Style, Text};
 use super::{Common, Exit, Failure, terminal, time};
 
 /// The number of random characters at the end of a Maintenance name.
@@ -121,15 +121,15 @@ impl RequestArgs {
         missing.retain(|field| field.starts_with("Maintenance.spec."));
         let why = match &session.installation.published {
             Some(leader) if leader.is_outdated => {
-                format!("the service is outdated (version {})", sanitize(&leader.version))
+                format!("the service is outdated (version {})", leader.version)
             }
             _ if !missing.is_empty() => describe_missing(&missing),
             _ => return Ok(()),
         };
-        Err(Failure {
-            exit: Exit::Blocked,
-            text: format!("nothing was requested, because {why}\n  hint: {CRD_REMEDY}"),
-        })
+        // An error may have several lines, so the version must not start one.
+        let why = Line::from(why);
+        let text = format!("nothing was requested, because {}\n  hint: {CRD_REMEDY}", why.as_str());
+        Err(Failure { exit: Exit::Blocked, text })
     }
 
     /// Takes the start timeout from a request that is blocked for good, so that the leader ends it at once, as it would after
@@ -157,10 +157,7 @@ impl RequestArgs {
         if self.dry_run {
             common.print(&report, output::plan)?;
             for maintenance in pending {
-                terminal::stderr(&format!(
-                    "the request would replace {}\n",
-                    sanitize(&describe_replaced(maintenance))
-                ))?;
+                terminal::stderr(format!("the request would replace {}", describe_replaced(maintenance)))?;
             }
             return Ok(Some(report.verdict.into()));
         }
@@ -173,13 +170,13 @@ impl RequestArgs {
 
         if self.yes {
             // A script may have closed stderr, which must not keep the run from being requested.
-            let _ = terminal::stderr(&output::plan_warnings(&report, stderr_style(common)));
+            let _ = terminal::stderr(output::plan_warnings(&report, stderr_style(common)));
             return Ok(None);
         }
-        let plan = output::short_plan(&report, stderr_style(common));
-        let plan = plan + &blocked_line(&report, spec.start_timeout_seconds != timeout).unwrap_or_default();
-        let prompt = prompt(&session.cluster(), spec, scope, pending, &plan);
-        confirm(&prompt, &spec.node_name, "the name does not match the node; no run was requested")?;
+        let mut plan = output::short_plan(&report, stderr_style(common));
+        plan.append(why_blocked(&report, spec.start_timeout_seconds != timeout));
+        let prompt = prompt(&session.cluster(), spec, scope, pending, plan);
+        confirm(prompt, &spec.node_name, "the name does not match the node; no run was requested")?;
 
         // The user may have removed the cause while the prompt was open, and its repair can take a moment.
         if spec.start_timeout_seconds != timeout {
@@ -327,7 +324,7 @@ async fn supersede(session: &Session, active: &[Maintenance], name: &str) -> any
     for pending in active.iter().filter(|maintenance| maintenance.spec.superseded_by.is_none()) {
         let old = pending.name().to_owned();
         match session.requests.supersede(&old, name).await {
-            Ok(()) => terminal::stderr(&format!("{name} replaces the pending run {old}{}\n", effect_on_roll(pending)))?,
+            Ok(()) => terminal::stderr(format!("{name} replaces the pending run {old}{}", effect_on_roll(pending)))?,
             // It was deleted, or already superseded by an earlier attempt or another client.
             Err(WriteError::NotFound(_) | WriteError::Invalid(_)) => {}
             Err(error) => return Err(explain(error, Permission::COMMAND)),
@@ -383,11 +380,11 @@ fn can_prompt() -> bool {
 
 /// Shows the prompt and reads the answer.
 /// Fails with `mismatch` if it is not the `expected` one.
-pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<()> {
+pub fn confirm(prompt: Text, expected: &str, mismatch: &str) -> anyhow::Result<()> {
     terminal::stderr(prompt)?;
     let mut response = String::new();
     if std::io::stdin().read_line(&mut response)? == 0 {
-        terminal::stderr("\n")?;
+        terminal::stderr("")?;
     }
     if response.trim() == expected {
         return Ok(());
@@ -395,17 +392,20 @@ pub fn confirm(prompt: &str, expected: &str, mismatch: &str) -> anyhow::Result<(
     Err(Failure::usage(mismatch).into())
 }
 
-/// The line before the prompt of a request that cannot start now. A long plan hides its first line.
-pub fn blocked_line(plan: &PlanReport, ends_at_once: bool) -> Option<String> {
+/// The lines before the prompt of a request that cannot start now. A long plan hides its first line.
+pub fn why_blocked(plan: &PlanReport, ends_at_once: bool) -> Text {
     let then = match ends_at_once {
         true => "Waiting does not help, so the request ends at once unless you fix that first.",
         false => "The request waits for that to end.",
     };
-    (plan.verdict != Verdict::Clear)
-        .then(|| format!("\n{} {}\n{then}\n", sanitize(&plan.node), sanitize(&plan.message)))
+    let mut text = Text::new();
+    if plan.verdict != Verdict::Clear {
+        text.group().line(format!("{} {}", plan.node, plan.message)).line(then);
+    }
+    text
 }
 
-fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], plan: &str) -> String {
+fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance], plan: Text) -> Text {
     let strategy = spec.strategy.clone().unwrap_or(scope.strategy.into());
     let reboot_note = match (scope.name.as_str(), scope.reboots) {
         (POWER_OFF_SCOPE, true) => "maint switches nothing off; the boot ID must change",
@@ -428,8 +428,13 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, scope: &Scope, pending: &[Maint
     for maintenance in pending {
         lines.push(format!("replaces  {}", describe_replaced(maintenance)));
     }
-    let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
-    format!("Maintenance request:\n  {list}\n\n{plan}\nType the node name to confirm: ")
+
+    let mut text = Text::from("Maintenance request:");
+    text.indent(2).lines(lines);
+    text.blank();
+    text.paragraph(plan);
+    text.question("Type the node name to confirm:");
+    text
 }
 
 #[cfg(test)]
@@ -508,9 +513,9 @@ Maintenance request:
 worker2 CLEAR
 
 Type the node name to confirm: ";
-        assert_eq!(prompt("home", &spec, &scope, &[old], "worker2 CLEAR\n"), expected);
+        assert_eq!(prompt("home", &spec, &scope, &[old], "worker2 CLEAR".into()), expected);
 
         let power_off = Scope { name: POWER_OFF_SCOPE.into(), ..scope };
-        assert!(prompt("home", &spec, &power_off, &[], "").contains("(maint switches nothing off; "));
+        assert!(prompt("home", &spec, &power_off, &[], Text::new()).contains("(maint switches nothing off; "));
     }
 }

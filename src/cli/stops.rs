@@ -1,15 +1,14 @@
 //! What `halt`, `hold`, `skip` and `cancel` say of the runs that they affect.
 
-use std::fmt::Write as _;
-
 use maint_core::api::Phase;
 use maint_core::facts::stop::{Stop, StopEffect, Stopped, ending};
-use maint_core::text::{quoted, sanitize};
+use maint_core::text::quoted;
 use maint_core::{code, command};
 use serde_json::{Value, json};
 
 use super::Exit;
 use super::cluster::name_and_phase;
+use super::terminal::{Line, Text};
 
 /// The exit code of a command that fails unless the node stays up.
 pub fn exit_code(runs: &[Stopped]) -> Exit {
@@ -32,10 +31,10 @@ pub fn with_runs(mut fields: Value, runs: &[Stopped]) -> Value {
 }
 
 /// The lines for the runs that a halt, a hold or a skip affects.
-pub fn describe_all(runs: &[Stopped]) -> String {
-    let mut text = String::new();
+pub fn describe_all(runs: &[Stopped]) -> Text {
+    let mut text = Text::new();
     for stopped in runs {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(&stopped.run), describe(stopped));
+        text.indent(2).line(Line::from(name_and_phase(&stopped.run)) + ": " + describe(stopped));
         let stops_roll = match (stopped.stop, stopped.effect()) {
             (Stop::Hold | Stop::Skip, StopEffect::Waits | StopEffect::Ends) => stopped.run.spec.cancel.is_none(),
             (Stop::Hold, StopEffect::TooLate | StopEffect::Unknown) => true,
@@ -44,11 +43,11 @@ pub fn describe_all(runs: &[Stopped]) -> String {
         if stops_roll && stopped.run.spec.roll.as_ref().is_some_and(|roll| roll.position < roll.size) {
             let is_pending = stopped.effect() == StopEffect::Waits;
             let hold = if is_pending { "a hold that outlasts its start timeout" } else { "the hold" };
-            let _ =
-                writeln!(text, "    warning: it is part of a rolling reboot, so {hold} also stops the nodes after it");
+            text.indent(4)
+                .line(format!("warning: it is part of a rolling reboot, so {hold} also stops the nodes after it"));
             if is_pending {
                 let node = quoted(&stopped.run.spec.node_name);
-                let _ = writeln!(text, "    hint: to leave out only this node: {}", command!("maint cancel {node}"));
+                text.indent(4).line(format!("hint: to leave out only this node: {}", command!("maint cancel {node}")));
             }
         }
     }
@@ -56,28 +55,26 @@ pub fn describe_all(runs: &[Stopped]) -> String {
 }
 
 /// The effect on one run.
-pub fn describe(stopped: &Stopped) -> String {
+pub fn describe(stopped: &Stopped) -> Line {
     let (run, phase) = (&stopped.run, stopped.run.phase());
     let cancel = code!("maint cancel {}", run.name());
     let is_uncordoned = run.status.as_ref().is_some_and(|status| status.cordon_off_at.is_some());
 
     let text = match (stopped.effect(), stopped.stop) {
         (StopEffect::Unknown, _) => {
-            let why = match &stopped.unordered {
-                Some(why) => sanitize(why),
-                None => "the action was already granted".to_owned(),
-            };
+            let why = stopped.unordered.as_deref().unwrap_or("the action was already granted");
             return format!(
                 "NOT confirmed: {why}, so the reboot may still happen; see: {}",
                 command!("maint show {}", run.name())
-            );
+            )
+            .into();
         }
         (StopEffect::TooLate, Stop::Halt | Stop::Hold) if is_uncordoned => {
             return format!(
                 "already committed, so the run continues, and maint's cordon is already removed; to keep new pods off the \
                  node: {}",
                 command!("kubectl cordon {}", quoted(&run.spec.node_name))
-            );
+            ).into();
         }
         (StopEffect::TooLate, Stop::Halt) => {
             "already committed, so the halt came too late: the action goes ahead, and the uncordon waits until the \
@@ -93,10 +90,10 @@ pub fn describe(stopped: &Stopped) -> String {
             "continues to roll back"
         }
         (StopEffect::Pauses, _) if phase == Phase::BackingOut => {
-            return format!("its rollback waits for the end of the halt, or for {cancel}");
+            return format!("its rollback waits for the end of the halt, or for {cancel}").into();
         }
         (StopEffect::Pauses, _) if stopped.is_handled() => {
-            return format!("paused, and the node is left as it is; {cancel} rolls it back");
+            return format!("paused, and the node is left as it is; {cancel} rolls it back").into();
         }
         (StopEffect::Pauses, _) => "not paused yet, but its action cannot start during the halt",
         (StopEffect::Ends, Stop::Hold) => {
@@ -115,14 +112,14 @@ pub fn describe(stopped: &Stopped) -> String {
                 status.committed_at.is_some() && status.returned_at.is_none() && status.action_failure.is_none()
             });
             let earlier = if is_open { "; the action that it started earlier cannot be withdrawn" } else { "" };
-            return format!("{state}{earlier}");
+            return format!("{state}{earlier}").into();
         }
         (StopEffect::Unaffected, Stop::Halt) if phase == Phase::Settling => {
             "already uncordoned; the run finishes after the halt"
         }
         (StopEffect::Unaffected, _) => "its action is already over, and the run finishes as usual",
     };
-    text.to_owned()
+    text.into()
 }
 
 #[cfg(test)]
@@ -162,6 +159,7 @@ mod tests {
 
         for stop in [Stop::Halt, Stop::Hold] {
             let text = describe(&Stopped::new(stop, run.clone()));
+            let text = text.as_str();
             assert!(text.contains("cordon is already removed") && text.contains("kubectl cordon n1"), "{text}");
         }
     }

@@ -1,14 +1,17 @@
 //! The only place that writes to stdout and stderr.
 //!
-//! Everything is sanitized here, and suggested commands get the user's options. On a terminal, text is also wrapped to
-//! its width. A pipe gets each line whole.
+//! They take a [`Text`], which has escaped every value, or a [`document`]. Suggested commands get the user's options.
+//! On a terminal, text is also wrapped to its width. A pipe gets each line whole.
 
 mod cluster_options;
 mod escape;
+mod line;
 mod live;
 pub mod local_time;
 mod settings_source;
 mod style;
+mod table;
+mod text;
 pub mod wrap;
 
 use std::borrow::Cow;
@@ -25,10 +28,11 @@ use super::{Color, Common, Output};
 pub use cluster_options::cluster_options;
 pub(super) use cluster_options::use_cluster_options;
 use escape::Colors;
-pub use escape::one_line;
+pub use line::Line;
 pub use live::{Screen, redraw, with_progress};
 pub use settings_source::SETTINGS_SOURCE;
 pub use style::{Glyphs, Style};
+pub use text::{Block, Rest, Text};
 
 /// The size assumed for a terminal that does not report one, as rows and columns.
 const DEFAULT_SIZE: (u16, u16) = (24, 80);
@@ -147,20 +151,14 @@ pub fn folds() -> bool {
     Stream::Stdout.is_terminal() && !is_verbose()
 }
 
-/// Writes text to stdout. Every newline starts a line, so pass a value from the cluster through `text::sanitize`, or
-/// its line through [`line()`].
-pub fn stdout(text: &str) -> io::Result<()> {
-    Stream::Stdout.text(text, Colors::Own)
-}
-
-/// A complete line for [`stdout`] or [`stderr`], in which no value can start another.
-pub fn line(text: &str) -> String {
-    format!("{}\n", one_line(text))
+/// Writes text to stdout. A string is one line.
+pub fn stdout(text: impl Into<Text>) -> io::Result<()> {
+    Stream::Stdout.text(&text.into(), Colors::Own)
 }
 
 /// Writes diagnostics to stderr, like [`stdout`].
-pub fn stderr(text: &str) -> io::Result<()> {
-    Stream::Stderr.text(text, Colors::Own)
+pub fn stderr(text: impl Into<Text>) -> io::Result<()> {
+    Stream::Stderr.text(&text.into(), Colors::Own)
 }
 
 /// Writes text that a library has colored, such as help or a configuration error.
@@ -227,16 +225,16 @@ impl io::Write for Log {
 
 impl Common {
     /// Prints a report in the selected format.
-    pub fn print<T: Serialize>(&self, report: &T, text: impl FnOnce(&T, Style) -> String) -> anyhow::Result<()> {
+    pub fn print<T: Serialize>(&self, report: &T, text: impl FnOnce(&T, Style) -> Text) -> anyhow::Result<()> {
         match self.output {
-            Output::Text => Ok(stdout(&text(report, self.style()))?),
+            Output::Text => Ok(stdout(text(report, self.style()))?),
             Output::Json => json(report),
         }
     }
 
     /// Prints the text, or with `-o json` a document of this kind with the fields.
-    pub fn print_result(&self, text: &str, kind: &str, fields: Value) -> anyhow::Result<()> {
-        self.print(&of_kind(kind, fields), |_, _| text.to_owned())
+    pub fn print_result(&self, text: impl Into<Text>, kind: &str, fields: Value) -> anyhow::Result<()> {
+        self.print(&of_kind(kind, fields), |_, _| text.into())
     }
 
     /// The style for text on stdout.
@@ -277,6 +275,8 @@ mod tests {
             document(hostile).expect("written");
         })
         .await;
+        // `stdout` ends its line.
+        let text = text.replacen('\n', "", 1);
         assert!(text.is_ascii() && !text.contains(char::is_control), "{text:?}");
 
         let ((), Frame(text)) = capture(async { json(&[hostile]).expect("written") }).await;

@@ -37,7 +37,7 @@ impl Watch {
             let refresh = terminal::capture(async {
                 if is_text {
                     let note = format!("every {}; Ctrl-C stops", duration(self.interval.as_secs()));
-                    terminal::stdout(&format!("{}\n", common.style().dim(&note)))?;
+                    terminal::stdout(common.style().dim(note))?;
                 }
                 subcommand(common).await
             });

@@ -15,8 +15,9 @@ use super::operator::send;
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Session, conflict};
 use crate::cli::confirmation::await_leader;
+use crate::cli::terminal::Text;
 use crate::cli::terminal::local_time;
-use crate::cli::{Common, Exit, terminal};
+use crate::cli::{Common, Exit};
 
 /// Arguments of `approve`.
 #[derive(Debug, Args)]
@@ -68,11 +69,13 @@ impl Approve {
             .iter()
             .map(|maintenance| result(maintenance, unconfirmed.as_deref().filter(|_| !is_handled(maintenance))))
             .collect();
-        let line = |approval: &Approved| {
-            terminal::line(&format!("{} ({}): {}", approval.node, approval.name, approval.message))
-        };
-        let lines: String = results.iter().map(line).collect();
-        let text = if results.is_empty() { "no request waits for an approval\n" } else { &lines };
+        let mut text = Text::new();
+        for Approved { node, name, message, .. } in &results {
+            text.line(format!("{node} ({name}): {message}"));
+        }
+        if results.is_empty() {
+            text.line("no request waits for an approval");
+        }
         common.print_result(
             text,
             "Approvals",

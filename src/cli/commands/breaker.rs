@@ -10,7 +10,8 @@ use serde_json::json;
 
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, explain};
-use crate::cli::{Common, Exit, Failure, terminal};
+use crate::cli::terminal::Text;
+use crate::cli::{Common, Exit, Failure};
 
 /// The subcommands of `breaker`.
 #[derive(Debug, Subcommand)]
@@ -51,14 +52,17 @@ async fn status(common: &Common) -> anyhow::Result<Exit> {
         Ok(_) => format!("{} in a row (limit {limit})", count(runs.len(), "failed run")),
     };
 
-    let mut lines = vec![format!("{}: {message}", word.to_uppercase())];
-    lines.extend(runs.iter().map(|run| format!("  {} {run}: {}", run.at, command!("maint show {}", run.maintenance))));
-    lines.extend((exit != Exit::Success).then(|| format!("  {}", breaker::next_step())));
-    let text: String = lines.iter().map(|line| terminal::line(line)).collect();
+    let mut text = Text::from(common.style().marked(status, format!("{}: {message}", word.to_uppercase())));
+    for run in runs {
+        text.indent(2).line(format!("{} {run}: {}", run.at, command!("maint show {}", run.maintenance)));
+    }
+    if exit != Exit::Success {
+        text.indent(2).line(breaker::next_step().to_string());
+    }
     let opened_at = state.as_ref().ok().and_then(|state| state.opened_at);
     let fields =
         json!({"state": word, "message": message, "maxFailedRuns": limit, "failedRuns": runs, "openedAt": opened_at});
-    common.print_result(&format!("{} {text}", common.style().mark(status)), "Breaker", fields)?;
+    common.print_result(text, "Breaker", fields)?;
     Ok(exit)
 }
 
@@ -81,6 +85,6 @@ async fn reset(given: Option<&str>, common: &Common) -> anyhow::Result<Exit> {
     let written = session.requests.set_control(names::CONTROL_BREAKER_RESET_KEY, Some(&reset)).await;
     written.map_err(|error| explain(error, Permission::HALT))?;
     let fields = json!({"was": was, "reset": reset});
-    common.print_result(&format!("the breaker was {was}; earlier runs no longer count\n"), "BreakerReset", fields)?;
+    common.print_result(format!("the breaker was {was}; earlier runs no longer count"), "BreakerReset", fields)?;
     Ok(Exit::Success)
 }

@@ -54,8 +54,8 @@ impl Canary {
             fs::write(path, serde_json::to_vec(&result)?)
                 .with_context(|| format!("cannot write {}", path.display()))?;
         }
-        let text = format!("{}: {result}\n", if passed { "PASSED" } else { "FAILED" });
-        common.print_result(&text, "CanaryResult", json!({"passed": passed, "result": result}))?;
+        let text = format!("{}: {result}", if passed { "PASSED" } else { "FAILED" });
+        common.print_result(text, "CanaryResult", json!({"passed": passed, "result": result}))?;
         Ok(if passed { Exit::Success } else { Exit::Blocked })
     }
 }

@@ -51,7 +51,7 @@ impl Check {
             && common.output == Output::Text
             && findings.any(|finding| finding.gate == GateId::Window && finding.status == Status::Block)
         {
-            terminal::stdout(&format!("\n{}\n", output::MANUAL_HINT))?;
+            terminal::stdout(["", output::MANUAL_HINT])?;
         }
         Ok(report.verdict.into())
     }

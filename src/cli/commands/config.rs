@@ -10,6 +10,7 @@ use maint_core::setup::doctor::{CheckResult, lint};
 use maint_core::state::election::{InvalidTiming, LeaseTiming};
 use serde_json::{Value, json};
 
+use crate::cli::terminal::Text;
 use crate::cli::time::machine_clock;
 use crate::cli::{Common, Exit, Failure, Output, terminal, text_file};
 
@@ -58,8 +59,9 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
     });
     let problems: Vec<CheckResult> = parsed.iter().flat_map(|settings| lint(settings, machine_clock())).collect();
     for problem in &problems {
-        let help = problem.remedy.iter().fold(String::new(), |all, line| all + "  help: " + line + "\n");
-        terminal::stderr(&format!("warning: {}\n{help}", problem.message))?;
+        let mut text = Text::from(format!("warning: {}", problem.message));
+        text.indent(2).lines(problem.remedy.iter().map(|line| format!("help: {line}")));
+        terminal::stderr(text)?;
     }
     let warnings: Vec<&str> = problems.iter().map(|problem| problem.message.as_str()).collect();
     let in_words =
@@ -67,8 +69,9 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
     let blackouts: Vec<String> = parsed.iter().flat_map(|settings| &settings.blackouts).map(in_words).collect();
     match common.output {
         Output::Text if parsed.is_ok() => {
-            let details = blackouts.iter().fold(String::new(), |all, line| all + "  " + line + "\n");
-            terminal::stdout(&format!("{} is valid\n{details}", path.display()))?;
+            let mut text = Text::from(format!("{} is valid", path.display()));
+            text.indent(2).lines(&blackouts);
+            terminal::stdout(text)?;
         }
         Output::Text => {}
         Output::Json => terminal::json(&json!({

@@ -13,6 +13,7 @@ use crate::cli::author::{Requester, warn_unverified};
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::confirmation::{Unconfirmed, confirm_stops};
 use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::terminal::Text;
 use crate::cli::terminal::local_time;
 use crate::cli::{Common, Exit, Failure, stops, terminal};
 
@@ -44,12 +45,12 @@ impl Halt {
         write(&session, &mut halt).await?;
         let mut maintenances = session.stops().after_halt().await.map_err(|error| explain(error, Permission::READ));
         if let Some(Restriction::Active(old)) = before {
-            terminal::stderr(&terminal::line(&format!(
+            terminal::stderr(format!(
                 "replaced the halt set by {} at {}: {}",
                 old.author(),
                 local_time::full(old.since),
                 old.reason
-            )))?;
+            ))?;
         }
         let confirmation = match &mut maintenances {
             Ok(maintenances) => Some(confirm_stops(&session, maintenances).await),
@@ -57,19 +58,21 @@ impl Halt {
         };
         let runs = maintenances.as_deref().unwrap_or_default();
         let effects = confirmation.as_ref().map(|result| describe_effects(runs, result, &session.settings.namespace));
-        let fields = json!({"halt": halt, "confirmed": confirmation == Some(Ok(())), "message": effects});
-        let text = describe_halt(&halt) + &effects.unwrap_or_default();
-        common.print_result(&text, "Halt", stops::with_runs(fields, runs))?;
+        let fields = json!({"halt": halt, "confirmed": confirmation == Some(Ok(())), "message": effects.as_deref()});
+        let mut text = Text::from(describe_halt(&halt));
+        text.append(effects.unwrap_or_default());
+        common.print_result(text, "Halt", stops::with_runs(fields, runs))?;
         if until.is_some() && runs.iter().any(continues_after_halt) {
-            terminal::stderr(&format!(
+            let mut warning = Text::from(
                 "warning: paused runs, and manual requests that have not timed out, continue by themselves when the \
-                 halt expires; a manual one does so at any hour\n  hint: to end them instead: {}\n",
-                command!("maint cancel --all")
-            ))?;
+                 halt expires; a manual one does so at any hour",
+            );
+            warning.indent(2).line(format!("hint: to end them instead: {}", command!("maint cancel --all")));
+            terminal::stderr(warning)?;
         }
         warn_of_early_end(&session, None, until).await?;
         if let Err(error) = maintenances {
-            terminal::stderr(&format!("not confirmed: cannot list the affected runs: {error}\n"))?;
+            terminal::stderr(Text::message("not confirmed: cannot list the affected runs: ", &error.to_string()))?;
         }
         Ok(Exit::Success)
     }
@@ -85,28 +88,28 @@ pub async fn unhalt(who: &Requester, common: &Common) -> anyhow::Result<Exit> {
     let unhalt = Unhalt { by, username, at: session.now() };
     session.requests.unhalt(&unhalt).await.map_err(|error| explain(error, Permission::HALT))?;
     let (was, text) = match before {
-        Some(Restriction::None | Restriction::Expired(_)) => (None, "maintenance was not halted\n".to_owned()),
+        Some(Restriction::None | Restriction::Expired(_)) => (None, "maintenance was not halted".to_owned()),
         Some(Restriction::Active(halt)) => {
-            let text = terminal::line(&format!(
+            let text = format!(
                 "resumed; removed the halt set by {} at {}: {}",
                 halt.author(),
                 local_time::full(halt.since),
                 halt.reason
-            ));
+            );
             (Some(halt), text)
         }
-        Some(Restriction::Unreadable { .. }) => (None, "resumed; removed an unreadable halt\n".to_owned()),
-        None => (None, "resumed; the previous halt state could not be read\n".to_owned()),
+        Some(Restriction::Unreadable { .. }) => (None, "resumed; removed an unreadable halt".to_owned()),
+        None => (None, "resumed; the previous halt state could not be read".to_owned()),
     };
 
     let is_shut_down = session.facts(&[SourceId::ConfigMaps]).await.shutdown(&session.settings).is_set();
     let text = match is_shut_down {
         true => {
-            format!("no halt is set, but the cluster is shut down, and no run starts until {}\n", code!("maint start"))
+            format!("no halt is set, but the cluster is shut down, and no run starts until {}", code!("maint start"))
         }
         false => text,
     };
-    common.print_result(&text, "Halt", json!({"halt": null, "was": was}))?;
+    common.print_result(text, "Halt", json!({"halt": null, "was": was}))?;
     Ok(Exit::Success)
 }
 
@@ -148,18 +151,20 @@ fn describe_halt(halt: &HaltDocument) -> String {
         || format!("until {}", code!("maint unhalt")),
         |until: Timestamp| format!("until {}", local_time::full(until)),
     );
-    format!("halted {end}: no runs start, no pods are evicted and no reboots are granted\n")
+    format!("halted {end}: no runs start, no pods are evicted and no reboots are granted")
 }
 
 /// Describes what the leader confirmed, and the effect on each unfinished run.
-pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> String {
+pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> Text {
     let is_paused = |stopped: &Stopped| stopped.run.status.as_ref().is_some_and(|status| status.halted_since.is_some());
-    let text = match confirmation {
-        Ok(()) if runs.iter().any(is_paused) => "  confirmed by the leader\n".to_owned(),
-        Ok(()) => format!("  a leader is running in namespace {namespace}, and reads the halt before each step\n"),
-        Err(why) => format!("  not confirmed: {why}; the halt is stored, and applies once a leader reads it\n"),
-    };
-    text + &stops::describe_all(runs)
+    let mut text = Text::new();
+    text.indent(2).line(match confirmation {
+        Ok(()) if runs.iter().any(is_paused) => "confirmed by the leader".to_owned(),
+        Ok(()) => format!("a leader is running in namespace {namespace}, and reads the halt before each step"),
+        Err(why) => format!("not confirmed: {why}; the halt is stored, and applies once a leader reads it"),
+    });
+    text.append(stops::describe_all(runs));
+    text
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! `maint hold NODE` and `maint release NODE`: exclude a node from maintenance, and include it again.
 
-use std::fmt::Write as _;
-
 use clap::Args;
 use maint_core::api::{Author, Hold as HoldDocument};
 use maint_core::code;
@@ -14,6 +12,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::confirmation::confirm_stops;
 use crate::cli::expiry::{Expiry, warn_of_early_end};
+use crate::cli::terminal::Text;
 use crate::cli::terminal::local_time;
 use crate::cli::{Common, Exit, Failure, stops, terminal};
 
@@ -58,12 +57,13 @@ impl Hold {
             || format!("until {}", code!("maint release {name}")),
             |until| format!("until {}", local_time::full(until)),
         );
-        let text =
-            format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon\n{lines}");
-        common.print_result(&text, "Hold", stops::with_runs(json!({"node": name, "hold": hold}), &runs))?;
+        let mut text =
+            Text::from(format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon"));
+        text.append(lines);
+        common.print_result(text, "Hold", stops::with_runs(json!({"node": name, "hold": hold}), &runs))?;
         warn_of_early_end(&session, Some(&node), until).await?;
         if let Some(error) = list_error {
-            terminal::stderr(&format!("on hold, but cannot list the affected runs: {error}\n"))?;
+            terminal::stderr(Text::message("on hold, but cannot list the affected runs: ", &error.to_string()))?;
         }
         Ok(Exit::Success)
     }
@@ -78,25 +78,21 @@ impl Release {
         write(&session, &self.node, None, None).await?;
         let name = &self.node;
         let (was, text) = match node.hold(session.now()) {
-            Restriction::None => (None, format!("{name} was not on hold\n")),
+            Restriction::None => (None, format!("{name} was not on hold")),
             Restriction::Active(hold) | Restriction::Expired(hold) => {
-                let text = terminal::line(&format!(
-                    "released {name}; removed the hold set by {}: {}",
-                    hold.author(),
-                    hold.reason
-                ));
+                let text = format!("released {name}; removed the hold set by {}: {}", hold.author(), hold.reason);
                 (Some(hold), text)
             }
-            Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold\n")),
+            Restriction::Unreadable { .. } => (None, format!("released {name}; removed an unreadable hold")),
         };
-        common.print_result(&text, "Hold", json!({"node": name, "hold": null, "was": was}))?;
+        common.print_result(text, "Hold", json!({"node": name, "hold": null, "was": was}))?;
         if was.as_ref().is_some_and(|hold| hold.skip)
             && let Some(next) = super::operator::after_end::next_attempt(&session, name).await
         {
-            terminal::stderr(&format!("note: {next}\n"))?;
+            terminal::stderr(format!("note: {next}"))?;
         }
         if node.is_cordoned() {
-            terminal::stderr(&format!("{name} is still cordoned; {} shows who cordoned it\n", code!("maint status")))?;
+            terminal::stderr(format!("{name} is still cordoned; {} shows who cordoned it", code!("maint status")))?;
         }
         Ok(Exit::Success)
     }
@@ -113,7 +109,7 @@ pub(super) async fn place(
     let version = if_unchanged.then_some(node.metadata.resource_version.as_str());
     write(session, &node.metadata.name, Some(hold), version).await?;
     if let Restriction::Active(old) = node.hold(session.now()) {
-        terminal::stderr(&terminal::line(&format!("replaced the hold set by {}: {}", old.author(), old.reason)))?;
+        terminal::stderr(format!("replaced the hold set by {}: {}", old.author(), old.reason))?;
     }
     Ok(())
 }
@@ -135,7 +131,7 @@ async fn write(
 pub(super) struct Affected {
     pub(super) runs: Vec<Stopped>,
     /// Their description.
-    pub(super) lines: String,
+    pub(super) lines: Text,
     /// Why they are unknown, if so.
     pub(super) list_error: Option<anyhow::Error>,
 }
@@ -149,7 +145,7 @@ pub(super) async fn stop_runs(session: &Session, node: &str, hold: &HoldDocument
     let confirmation = if runs.is_empty() { Ok(()) } else { confirm_stops(session, &mut runs).await };
     let mut lines = stops::describe_all(&runs);
     if let Some(why) = confirmation.err().filter(|_| !runs.iter().all(Stopped::is_handled)) {
-        let _ = writeln!(lines, "  the rollback has not begun: {why}");
+        lines.indent(2).line(format!("the rollback has not begun: {why}"));
     }
     Affected { runs, lines, list_error }
 }

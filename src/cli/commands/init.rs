@@ -1,7 +1,5 @@
 //! `maint init`: prints a configuration or the chart's values for a cluster, and what would block its runs. Read-only.
 
-use std::fmt::Write as _;
-
 use clap::Args;
 use maint_core::api::{Reason, Status, names};
 use maint_core::config::Settings;
@@ -10,11 +8,12 @@ use maint_core::setup::init::{self, Image, InitInput, Obstacle, Review, Step, Su
 use maint_core::setup::sentinel::UnwrittenSentinel;
 use maint_core::state::trust;
 use maint_core::text::command::Command;
-use maint_core::text::{count, sanitize};
+use maint_core::text::count;
 use serde_json::json;
 
 use super::check::targets;
 use crate::cli::input::{Gathered, Input};
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Output, terminal};
 
 /// The address of the chart of this version. The release workflow sets it.
@@ -78,7 +77,8 @@ impl Init {
         let reviewed = if surges { init::with_surge(settings) } else { settings.clone() };
 
         let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, &reviewed)).await?;
-        let advice = describe_unpinned(&review) + &describe_rules(&review.rules);
+        let mut advice = describe_unpinned(&review);
+        advice.append(describe_rules(&review.rules));
         let Review { mut obstacles, mut lasting_effects, unpinned, rules, risks, .. } = review;
         lasting_effects.extend(risks);
         obstacles.retain(|obstacle| !values.as_ref().is_some_and(|values| values.resolves(obstacle)));
@@ -90,26 +90,25 @@ impl Init {
         match common.output {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
-                terminal::stderr(&(describe(&obstacles) + &advice))?;
+
+                let mut text = describe(&obstacles);
+                text.append(advice);
                 for found in &look_alikes {
-                    let (message, remedy) = (found.to_string(), found.remedy());
-                    terminal::stderr(&format!("\nwarning: {}\n  help: {}\n", sanitize(&message), sanitize(&remedy)))?;
+                    text.section(format!("warning: {found}")).line(format!("help: {}", found.remedy()));
                 }
                 for found in &unwritten {
-                    terminal::stderr(&describe_sentinel(found))?;
+                    text.append(describe_sentinel(found));
                 }
-                for warning in values.iter().flat_map(|values| &values.warnings) {
-                    terminal::stderr(&format!("\nwarning: {}\n", sanitize(warning)))?;
-                }
-                for effect in &lasting_effects {
-                    terminal::stderr(&format!("\nwarning: {}\n", sanitize(effect)))?;
+                for warning in values.iter().flat_map(|values| &values.warnings).chain(&lasting_effects) {
+                    text.group().line(format!("warning: {warning}"));
                 }
                 if let Some(offer) = &surge {
-                    terminal::stderr(&describe_surge(offer, gets_surge))?;
+                    text.group().line(describe_surge(offer, gets_surge));
                 }
                 if let Some(values) = &values {
-                    terminal::stderr(&describe_steps(&values.steps, installed.is_some(), chart.is_some()))?;
+                    text.append(describe_steps(&values.steps, installed.is_some(), chart.is_some()));
                 }
+                terminal::stderr(text)?;
             }
             Output::Json => {
                 lasting_effects.extend(unpinned.iter().map(ToString::to_string));
@@ -152,8 +151,8 @@ pub(super) async fn review(
     Ok(init::review(&mut gathered.facts, settings, gathered.now))
 }
 
-fn describe(obstacles: &[Obstacle]) -> String {
-    let mut text = String::new();
+fn describe(obstacles: &[Obstacle]) -> Text {
+    let mut text = Text::new();
     let groups = [
         (Status::Block, "would block reboots every night"),
         (Status::Warn, "would block reboots after the first"),
@@ -161,56 +160,44 @@ fn describe(obstacles: &[Obstacle]) -> String {
     ];
     for (status, title) in groups {
         let found: Vec<&Obstacle> = obstacles.iter().filter(|obstacle| obstacle.status == status).collect();
-        if !found.is_empty() {
-            let _ = writeln!(text, "\n{} {title}:", count(found.len(), "problem"));
-        }
+        let mut section = text.section(format!("{} {title}:", count(found.len(), "problem")));
         for obstacle in found {
-            let _ = writeln!(text, "\n  {} ({})", obstacle.reason, sanitize(&obstacle.where_it_blocks()));
-            for line in obstacle.lines(!terminal::is_verbose()) {
-                let _ = writeln!(text, "    {}", sanitize(&line));
-            }
+            section.line("").line(format!("{} ({})", obstacle.reason, obstacle.where_it_blocks()));
+            section.indent(2).lines(obstacle.lines(!terminal::is_verbose()));
         }
     }
-    match obstacles.first() {
-        None => "\nWith this configuration, nothing that was checked would block reboots every night.\n".to_owned(),
-        Some(first) => {
-            format!("{text}\nEach problem has a runbook, such as {}.\n", Command::explain(first.reason).code())
-        }
-    }
+    text.group().line(match obstacles.first() {
+        None => "With this configuration, nothing that was checked would block reboots every night.".to_owned(),
+        Some(first) => format!("Each problem has a runbook, such as {}.", Command::explain(first.reason).code()),
+    });
+    text
 }
 
-fn describe_unpinned(review: &Review) -> String {
-    if review.unpinned.is_empty() {
-        return String::new();
-    }
-
-    let mut text = "\nwarning: nothing ties these pods to their nodes, so a drain or a long absence of the node can move them \
-                    away from what they have there. A pinned pod that is evicted also gets its grace period, which one that \
-                    stays for the reboot may not:\n"
-        .to_owned();
-    for line in review.unpinned_lines(!terminal::is_verbose()) {
-        let _ = writeln!(text, "    {}", sanitize(&line));
+fn describe_unpinned(review: &Review) -> Text {
+    let mut text = Text::new();
+    if !review.unpinned.is_empty() {
+        text.group().line(
+            "warning: nothing ties these pods to their nodes, so a drain or a long absence of the node can move them \
+             away from what they have there. A pinned pod that is evicted also gets its grace period, which one that \
+             stays for the reboot may not:",
+        );
+        text.indent(4).lines(review.unpinned_lines(!terminal::is_verbose()));
     }
     text
 }
 
-fn describe_rules(rules: &[AcceptingRule]) -> String {
-    if rules.is_empty() {
-        return String::new();
-    }
-
-    let mut text =
-        "\nmaint does not move these workloads, because they may lose data or stop working. Only if that loss is \
-                    harmless, add the workload's rule to the configuration, before any other that selects it:\n"
-            .to_owned();
+fn describe_rules(rules: &[AcceptingRule]) -> Text {
+    let mut text = Text::new();
+    let mut section = text.section(
+        "maint does not move these workloads, because they may lose data or stop working. Only if that loss is \
+         harmless, add the workload's rule to the configuration, before any other that selects it:",
+    );
     for AcceptingRule { workload, loses, rule } in rules {
-        let _ = writeln!(text, "\n  # {} would lose its {}", sanitize(workload), sanitize(loses));
+        section.line("").line(format!("# {workload} would lose its {loses}"));
         if rule.is_empty() {
-            let _ = writeln!(text, "  # its pods first need a label of their own, such as app.kubernetes.io/name");
+            section.line("# its pods first need a label of their own, such as app.kubernetes.io/name");
         }
-        for line in rule {
-            let _ = writeln!(text, "  {}", sanitize(line));
-        }
+        section.lines(rule);
     }
     text
 }
@@ -219,37 +206,35 @@ fn describe_surge(offer: &SurgeOffer, is_in_values: bool) -> String {
     let offer = offer.describe(if terminal::is_verbose() { usize::MAX } else { MAX_SURGING });
     let guide = "runbooks/guide/drain.md";
     if !is_in_values {
-        return format!("\nWith the chart's surge.enabled ({guide}), {offer}\n");
+        return format!("With the chart's surge.enabled ({guide}), {offer}");
     }
     format!(
-        "\nThe values turn surge on ({guide}), so {offer} Two pods of each then run for a moment, as in a rollout. To \
-         prevent that for one, annotate its pod template with {}: \"false\".\n",
+        "The values turn surge on ({guide}), so {offer} Two pods of each then run for a moment, as in a rollout. To \
+         prevent that for one, annotate its pod template with {}: \"false\".",
         names::ANNOTATION_SURGE
     )
 }
 
-fn describe_sentinel(found: &UnwrittenSentinel) -> String {
-    format!(
-        "\nwarning: {}\n  help: {}\n  help: {}\n  see: {}\n",
-        sanitize(&found.message),
-        found.remedy,
-        UnwrittenSentinel::ALTERNATIVE,
-        Command::explain(Reason::KuredSentinelNotWritten)
-    )
+fn describe_sentinel(found: &UnwrittenSentinel) -> Text {
+    let mut text = Text::new();
+    text.section(format!("warning: {}", found.message))
+        .line(format!("help: {}", found.remedy))
+        .line(format!("help: {}", UnwrittenSentinel::ALTERNATIVE))
+        .line(format!("see: {}", Command::explain(Reason::KuredSentinelNotWritten)));
+    text
 }
 
-fn describe_steps(steps: &[Step], is_installed: bool, is_released: bool) -> String {
+fn describe_steps(steps: &[Step], is_installed: bool, is_released: bool) -> Text {
     let place = if is_released { "" } else { " in the repository's root" };
-    let mut text = if is_installed {
-        format!("\nmaint is installed, and the output lacks your own changes. Next, with your values.yaml{place}:\n")
+    let mut text = Text::new();
+    text.group().line(if is_installed {
+        format!("maint is installed, and the output lacks your own changes. Next, with your values.yaml{place}:")
     } else {
-        format!("\nNext, with the output saved as values.yaml{place}:\n")
-    };
+        format!("Next, with the output saved as values.yaml{place}:")
+    });
     for (number, step) in (1..).zip(steps) {
-        let _ = writeln!(text, "\n{number}. {}", step.text);
-        for line in &step.shown {
-            let _ = writeln!(text, "     {line}");
-        }
+        text.group().line(format!("{number}. {}", step.text));
+        text.indent(5).lines(&step.shown);
     }
     text
 }

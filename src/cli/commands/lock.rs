@@ -134,12 +134,16 @@ impl Release {
             error => explain(error, Permission::LOCK),
         })?;
         let after = display_value(lock.after.as_deref());
-        let text = format!("{} of {}\n  before: {before}\n  after:  {after}\n", lock.key, location.object());
+        let text = [
+            format!("{} of {}", lock.key, location.object()),
+            format!("  before: {before}"),
+            format!("  after:  {after}"),
+        ];
         let fields = json!({
             "namespace": lock.namespace, "daemonSet": lock.name, "annotation": lock.key, "removed": removed,
             "before": lock.before, "after": lock.after,
         });
-        common.print_result(&text, "LockRelease", fields)?;
+        common.print_result(text, "LockRelease", fields)?;
         Ok(Exit::Success)
     }
 

@@ -17,6 +17,7 @@ use super::check::targets;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::observe_when_ready;
 use crate::cli::output::matrix::{EarlierSweep, MatrixReport, Sweeps, changes, text};
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Shown below `maint matrix --help`.
@@ -134,11 +135,11 @@ impl Sweeper<'_> {
         let Some(mut facts) = self.sweep_or_interrupt(&mut interrupts).await? else { return Ok(Exit::Interrupted) };
         let mut interrupted = false;
         for number in 1..self.args.sweeps {
-            terminal::stderr(&format!("sweep {number} of {}: {}\n", self.args.sweeps, summary(&facts)))?;
+            terminal::stderr(format!("sweep {number} of {}: {}", self.args.sweeps, summary(&facts)))?;
             let next =
                 if self.pause(&mut interrupts).await { None } else { self.sweep_or_interrupt(&mut interrupts).await? };
             let Some(next) = next else {
-                terminal::stderr(&format!("interrupted after {number} of {} sweeps\n", self.args.sweeps))?;
+                terminal::stderr(format!("interrupted after {number} of {} sweeps", self.args.sweeps))?;
                 interrupted = true;
                 break;
             };
@@ -189,8 +190,9 @@ impl Sweeper<'_> {
         }
         if !changed.is_empty() {
             let at = report.header.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");
-            let lines: Vec<String> = changed.into_iter().map(|line| format!("{at} {line}")).collect();
-            terminal::stdout(&format!("\n{}\n", lines.join("\n")))?;
+            let mut lines = Text::new();
+            lines.group().lines(changed.iter().map(|line| format!("{at} {line}")));
+            terminal::stdout(lines)?;
         }
         self.common.print(report, text)
     }

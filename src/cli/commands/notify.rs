@@ -53,7 +53,7 @@ impl Notify {
         let request = TestRequest { id: session.rng.suffix(12), by, username, at: Time::from(session.now()) };
         let written = session.requests.set_control(names::NOTIFY_TEST_KEY, Some(&json!(request))).await;
         written.map_err(|error| explain(error, Permission::HALT))?;
-        terminal::stderr("waiting for the leader, which checks for this request once a minute\n")?;
+        terminal::stderr("waiting for the leader, which checks for this request once a minute")?;
         let waiting = session.clock.timeout(test.timeout.unsigned_abs(), result_of(&session, &request));
         let Ok(result) = Box::pin(waiting).await else {
             let text = format!(
@@ -67,7 +67,7 @@ impl Notify {
         let delivered =
             !result.receivers.is_empty() && result.receivers.iter().all(|receiver| receiver.error.is_none());
         let fields = json!({"delivered": delivered, "receivers": result.receivers});
-        common.print_result(&output::notify_test(&result, common.style()), "NotifyTest", fields)?;
+        common.print_result(output::notify_test(&result, common.style()), "NotifyTest", fields)?;
         if result.receivers.is_empty() {
             anyhow::bail!("the leader has no receiver\n  hint: add one; see runbooks/guide/notifications.md");
         }

@@ -80,7 +80,7 @@ impl OnNode {
             },
             exec: &|program, arguments| Command::new(program).args(arguments).exec(),
         })?;
-        terminal::stdout(&format!("{result}\n"))?;
+        terminal::stdout(result)?;
         Ok(Exit::Success)
     }
 

@@ -9,7 +9,7 @@ use maint_core::api::{Action, Outcome, Phase, SourceId};
 use maint_core::facts::Restriction;
 use maint_core::facts::stop;
 use maint_core::run::{can_retry, hold_prevents_resume};
-use maint_core::text::{quoted, sanitize};
+use maint_core::text::quoted;
 use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -19,6 +19,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
+use crate::cli::terminal::{Line, Text};
 use crate::cli::{Common, Exit, Failure, terminal};
 
 pub use cancel::Cancel;
@@ -81,14 +82,15 @@ impl Done {
 async fn no_reboot_warning(session: &Session, maintenance: &Maintenance) -> Option<String> {
     let before = &maintenance.status.as_ref().filter(|status| status.reboots)?.node.as_ref()?.boot_id_before;
     let node = session.node(&maintenance.spec.node_name).await.ok()?;
-    (node.boot_id == *before && node.is_ready()).then(|| {
-        format!(
-            "{} has not rebooted yet: it is Ready with the same boot ID, and stays cordoned until it has rebooted\n  \
-             to uncordon it and end the run instead: {}",
-            sanitize(&node.metadata.name),
-            command!("maint cancel {} --accept", quoted(maintenance.name()))
-        )
-    })
+    if node.boot_id != *before || !node.is_ready() {
+        return None;
+    }
+
+    // The warning becomes a part of a message with several lines, so the name must not start one.
+    let warning = Line::from(&node.metadata.name)
+        + " has not rebooted yet: it is Ready with the same boot ID, and stays cordoned until it has rebooted";
+    let cancel = command!("maint cancel {} --accept", quoted(maintenance.name()));
+    Some(format!("{}\n  to uncordon it and end the run instead: {cancel}", warning.as_str()))
 }
 
 impl Resume {
@@ -145,7 +147,7 @@ impl Resume {
         }
         let interrupts = interrupts()?;
         send(session, &name, Field::Resume, &command).await?;
-        terminal::stderr(&format!("{effect}\n"))?;
+        terminal::stderr(effect)?;
         let ended = Watcher::for_resumed(session, &maintenance, interrupts).watch(None).await?;
         conclude(session, common, &name, &author, ended).await
     }
@@ -198,7 +200,9 @@ fn print_result(
     confirmed: Option<bool>,
 ) -> anyhow::Result<()> {
     let fields = json!({"name": name, "field": field, "word": command, "message": effect, "confirmed": confirmed});
-    common.print_result(&format!("{name}: {effect}\n  see: {}\n", command!("maint show {name}")), "Said", fields)
+    let mut text = Text::message(format!("{name}: "), effect);
+    text.indent(2).line(format!("see: {}", command!("maint show {name}")));
+    common.print_result(text, "Said", fields)
 }
 
 /// Describes the effect of `done`, or why it is rejected.
@@ -213,11 +217,10 @@ fn done_effect(maintenance: &Maintenance) -> Result<&'static str, String> {
     }
     if let Some(command) = &spec.action_done {
         let how = if command.failed { " as failed" } else { "" };
-        return Err(format!(
-            "{} already reported the action at {}{how}; it can be reported only once",
-            sanitize(&command.author().to_string()),
-            command.at
-        ));
+        // An error may have several lines, so the author must not start one.
+        let why = Line::from(command.author().to_string())
+            + format!(" already reported the action at {}{how}; it can be reported only once", command.at);
+        return Err(why.as_str().to_owned());
     }
     match phase {
         Phase::Returning => Ok("accepted; the node will be verified once it is back"),

@@ -9,7 +9,7 @@ use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Next, PostCheck as Checked, PostCheckInput, Wait, examine, sources};
 use maint_core::state::installation::{Ambiguous, UnknownSettings};
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use maint_engine::observe::Observer;
 use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
@@ -282,7 +282,7 @@ impl Watch<'_> {
             .is_none_or(|(last, at)| *last != what || elapsed.saturating_sub(*at) >= PROGRESS_INTERVAL);
         if again {
             let seconds = i64::try_from(elapsed.as_secs()).unwrap_or(i64::MAX);
-            terminal::stderr(&format!("{} waiting for {}\n", duration(seconds), sanitize(&what)))?;
+            terminal::stderr(format!("{} waiting for {what}", duration(seconds)))?;
             self.last_progress = Some((what, elapsed));
         }
         Ok(())
@@ -310,7 +310,7 @@ impl Watch<'_> {
     }
 
     fn interrupted(&mut self, wait: &Wait) -> anyhow::Result<Exit> {
-        terminal::stderr("interrupted; showing the last result, if any\n")?;
+        terminal::stderr("interrupted; showing the last result, if any")?;
         if let Some(report) = self.report(wait, false) {
             print(&report, self.common)?;
         }
@@ -342,7 +342,7 @@ impl Watch<'_> {
 
 fn print(report: &PostCheckReport, common: &Common) -> anyhow::Result<()> {
     match common.format {
-        Format::Text => Ok(terminal::stdout(&output::post_check(report, common.style()))?),
+        Format::Text => Ok(terminal::stdout(output::post_check(report, common.style()))?),
         Format::Markdown => Ok(terminal::document(&output::post_check_markdown(report))?),
         Format::Json => terminal::json(report),
     }

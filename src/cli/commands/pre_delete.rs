@@ -16,6 +16,7 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 
 use crate::cli::cluster::Session;
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Failure, terminal};
 
 const POLL_SECONDS: u64 = 3;
@@ -43,12 +44,12 @@ impl PreDelete {
             match progress {
                 // The second poll finds a run that the leader started just before the halt.
                 Progress::Ready if was_ready => {
-                    terminal::stderr("no run is in flight: maint can be removed\n")?;
+                    terminal::stderr("no run is in flight: maint can be removed")?;
                     return Ok(Exit::Success);
                 }
                 Progress::Refused(text) => return Err(Failure { exit: Exit::NeedsAttention, text }.into()),
                 Progress::Waiting(why) if why != reported => {
-                    terminal::stderr(&format!("{why}\n"))?;
+                    terminal::stderr(Text::message("", &why))?;
                     reported = why;
                 }
                 Progress::Ready | Progress::Waiting(_) => {}
@@ -85,7 +86,7 @@ async fn advance(session: &Session, author: &Author) -> anyhow::Result<Progress>
     for maintenance in step.cancel {
         let name = maintenance.metadata.name.as_deref().unwrap_or_default();
         session.requests.send_command(name, Field::Cancel, &session.command(author, maintenance), None).await?;
-        terminal::stderr(&format!("cancelled run {name}\n"))?;
+        terminal::stderr(format!("cancelled run {name}"))?;
     }
     if step.progress == Progress::Ready { clean_up(session).await } else { Ok(step.progress) }
 }
@@ -104,7 +105,7 @@ async fn clean_up(session: &Session) -> anyhow::Result<Progress> {
         };
         match session.requests.clean_up(&cleanup).await {
             Ok(()) => {
-                terminal::stderr(&format!("cleaned up: {cleanup}\n"))?;
+                terminal::stderr(format!("cleaned up: {cleanup}"))?;
                 waiting.get_or_insert_with(|| "checking for other leftovers".to_owned());
             }
             Err(error @ (WriteError::Forbidden(_) | WriteError::Refused(_))) => {

@@ -103,11 +103,11 @@ impl Reboot {
         self.request.require_support(session).await?;
         self.request.set_author(session, &mut spec).await?;
         if action_of_scope(&scope.name).is_some_and(|action| self.action_for(scope) != Some(action)) {
-            terminal::stderr(
+            terminal::stderr([
                 "warning: maint switches nothing off: this run reboots the node with the configured command, and then \
-                 uncordons it\n  \
-                 hint: to switch the node off yourself, pass --action external, without --tonight\n",
-            )?;
+                 uncordons it",
+                "  hint: to switch the node off yourself, pass --action external, without --tonight",
+            ])?;
         }
         if self.tonight || self.only_node().is_none() {
             return Box::pin(batch::run(self, session, common, &spec, scope, interrupts)).await;
@@ -126,16 +126,16 @@ impl Reboot {
         let maintenance = create(session, &spec, &node, &pending).await?;
         let name = maintenance.name().to_owned();
         if self.detach {
-            common.print(&RunDocument::new(&maintenance, session.now()), |_, _| format!("{name}\n"))?;
-            terminal::stderr(&format!(
-                "requested; it starts once its gates pass\n  see: {}\n  cancel: {}\n",
-                command!("maint show {name}"),
-                command!("maint cancel {name}")
-            ))?;
+            common.print(&RunDocument::new(&maintenance, session.now()), |_, _| name.as_str().into())?;
+            terminal::stderr([
+                "requested; it starts once its gates pass".to_owned(),
+                format!("  see: {}", command!("maint show {name}")),
+                format!("  cancel: {}", command!("maint cancel {name}")),
+            ])?;
             return Ok(Exit::Success);
         }
-        terminal::stderr(&format!(
-            "requested {name} with action {} in {}; watching until it ends (Ctrl-C only stops watching)\n",
+        terminal::stderr(format!(
+            "requested {name} with action {} in {}; watching until it ends (Ctrl-C only stops watching)",
             spec.action,
             session.source()
         ))?;

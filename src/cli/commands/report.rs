@@ -46,7 +46,7 @@ impl Report {
             report_so_far(input.settings, input.maintenances, input.facts, input.now)
         });
         let is_past = so_far.is_none();
-        let title = if is_past { "the last window\n" } else { "this window\n" };
+        let title = if is_past { "the last window" } else { "this window" };
         let mut report = match so_far.map_or_else(|| self.choose(reports), Ok) {
             // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
@@ -61,13 +61,14 @@ impl Report {
         let is_over = is_past && health.as_ref().is_some_and(|health| is_over(&report, health));
         let document = ReportDocument { health: health.clone(), ..ReportDocument::new(&report, now) };
         common.print(&document, |_, style| {
-            let current = health.as_ref().map_or_default(|health| problems(health, style, now));
-            let title = match (is_over, current.is_empty()) {
-                (true, _) => "the last window, whose problems have ended\n",
-                (false, true) => "",
-                (false, false) => title,
-            };
-            format!("{current}{title}{}", report_text(&report, style, now))
+            let mut text = health.as_ref().map_or_default(|health| problems(health, style, now));
+            if is_over {
+                text.line("the last window, whose problems have ended");
+            } else if !text.is_empty() {
+                text.line(title);
+            }
+            text.append(report_text(&report, style, now));
+            text
         })?;
         if self.accept.is_some() {
             return Ok(Exit::Success);
@@ -114,7 +115,7 @@ impl Report {
         }
         let mut empty = MaintenanceReport::default();
         kind.as_str().clone_into(&mut empty.spec.kind);
-        let printed = common.print(&ReportDocument::new(&empty, session.now()), |_, _| format!("{what}\n"));
+        let printed = common.print(&ReportDocument::new(&empty, session.now()), |_, _| what.into());
         Some(printed.map(|()| Exit::Success))
     }
 

@@ -91,7 +91,7 @@ impl Run {
         let by = spec.author().for_process(&session.rng.suffix(8));
         let maintenance = create(session, &spec, &node, &pending).await?;
         let name = maintenance.name().to_owned();
-        terminal::stderr(&format!("requested {name}; the command runs once the node is cordoned or drained\n"))?;
+        terminal::stderr(format!("requested {name}; the command runs once the node is cordoned or drained"))?;
         let mut watcher = Watcher::for_new(session, &maintenance, interrupts);
         let done = match claim(&mut watcher, &name, &by).await? {
             ClaimOutcome::Owned => self.execute(&mut watcher, common, &by).await?,

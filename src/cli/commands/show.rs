@@ -22,18 +22,23 @@ impl Show {
     /// Fails if the Maintenance does not exist or cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let (mut maintenance, mut waiting) = (session.maintenance(&self.name).await?, String::new());
+        let (mut maintenance, mut waiting) = (session.maintenance(&self.name).await?, None);
         // After a bad night, the node has asked again, and its owner wants to know what went wrong.
         if maintenance.name() != self.name
             && maintenance.phase() == Phase::Pending
             && let Some(failed) = session.failed_before(&maintenance).await?
         {
-            waiting = format!("A new request is waiting: {}\n", command!("maint show {}", quoted(maintenance.name())));
+            waiting =
+                Some(format!("A new request is waiting: {}", command!("maint show {}", quoted(maintenance.name()))));
             maintenance = failed;
         }
 
         let now = session.now();
-        common.print(&RunDocument::new(&maintenance, now), |_, style| details(&maintenance, style, now) + &waiting)?;
+        common.print(&RunDocument::new(&maintenance, now), |_, style| {
+            let mut text = details(&maintenance, style, now);
+            text.indent(0).lines(waiting);
+            text
+        })?;
         Ok(Exit::Success)
     }
 }

@@ -23,6 +23,7 @@ use crate::cli::interrupt::{Interrupts, ignore_hangup};
 use crate::cli::output::{self, ShutdownPlanReport};
 use crate::cli::own_pod::own_pod;
 use crate::cli::request::confirm;
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Failure, terminal, time};
 
 pub use start::Start;
@@ -85,12 +86,13 @@ impl Shutdown {
         let mut began = clock.instant();
         let session = Session::open_for_writes(common).await?;
         if !self.yes {
-            terminal::stderr(&output::shutdown_plan(
+            terminal::stderr(output::shutdown_plan(
                 &Box::pin(self.plan(common)).await?,
                 terminal::Style { color: false, ..common.style() },
             ))?;
-            let prompt = format!("\nType \"{CONFIRMATION}\" to stop the applications of {}: ", session.cluster());
-            confirm(&prompt, CONFIRMATION, "the answer does not match; nothing was changed")?;
+            let mut prompt = Text::from("");
+            prompt.question(format!("Type \"{CONFIRMATION}\" to stop the applications of {}:", session.cluster()));
+            confirm(prompt, CONFIRMATION, "the answer does not match; nothing was changed")?;
             began = clock.instant();
         }
 
@@ -110,7 +112,7 @@ impl Shutdown {
                 // The plan has shown them.
                 Shown::Warnings(_) => Vec::new(),
             };
-            drop(terminal::stderr(&lines.iter().map(|line| terminal::line(line)).collect::<String>()));
+            drop(terminal::stderr(Text::from_iter(lines)));
         };
         let cancel = |run: &_| session.command(&author, run);
         let stop = async {
@@ -139,7 +141,7 @@ impl Shutdown {
             "warnings": procedure.warnings.as_deref().unwrap_or_default(), "message": lines.join("; ")});
 
         // The exit code says whether a power-off is safe, also if nobody reads the text.
-        drop(common.print_result(&text_of(&lines), "Shutdown", fields));
+        drop(common.print_result(text_of(&lines), "Shutdown", fields));
         Ok(exit)
     }
 
@@ -173,7 +175,8 @@ async fn has_service(session: &Session, limit: Duration) -> bool {
 }
 
 /// The first line, with the others indented below it.
-fn text_of(lines: &[String]) -> String {
-    let indented = lines.iter().enumerate().map(|(at, line)| format!("{}{line}", if at == 0 { "" } else { "  " }));
-    indented.map(|line| terminal::line(&line)).collect()
+fn text_of(lines: &[String]) -> Text {
+    let mut text: Text = lines.iter().take(1).collect();
+    text.indent(2).lines(lines.iter().skip(1));
+    text
 }

@@ -1,7 +1,5 @@
 //! `maint skip NODE`: a hold until the node's next window has closed.
 
-use std::fmt::Write as _;
-
 use clap::Args;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Author, Hold};
@@ -17,6 +15,7 @@ use serde_json::json;
 use super::hold::{Affected, place, stop_runs};
 use crate::cli::author::Requester;
 use crate::cli::cluster::{Session, conflict, name_and_phase};
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Failure, stops, terminal};
 
 /// How often the hold is written if the node keeps changing.
@@ -71,24 +70,29 @@ impl Skip {
         let Affected { runs, lines, list_error } =
             stop_runs(&session, name, hold.as_ref().unwrap_or(&unreadable)).await;
         let (exit, release) = (stops::exit_code(&runs), code!("maint release {}", quoted(name)));
-        let headline = match &hold {
+        let mut text = match &hold {
             _ if exit != Exit::Success || list_error.is_some() => {
                 let state = if exit == Exit::Conflict { "is NOT skipped" } else { "may NOT be skipped" };
-                format!("{name} {state}; its hold only keeps later runs from starting in window {window}\n")
+                format!("{name} {state}; its hold only keeps later runs from starting in window {window}").into()
             }
             _ if is_new => describe(name, &schedule, &period.occurrence, ends_at),
-            Some(old) => terminal::line(&format!(
+            Some(old) => format!(
                 "{name} already skips window {window}: it is on hold until {}, set by {}: {}",
                 old.until.map_or(release, |until| local(until, &period.occurrence.zone)),
                 old.author(),
                 old.reason
-            )),
-            None => format!("{name} already skips window {window}: its unreadable hold lasts until {release}\n"),
+            )
+            .into(),
+            None => format!("{name} already skips window {window}: its unreadable hold lasts until {release}").into(),
         };
+        text.append(lines);
         let fields = json!({"node": name, "hold": hold, "opening": window, "changed": is_new});
-        common.print_result(&(headline + &lines), "Hold", stops::with_runs(fields, &runs))?;
+        common.print_result(text, "Hold", stops::with_runs(fields, &runs))?;
         let Some(error) = list_error else { return Ok(exit) };
-        terminal::stderr(&format!("on hold, but it is unknown whether a run is already committed: {error}\n"))?;
+        terminal::stderr(Text::message(
+            "on hold, but it is unknown whether a run is already committed: ",
+            &error.to_string(),
+        ))?;
         Ok(Exit::Unknown)
     }
 
@@ -134,12 +138,12 @@ async fn store(session: &Session, mut node: Node, wanted: &Hold) -> anyhow::Resu
 }
 
 /// Says which window is skipped, and when the node can reboot again.
-fn describe(node: &str, schedule: &Schedule<'_>, window: &Occurrence, ends_at: Timestamp) -> String {
+fn describe(node: &str, schedule: &Schedule<'_>, window: &Occurrence, ends_at: Timestamp) -> Text {
     let time = |at: Timestamp| local(at, &window.zone);
-    let mut text = format!("{node} skips window {}: it is on hold until {}\n", window.id(), time(ends_at));
+    let mut text = Text::from(format!("{node} skips window {}: it is on hold until {}", window.id(), time(ends_at)));
     if let Some((next, _)) = schedule.next_start(ends_at) {
-        let _ = writeln!(text, "  it can reboot again from {}", time(next.starts_at));
+        text.indent(2).line(format!("it can reboot again from {}", time(next.starts_at)));
     }
-    let _ = writeln!(text, "  to undo: {}", command!("maint release {}", quoted(node)));
+    text.indent(2).line(format!("to undo: {}", command!("maint release {}", quoted(node))));
     text
 }

@@ -2,7 +2,7 @@
 
 use maint_core::dump::snapshot::{self, Snapshot};
 use maint_core::facts::{Observation, SOURCES};
-use maint_core::text::{count, sanitize};
+use maint_core::text::count;
 use maint_engine::ports::Wanted;
 
 use crate::cli::live::{context_of, observe_when_ready};
@@ -42,16 +42,16 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let mut exit = Exit::Success;
     for (name, list) in &snapshot.lists {
         if let Observation::Failed { kind, detail, .. } = list {
-            terminal::stderr(&format!("warning: cannot save {name} ({kind}): {}\n", sanitize(detail)))?;
+            terminal::stderr(format!("warning: cannot save {name} ({kind}): {detail}"))?;
             if !SOURCES.iter().any(|spec| spec.is_best_effort() && snapshot::list_name(spec) == *name) {
                 exit = Exit::Unknown;
             }
         }
     }
     let objects = count(items.len().saturating_sub(1), "object");
-    terminal::stderr(&format!("saved {objects} of {}\n", sanitize(&observer.source())))?;
+    terminal::stderr(format!("saved {objects} of {}", observer.source()))?;
     if common.config.is_some() {
-        terminal::stderr("note: the snapshot does not contain the file of --config; pass it with --from too\n")?;
+        terminal::stderr("note: the snapshot does not contain the file of --config; pass it with --from too")?;
     }
     Ok(exit)
 }

@@ -7,6 +7,6 @@ use crate::cli::{Common, Exit};
 /// Runs the subcommand.
 pub fn run(common: &Common) -> anyhow::Result<Exit> {
     let version = env!("CARGO_PKG_VERSION");
-    common.print_result(&format!("maint {version}\n"), "Version", json!({"version": version}))?;
+    common.print_result(format!("maint {version}"), "Version", json!({"version": version}))?;
     Ok(Exit::Success)
 }

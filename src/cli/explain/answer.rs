@@ -3,11 +3,11 @@
 
 use maint_core::api::UnknownName;
 use maint_core::text::command::Command;
-use maint_core::text::sanitize;
 
 use super::search::Hit;
 use super::sections::{self, Section};
 use super::{search, subcommand_help};
+use crate::cli::terminal::Text;
 
 /// The most sections that are suggested.
 const MAX_SECTIONS: usize = 3;
@@ -18,7 +18,7 @@ const MAX_MISSING_LETTERS: usize = 3;
 const SYMPTOMS: &str = "runbooks/guide/symptoms.md";
 
 /// The answer as Markdown. Fails with the name that the phrase seems to misspell.
-pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
+pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<Text, String> {
     let sections = sections::all();
     let (found, mut names) = (search::sections_with(phrase, &sections), search::pages_with(phrase));
     names.truncate(MAX_NAMES);
@@ -36,9 +36,9 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
         }
     }
     if !has_hit {
-        let symptoms = bullets(headings_of(SYMPTOMS, &sections));
-        let phrase = sanitize(phrase);
-        return Ok(format!("No page is about `{phrase}`. Try `maint explain` with a symptom:\n{symptoms}\n"));
+        let mut text = Text::from(format!("No page is about `{phrase}`. Try `maint explain` with a symptom:"));
+        text.append(Text::prose(&(bullets(headings_of(SYMPTOMS, &sections)) + "\n")));
+        return Ok(text);
     }
 
     let (mut parts, mut others) = (Vec::new(), Vec::new());
@@ -54,7 +54,7 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<String, String> {
 
     parts.extend(more_on(others));
     parts.extend(help.map(|help| format!("For the subcommand, see {help}.")));
-    Ok(paragraphs(parts))
+    Ok(Text::prose(&paragraphs(parts)))
 }
 
 /// The section with this [name](Section::name) as Markdown, if there is one.

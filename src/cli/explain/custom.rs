@@ -1,18 +1,17 @@
 //! `maint explain` for the custom gates in the configuration.
 
-use std::fmt::Write as _;
-
 use maint_core::api::UnknownName;
 use maint_core::config::Settings;
 use maint_core::config::custom::CustomGate;
 use maint_core::gates::custom::REASONS;
-use maint_core::text::sanitize;
 use serde_json::{Value, json};
 
+use super::write_reasons;
 use crate::cli::Failure;
+use crate::cli::terminal::Text;
 
 /// Describes one gate as text and as a JSON document.
-pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value), Failure> {
+pub(super) fn explain(name: &str, settings: &Settings) -> Result<(Text, Value), Failure> {
     let Some(gate) = settings.custom.iter().find(|gate| gate.id.as_str().eq_ignore_ascii_case(name)) else {
         let known = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
         let help = UnknownName::new("gate", name, known).nearest.map_or_else(
@@ -30,14 +29,18 @@ pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value)
         ("rbac", rbac_rule(gate).map(|rule| rule.to_string())),
         ("warning", gate.self_dependence(&gate.moments)),
     ];
-    let mut text = format!("{}\n", gate.gate());
-    for (key, value) in rows.into_iter().filter_map(|(key, value)| Some((key, value?))) {
-        let _ = writeln!(text, "  {key:8} {}", sanitize(&value));
+    let mut text = Text::from(gate.gate().to_string());
+    for (key, value) in rows {
+        if let Some(value) = value {
+            text.indent(2).line(format!("{key:8} {value}"));
+        }
     }
     for (index, line) in gate.runbook.trim().lines().enumerate() {
-        let _ = writeln!(text, "  {:8} {}", if index == 0 { "runbook" } else { "" }, sanitize(line));
+        text.indent(2).line(format!("{:8} {line}", if index == 0 { "runbook" } else { "" }));
     }
-    Ok((text + "  reasons\n" + &reasons(), json!({"kind": "Gate", "gate": describe(gate, settings)})))
+    text.indent(2).line("reasons");
+    write_reasons(&mut text, REASONS);
+    Ok((text, json!({"kind": "Gate", "gate": describe(gate, settings)})))
 }
 
 /// Describes a gate as JSON, with the keys of a built-in gate plus the custom ones.
@@ -50,16 +53,14 @@ pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
 }
 
 /// The custom gates' section of the gate list.
-pub(super) fn list(settings: &Settings) -> String {
-    let mut text = format!("\nany custom gate\n{}", reasons());
+pub(super) fn list(settings: &Settings) -> Text {
+    let mut text = Text::new();
+    text.group().line("any custom gate");
+    write_reasons(&mut text, REASONS);
     for gate in &settings.custom {
-        let _ = writeln!(text, "\n{} ({})\n  {}", gate.gate(), gate.policy_in(settings), sanitize(&summary(gate)));
+        text.section(format!("{} ({})", gate.gate(), gate.policy_in(settings))).line(summary(gate));
     }
     text
-}
-
-fn reasons() -> String {
-    REASONS.iter().flat_map(|reason| ["    ", reason.as_str(), "\n"]).collect()
 }
 
 fn summary(gate: &CustomGate) -> String {

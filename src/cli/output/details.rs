@@ -10,15 +10,14 @@ use maint_core::api::v1alpha1::{
 use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
 use maint_core::command;
 use maint_core::report::findings;
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use serde::Serialize;
 
 use super::header::Header;
-use super::health::push_step;
+use super::health::write_step;
 use super::kured;
-use super::table::table;
 use super::text::format_age;
-use crate::cli::terminal::{Style, local_time};
+use crate::cli::terminal::{Line, Style, Text, local_time};
 
 /// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -50,7 +49,7 @@ impl RunDocument {
         metadata.managed_fields = None;
         Self {
             header: Header::new("MaintenanceResult", now),
-            verdict: line(maintenance, None, now),
+            verdict: line(maintenance, None, now).as_str().to_owned(),
             phase: maintenance.phase().into(),
             explanation: maintenance.explain(),
             next_steps: next_steps(maintenance, now),
@@ -63,10 +62,10 @@ impl RunDocument {
 
 /// Renders the verdict line: mark, name, phase, outcome, age and message. A run that is held or has failed has its
 /// headline there, and its cause, effect, remedy and evidence on further lines.
-pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> String {
+pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Text {
     let (status, explanation) = (severity_of(maintenance), maintenance.explain());
     let line = line(maintenance, explanation.as_ref(), now);
-    let mut text = format!("{} {}", style.mark(status), style.status(status, &line));
+    let mut text = Text::from(style.headline(status, line));
     // The message of a successful run contains the downtime.
     let has_failed = matches!(maintenance.phase(), Phase::Failed | Phase::Cancelled);
     let downtime =
@@ -74,16 +73,14 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
     let drain = maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.drain.as_ref());
     let erased = drain.and_then(DrainStatus::erased_line);
 
-    for part in explanation.iter().flat_map(Explanation::lines).chain(downtime).chain(erased) {
-        let _ = write!(text, "\n  {}", sanitize(&part));
-    }
+    text.indent(2).lines(explanation.iter().flat_map(Explanation::lines)).lines(downtime).lines(erased);
     text
 }
 
-fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Timestamp) -> String {
+fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Timestamp) -> Line {
     let name = maintenance.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = &maintenance.status else {
-        return sanitize(&format!("{name} PENDING: waiting for a leader to pick it up"));
+        return format!("{name} PENDING: waiting for a leader to pick it up").into();
     };
     let phase = maintenance.phase();
     let mut line = format!("{name} {}", phase.as_str().to_uppercase());
@@ -102,7 +99,7 @@ fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Times
     } else if !message.is_empty() {
         let _ = write!(line, ": {message}");
     }
-    sanitize(&line)
+    line.into()
 }
 
 /// Whether the run still waits for a node that it has seen go down again. Its message is from before that.
@@ -125,7 +122,7 @@ pub fn severity_of(maintenance: &Maintenance) -> Status {
 }
 
 /// Renders all details of a Maintenance.
-pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> String {
+pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Text {
     let mut text = verdict(maintenance, style, now);
     let spec = &maintenance.spec;
     let empty = MaintenanceStatus::default();
@@ -137,34 +134,28 @@ pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Strin
         "node {}, scope {}{strategy}, action {}, {}, requested by {by}{why}",
         spec.node_name, spec.scope, spec.action, spec.trigger
     );
-    let _ = write!(text, "\n  {}\n", style.dim(&sanitize(&context)));
-    push_next_steps(&mut text, maintenance, now);
+    text.indent(2).line(style.dim(context));
+    write_next_steps(&mut text, maintenance, now);
     node(&mut text, status);
-    section(&mut text, "kured", &kured::rows(maintenance, now));
+    text.section("kured").table(&[], kured::rows(maintenance, now));
     timeline(&mut text, maintenance, status);
-    findings(&mut text, "findings", &status.findings, style);
+    findings(&mut text, &status.findings, style);
     progress(&mut text, status);
     operator_commands(&mut text, spec);
-    let warnings: Vec<_> = status.warnings.iter().map(|warning| vec![sanitize(warning)]).collect();
-    section(&mut text, "warnings", &warnings);
+    text.section("warnings").list(&status.warnings);
     let output = status.action_failure.iter().flat_map(|failure| failure.output.lines());
-    section(&mut text, "last output of the action", &output.map(|line| vec![sanitize(line)]).collect::<Vec<_>>());
+    text.section("last output of the action").list(output);
     notifications(&mut text, &status.outbox);
     text
 }
 
-fn section(text: &mut String, title: &str, rows: &[Vec<String>]) {
-    if !rows.is_empty() {
-        let _ = write!(text, "\n{title}\n{}", table(rows));
-    }
-}
-
-fn push_next_steps(text: &mut String, maintenance: &Maintenance, now: Timestamp) {
+fn write_next_steps(text: &mut Text, maintenance: &Maintenance, now: Timestamp) {
     let steps = next_steps(maintenance, now);
     let is_required = steps.iter().any(|step| step.required);
-    text.push_str(if is_required { "\naction required\n" } else { "\naction required: none\n" });
+    text.blank();
+    text.line(if is_required { "action required" } else { "action required: none" });
     for step in &steps {
-        push_step(text, step);
+        write_step(text, step);
     }
 }
 
@@ -187,12 +178,12 @@ fn next_steps(maintenance: &Maintenance, now: Timestamp) -> Vec<NextStep> {
     steps
 }
 
-fn node(text: &mut String, status: &MaintenanceStatus) {
+fn node(text: &mut Text, status: &MaintenanceStatus) {
     let Some(node) = &status.node else { return };
     let change = |before: &str, after: &str| match (before == after, after.is_empty()) {
-        (_, true) => sanitize(before),
-        (true, _) => format!("{} (unchanged)", sanitize(before)),
-        _ => format!("{} -> {}", sanitize(before), sanitize(after)),
+        (_, true) => before.to_owned(),
+        (true, _) => format!("{before} (unchanged)"),
+        _ => format!("{before} -> {after}"),
     };
     let mut rows = vec![
         vec!["boot ID".to_owned(), change(&node.boot_id_before, &node.boot_id_after)],
@@ -204,10 +195,10 @@ fn node(text: &mut String, status: &MaintenanceStatus) {
     if node.was_unschedulable {
         rows.push(vec!["cordon".to_owned(), "set before the run; left in place".to_owned()]);
     }
-    section(text, "node", &rows);
+    text.section("node").table(&[], rows);
 }
 
-fn timeline(text: &mut String, maintenance: &Maintenance, status: &MaintenanceStatus) {
+fn timeline(text: &mut Text, maintenance: &Maintenance, status: &MaintenanceStatus) {
     let first = status.timeline.first().and_then(|entry| entry.at.instant());
     let started = maintenance.metadata.creation_timestamp.as_ref().map(|time| time.0).or(first);
     let rows: Vec<_> = status
@@ -221,74 +212,67 @@ fn timeline(text: &mut String, maintenance: &Maintenance, status: &MaintenanceSt
             vec![
                 local_time::event(&entry.at),
                 format!("+{}", duration(seconds)),
-                sanitize(entry.phase.as_str()),
-                sanitize(&entry.message),
+                entry.phase.as_str().to_owned(),
+                entry.message.clone(),
             ]
         })
         .collect();
-    section(text, "timeline", &rows);
+    text.section("timeline").table(&[], rows);
 }
 
-fn findings(text: &mut String, title: &str, findings: &[FindingStatus], style: Style) {
-    if findings.is_empty() {
-        return;
-    }
-    let _ = write!(text, "\n{title}\n");
+fn findings(text: &mut Text, findings: &[FindingStatus], style: Style) {
+    let mut section = text.section("findings");
     for finding in findings {
         // A status that this version does not know is shown as unknown, never as a pass.
-        let mark = style.mark(finding.status.get().unwrap_or(Status::Unknown));
+        let status = finding.status.get().unwrap_or(Status::Unknown);
         let since =
             finding.since.as_ref().map_or_else(String::new, |since| format!(", since {}", local_time::event(since)));
-        let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause());
-        let _ = writeln!(text, "  {mark} {}", sanitize(&sentence));
+        section
+            .line(style.marked(status, format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause())));
+
+        let mut below = section.indent(4);
         // Unlike the summaries, this output lists every object.
-        for evidence in &finding.evidence {
-            let seen =
-                format!("{}: {} is {}, expected {}", evidence.object, evidence.field, evidence.value, evidence.wanted);
-            let _ = writeln!(text, "      {}", sanitize(&seen));
+        for seen in &finding.evidence {
+            below.line(format!("{}: {} is {}, expected {}", seen.object, seen.field, seen.value, seen.wanted));
         }
         if let Some(own) = &finding.explanation {
-            let _ = writeln!(text, "      {}", sanitize(&own.remedy));
+            below.line(&own.remedy);
         }
-        for line in finding.parse().iter().flat_map(findings::remedy_lines) {
-            let _ = writeln!(text, "      {}", sanitize(&line));
-        }
+        below.lines(finding.parse().iter().flat_map(findings::remedy_lines));
     }
 }
 
-fn progress(text: &mut String, status: &MaintenanceStatus) {
+fn progress(text: &mut Text, status: &MaintenanceStatus) {
     if let Some(drain) = &status.drain {
         let planned = maint_core::text::count(drain.planned, "pod");
         let line = format!("{planned} planned, {} evicted, {} still on the node", drain.evicted, drain.left);
         // A halted run does not update these lines.
         let when = if status.halted_since.is_some() { "before the halt: " } else { "" };
-        let waiting = drain.waiting.iter().map(|pod| vec![format!("{when}{}", sanitize(pod))]);
-        section(text, "drain", &std::iter::once(vec![line]).chain(waiting).collect::<Vec<_>>());
+        let waiting = drain.waiting.iter().map(|pod| format!("{when}{pod}"));
+        text.section("drain").list(std::iter::once(line).chain(waiting));
     }
     if let Some(matrix) = &status.matrix {
         let after = if matrix.after.is_empty() { "not checked yet" } else { &matrix.after };
         let line = format!("before: {}, after: {after}", matrix.before);
-        let broken = matrix.broken.iter().map(|path| vec![sanitize(path)]);
-        section(text, "matrix", &std::iter::once(vec![sanitize(&line)]).chain(broken).collect::<Vec<_>>());
+        text.section("matrix").list(std::iter::once(&line).chain(&matrix.broken));
     }
     if let Some(dns) = &status.dns {
-        section(text, "dns", &super::dns::rows(dns));
+        text.section("dns").list(super::dns::lines(dns));
     }
     if let Some(downtime) = &status.downtime {
-        section(text, super::downtime::TITLE, &super::downtime::rows(downtime));
+        text.section(super::downtime::TITLE).table(&[], super::downtime::rows(downtime));
     }
     if let Some(canary) = &status.canary {
-        section(text, "canary", &[vec![format!("attempt {}", canary.attempt), sanitize(&canary.message)]]);
+        text.section("canary").table(&[], [[&format!("attempt {}", canary.attempt), &canary.message]]);
     }
     let steps = status.hooks.iter().flat_map(|hook| hook.steps().map(move |(stage, step)| (hook, stage, step)));
-    let rows = steps.map(|(hook, stage, step)| {
-        [hook.name.as_str(), stage.as_str(), step.state.as_str(), &step.job, &step.message].map(sanitize).to_vec()
-    });
-    section(text, "hooks", &rows.collect::<Vec<_>>());
+    let rows = steps
+        .map(|(hook, stage, step)| [hook.name.as_str(), stage.as_str(), step.state.as_str(), &step.job, &step.message]);
+    text.section("hooks").table(&[], rows);
 }
 
 /// Prints the operator commands and overrides in the spec.
-fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
+fn operator_commands(text: &mut Text, spec: &MaintenanceSpec) {
     let commands = [
         ("approved", &spec.approved),
         ("resume", &spec.resume),
@@ -305,24 +289,20 @@ fn operator_commands(text: &mut String, spec: &MaintenanceSpec) {
                 (_, true) => ", as failed",
                 _ => "",
             };
-            Some(vec![
-                what.to_owned(),
-                local_time::event(&command.at),
-                sanitize(&format!("by {}{how}", command.author())),
-            ])
+            Some(vec![what.to_owned(), local_time::event(&command.at), format!("by {}{how}", command.author())])
         })
         .collect();
     for entry in &spec.overrides {
         rows.push(vec![
             "override".to_owned(),
-            sanitize(&entry.gate),
-            sanitize(&format!("by {}: {}", spec.author_of(entry), entry.reason)),
+            entry.gate.clone(),
+            format!("by {}: {}", spec.author_of(entry), entry.reason),
         ]);
     }
     if let Some(newer) = &spec.superseded_by {
-        rows.push(vec!["superseded".to_owned(), String::new(), sanitize(&format!("by {newer}"))]);
+        rows.push(vec!["superseded".to_owned(), String::new(), format!("by {newer}")]);
     }
-    section(text, "operator commands", &rows);
+    text.section("operator commands").table(&[], rows);
 }
 
 /// Why no receiver was tried.
@@ -336,7 +316,7 @@ fn without_attempt(entry: &OutboxEntry) -> &'static str {
     }
 }
 
-pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
+pub(super) fn notifications(text: &mut Text, outbox: &[OutboxEntry]) {
     let rows: Vec<_> = outbox
         .iter()
         .map(|entry| {
@@ -368,15 +348,10 @@ pub(super) fn notifications(text: &mut String, outbox: &[OutboxEntry]) {
             if !entry.last_error.is_empty() {
                 parts.push(entry.last_error.clone());
             }
-            vec![
-                local_time::event(&entry.created_at),
-                sanitize(&entry.severity),
-                sanitize(&entry.kind),
-                sanitize(&parts.join("; ")),
-            ]
+            vec![local_time::event(&entry.created_at), entry.severity.clone(), entry.kind.clone(), parts.join("; ")]
         })
         .collect();
-    section(text, "notifications", &rows);
+    text.section("notifications").table(&[], rows);
 }
 
 #[cfg(test)]
@@ -624,7 +599,7 @@ notifications
     fn the_pods_of_a_halted_drain_are_not_shown_as_current() {
         let status =
             serde_json::json!({"haltedSince": "2026-11-30T01:20:00Z", "drain": {"waiting": ["shop/web-1 waits"]}});
-        let mut text = String::new();
+        let mut text = Text::new();
         progress(&mut text, &serde_json::from_value(status).expect("a status"));
         assert!(text.contains("before the halt: shop/web-1 waits"), "{text}");
     }

@@ -1,7 +1,6 @@
 //! Formats a run's DNS statistics for its details and for the window report.
 
 use maint_core::api::v1alpha1::{DnsEvent, DnsStatus};
-use maint_core::text::sanitize;
 
 use crate::cli::terminal::local_time;
 
@@ -18,7 +17,7 @@ pub(super) fn summary(dns: &DnsStatus) -> String {
 }
 
 /// The statistics, followed by the events.
-pub(super) fn rows(dns: &DnsStatus) -> Vec<Vec<String>> {
+pub(super) fn lines(dns: &DnsStatus) -> Vec<String> {
     let event = |event: &DnsEvent| match event.ready {
         None => format!("{}  unknown", local_time::event(&event.at)),
         Some(0) => format!("{}  NONE ready", local_time::event(&event.at)),
@@ -29,5 +28,5 @@ pub(super) fn rows(dns: &DnsStatus) -> Vec<Vec<String>> {
         lines.insert(DnsStatus::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
     lines.extend(dns.counted_until.iter().map(|until| format!("{}  end of measurement", local_time::event(until))));
-    std::iter::once(summary(dns)).chain(lines).map(|line| vec![sanitize(&line)]).collect()
+    std::iter::once(summary(dns)).chain(lines).collect()
 }

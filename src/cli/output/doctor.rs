@@ -4,13 +4,13 @@ use jiff::Timestamp;
 use maint_core::api::{Status, Verdict};
 use maint_core::command;
 use maint_core::setup::doctor::{CheckResult, Family, FamilyId, Stage};
-use maint_core::text::{count, sanitize};
+use maint_core::text::count;
 use serde::Serialize;
 
 use super::check::Origin;
+use super::finding::{first_evidence, is_passing, write_passed};
 use super::header::Header;
-use super::text::{push, push_evidence, push_folded};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Line, Style, Text};
 
 /// The output of `maint doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -76,9 +76,9 @@ impl DoctorReport {
 }
 
 /// Renders the report as text.
-pub fn doctor(report: &DoctorReport, style: Style) -> String {
-    let mut text = format!("{}\n", headline(report, style));
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.source.describe(report.now)))));
+pub fn doctor(report: &DoctorReport, style: Style) -> Text {
+    let mut text = Text::from(headline(report, style));
+    text.indent(2).line(style.dim(report.source.describe(report.now)));
     let fold = crate::cli::terminal::folds();
     let mut folded = Vec::new();
     for check in &report.checks {
@@ -87,29 +87,31 @@ pub fn doctor(report: &DoctorReport, style: Style) -> String {
             folded.push(status);
             continue;
         }
-        push(&mut text, "");
-        push(&mut text, &format!("{}: {}", check.id, check.doc));
+        text.blank();
+        text.line(format!("{}: {}", check.id, check.doc));
         for finding in &check.findings {
-            push_finding(&mut text, finding, style);
+            let reason = finding.reason.map_or_default(|reason| format!("{reason}: "));
+            let mut below = text.item(style, finding.status, reason + &finding.message);
+            if !is_passing(finding.status) {
+                below.dim(style, first_evidence(&finding.evidence, 0)).lines(&finding.remedy).lines(&finding.hint);
+            }
         }
     }
     if !folded.is_empty() {
-        push(&mut text, "");
-        push_folded(&mut text, folded.into_iter(), "check", style);
+        text.blank();
+        write_passed(&mut text, folded.into_iter(), "check", style);
     }
     if report.stage == Stage::BeforeInstall {
-        push(
-            &mut text,
-            &format!(
-                "\nThis does not say whether the nodes can reboot. For that: {}",
-                command!("maint check --manual")
-            ),
-        );
+        text.blank();
+        text.line(format!(
+            "This does not say whether the nodes can reboot. For that: {}",
+            command!("maint check --manual")
+        ));
     }
     text
 }
 
-fn headline(report: &DoctorReport, style: Style) -> String {
+fn headline(report: &DoctorReport, style: Style) -> Line {
     let (blocks, unknowns, warnings) =
         (report.count(Status::Block), report.count(Status::Unknown), report.count(Status::Warn));
 
@@ -137,24 +139,8 @@ fn headline(report: &DoctorReport, style: Style) -> String {
 
     let blocks_all = report.checks.iter().flat_map(|check| &check.findings).any(|finding| finding.blocks_every_node);
     let blocked = if blocks_all { Some("no node can reboot") } else { report.blocked.as_deref() };
-    let blocked = blocked.map_or_default(|blocked| format!("{}; ", sanitize(blocked)));
-    format!("{}: {blocked}{summary}", style.status(status, label))
-}
-
-fn push_finding(text: &mut String, finding: &CheckResult, style: Style) {
-    let indent = " ".repeat(2 + style.mark_width() + 1);
-    let reason = finding.reason.map_or_else(String::new, |reason| format!("{reason}: "));
-    push(text, &format!("  {} {reason}{}", style.mark(finding.status), sanitize(&finding.message)));
-    if matches!(finding.status, Status::Pass | Status::NotApplicable) {
-        return;
-    }
-    push_evidence(text, &indent, &finding.evidence, 0, style);
-    for remedy in &finding.remedy {
-        push(text, &format!("{indent}{}", sanitize(remedy)));
-    }
-    if let Some(hint) = &finding.hint {
-        push(text, &format!("{indent}{hint}"));
-    }
+    let blocked = blocked.map_or_default(|blocked| format!("{blocked}; "));
+    style.status(status, label) + format!(": {blocked}{summary}")
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! The time that workloads had no Ready pod, as table rows.
 
 use maint_core::api::v1alpha1::{DowntimeStatus, WorkloadDowntime};
-use maint_core::text::sanitize;
 
 /// The title of the rows.
 pub(super) const TITLE: &str = "time without a Ready pod";
@@ -10,7 +9,7 @@ pub(super) const TITLE: &str = "time without a Ready pod";
 pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
     let row = |one: &WorkloadDowntime| {
         let part = if one.database { "primary of " } else { "" };
-        vec![sanitize(&format!("{part}{} {}/{}", one.kind, one.namespace, one.name)), one.time()]
+        vec![format!("{part}{} {}/{}", one.kind, one.namespace, one.name), one.time()]
     };
     let mut rows: Vec<Vec<String>> = downtime.affected().map(row).collect();
     if downtime.workloads_left_out > 0 {

@@ -6,12 +6,12 @@ use jiff::Timestamp;
 use maint_core::api::{Finding, Reason, Status};
 use maint_core::report::obstacles::{DNS_SHORTAGES, Obstacle};
 use maint_core::text::command::Command;
-use maint_core::text::{list, sanitize};
+use maint_core::text::list;
 
 use super::check::NodeReport;
 use super::closed_window;
-use super::text::{format_age, push};
-use crate::cli::terminal::Style;
+use super::text::format_age;
+use crate::cli::terminal::{Rest, Style, Text};
 
 /// The most objects that a fault describes, and the most warnings with one reason.
 const MAX_OBJECTS: usize = 8;
@@ -19,28 +19,28 @@ const MAX_OBJECTS: usize = 8;
 const MAX_NODES: usize = 3;
 
 /// Prints what blocks, what is unknown, the warnings, and a closed window.
-pub(super) fn push_faults(text: &mut String, nodes: &[NodeReport], style: Style, now: Timestamp) {
+pub(super) fn write_faults(text: &mut Text, nodes: &[NodeReport], style: Style, now: Timestamp) {
     let mut faults = group(nodes, Status::Block);
     faults.extend(group(nodes, Status::Unknown));
     for fault in &faults {
-        push_fault(text, fault, nodes.len() > 1, style, now);
+        write_fault(text, fault, nodes.len() > 1, style, now);
     }
 
     // The fix for the shortage says what the warning would.
     let lacks_dns = faults.iter().any(|fault| fault.objects.is_empty() && DNS_SHORTAGES.contains(&fault.reason));
     let warnings = warnings(nodes).into_iter().filter(|one| !(lacks_dns && one.reason == Reason::CoreDNSFloorMissing));
-    push_warnings(text, &warnings.collect::<Vec<_>>(), nodes.len(), style);
+    write_warnings(text, &warnings.collect::<Vec<_>>(), nodes.len(), style);
 
     let mut windows: Vec<String> =
         findings(nodes).filter_map(|(_, finding)| closed_window::line(finding, now)).collect();
     windows.sort();
     windows.dedup();
     for line in windows {
-        push(text, &format!("  {} {line}", style.mark(closed_window::STATUS)));
+        text.item(style, closed_window::STATUS, line);
     }
 
     if let Some(first) = faults.first() {
-        push(text, &format!("  {}", style.dim(&format!("runbook: {}", Command::explain(first.reason)))));
+        text.indent(2).line(style.dim(format!("runbook: {}", Command::explain(first.reason))));
     }
 }
 
@@ -62,7 +62,7 @@ fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
     faults
 }
 
-fn push_fault(text: &mut String, fault: &Obstacle, names_nodes: bool, style: Style, now: Timestamp) {
+fn write_fault(text: &mut Text, fault: &Obstacle, names_nodes: bool, style: Style, now: Timestamp) {
     let mut title = fault.reason.to_string();
     if names_nodes {
         let _ = write!(title, " ({})", fault.where_it_blocks());
@@ -73,17 +73,14 @@ fn push_fault(text: &mut String, fault: &Obstacle, names_nodes: bool, style: Sty
     if let Some(resolution) = &fault.resolution {
         let _ = write!(title, ", {resolution}");
     }
-    push(text, &format!("  {} {}", style.mark(fault.status), sanitize(&title)));
 
     let mut shown = fault.clone();
     shown.objects.truncate(MAX_OBJECTS);
-    let more = fault.objects.len() - shown.objects.len();
-    let more = (more > 0).then(|| format!("and {more} more (-v shows all)"));
-
-    let indent = " ".repeat(2 + style.mark_width() + 1);
-    for line in shown.lines(true).into_iter().chain(more) {
-        push(text, &format!("{indent}{}", sanitize(&line)));
-    }
+    text.item(style, fault.status, title).lines(shown.lines(true)).count_rest(
+        fault.objects.len(),
+        MAX_OBJECTS,
+        Rest::Verbose,
+    );
 }
 
 /// A warning, and the nodes that have it.
@@ -115,18 +112,17 @@ fn warnings(nodes: &[NodeReport]) -> Vec<Warning<'_>> {
     all
 }
 
-fn push_warnings(text: &mut String, warnings: &[Warning<'_>], nodes: usize, style: Style) {
-    let mark = style.mark(Status::Warn);
+fn write_warnings(text: &mut Text, warnings: &[Warning<'_>], nodes: usize, style: Style) {
     for (index, Warning { reason, message, nodes: own }) in warnings.iter().enumerate() {
         let earlier = warnings[..index].iter().filter(|other| other.reason == *reason).count();
         let place = if own.len() < nodes { format!(" ({})", list(own, MAX_NODES)) } else { String::new() };
 
         // One node's warnings are all shown.
         if earlier < MAX_OBJECTS || nodes == 1 {
-            push(text, &format!("  {mark} {}", sanitize(&format!("{reason}{place}: {message}"))));
+            text.item(style, Status::Warn, format!("{reason}{place}: {message}"));
         } else if earlier == MAX_OBJECTS {
             let more = warnings[index..].iter().filter(|other| other.reason == *reason).count();
-            push(text, &format!("  {mark} {reason}: and {more} more (-v shows all)"));
+            text.item(style, Status::Warn, format!("{reason}: and {more} more (-v shows all)"));
         }
     }
 }

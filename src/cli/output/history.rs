@@ -1,17 +1,14 @@
 //! The output of `maint history`: past and current Maintenances, newest first.
 
-use std::fmt::Write as _;
-
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Lenient, Outcome, Phase, Time};
 use maint_core::config::Scope;
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use serde::Serialize;
 
 use super::header::Header;
-use super::table::table;
-use crate::cli::terminal::{self, local_time};
+use crate::cli::terminal::{self, Text, local_time};
 
 /// The output of `maint history`. Changes within `maint.dev/v1` are additive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -107,9 +104,9 @@ impl HistoryEntry {
 }
 
 /// The history as text.
-pub fn history(report: &History) -> String {
+pub fn history(report: &History) -> Text {
     if report.items.is_empty() {
-        return "no maintenances found\n".to_owned();
+        return "no maintenances found".into();
     }
     let titles = ["CREATED", "STARTED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"];
     let mut rows = vec![titles.map(str::to_owned).to_vec()];
@@ -122,21 +119,22 @@ pub fn history(report: &History) -> String {
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), local_time::minute),
             item.started.map_or_else(|| "-".to_owned(), local_time::minute),
-            sanitize(&item.name),
-            sanitize(&item.node),
-            sanitize(&item.scope),
-            sanitize(&result),
+            item.name.clone(),
+            item.node.clone(),
+            item.scope.clone(),
+            result,
             item.run_seconds.map_or_else(|| "-".to_owned(), duration),
-            sanitize(&item.message),
+            item.message.clone(),
         ]);
     }
     if terminal::folds() {
         omit_obvious_columns(&mut rows, &report.items);
     }
 
-    let mut text = table(&rows);
+    let mut text = Text::new();
+    text.table(rows);
     if report.left_out > 0 {
-        let _ = writeln!(text, "  and {} older: use --limit to show more", report.left_out);
+        text.indent(2).line(format!("and {} older: use --limit to show more", report.left_out));
     }
     text
 }

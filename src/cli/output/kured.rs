@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use maint_core::api::v1alpha1::{KuredStatus, Maintenance, MaintenanceStatus};
 use maint_core::api::{QueryOrigin, Time};
 use maint_core::report::kured::{kured_status, uses_kured, waits_for};
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 
 use crate::cli::terminal::local_time::event;
 
@@ -16,7 +16,7 @@ pub(super) fn still_holds_lock(maintenance: &Maintenance) -> bool {
 /// The rows of the `kured` section in a run's details, each with a label and a value.
 pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
     let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), sanitize(&text)]);
+    let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), text]);
     if let Some(query) = maintenance.last_query() {
         let elsewhere = match query.source {
             QueryOrigin::Kured => "",

@@ -5,13 +5,12 @@ use maint_core::api::Status;
 use maint_core::command;
 use maint_core::kured::lock::{Format, MANUAL};
 use maint_core::kured::{Holder, LockLocation, ObservedLock};
-use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
 use super::header::Header;
-use super::text::{format_age, push};
-use crate::cli::terminal::Style;
+use super::text::format_age;
+use crate::cli::terminal::{Style, Text};
 
 /// All locks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -133,14 +132,14 @@ impl From<Holder> for HolderReport {
 }
 
 /// Renders the report as text.
-pub fn lock(report: &LockReport, style: Style) -> String {
+pub fn lock(report: &LockReport, style: Style) -> Text {
     if report.locks.is_empty() {
-        return "kured is not installed, and no lock was found\n".to_owned();
+        return "kured is not installed, and no lock was found".into();
     }
-    let mut text = String::new();
+    let mut text = Text::new();
     for (index, lock) in report.locks.iter().enumerate() {
         if index > 0 {
-            text.push('\n');
+            text.blank();
         }
         let (status, label) = match (&lock.unreadable, lock.format_fits, lock.holders.is_empty()) {
             (Some(_), _, _) => (Status::Block, "UNREADABLE"),
@@ -150,21 +149,17 @@ pub fn lock(report: &LockReport, style: Style) -> String {
         };
         let location = format!("DaemonSet {}/{}, {}", lock.namespace, lock.daemon_set, lock.annotation);
         let format = lock.format.map_or_else(String::new, |format| format!(", format {format}"));
-        push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&location)));
-        push(&mut text, &format!("  {}", style.dim(&format!("--concurrency {}{format}", lock.concurrency))));
+        text.line(style.status(status, label) + " " + location);
+
+        let mut below = text.indent(2);
+        below.line(style.dim(format!("--concurrency {}{format}", lock.concurrency)));
         for holder in &lock.holders {
-            push(&mut text, &format!("  {}", sanitize(&describe_holder(holder, report.now))));
+            below.line(describe_holder(holder, report.now));
         }
         if let Some(why) = &lock.unreadable {
-            push(
-                &mut text,
-                &format!("  the lock {}: {}", sanitize(why), sanitize(lock.text.as_deref().unwrap_or_default())),
-            );
+            below.line(format!("the lock {why}: {}", lock.text.as_deref().unwrap_or_default()));
         }
-        push(&mut text, &format!("  {}", sanitize(&lock.consequence)));
-        if let Some(command) = remedy(lock, report.locks.len() > 1) {
-            push(&mut text, &format!("  {}", sanitize(&command)));
-        }
+        below.line(&lock.consequence).lines(remedy(lock, report.locks.len() > 1));
     }
     text
 }

@@ -13,7 +13,6 @@ use maint_core::matrix::diagnosis::{Context, Diagnosis, PathFault, Shape, diagno
 use maint_core::matrix::history::path_histories;
 use maint_core::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness, caveats};
 use maint_core::state::HealthyMatrix;
-use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::header::Header;
@@ -307,7 +306,7 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         if was != Some(&path.verdict) {
             let was = was.map_or("not probed", |verdict| verdict.as_str());
             let line = format!("{} -> {} was {was}, is now {}: {}", path.server, path.node, path.verdict, path.detail);
-            lines.push(sanitize(&line));
+            lines.push(line);
         }
     }
     for server in &after.api_servers {
@@ -320,11 +319,11 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         };
         let (was, is) = (was.map_or("not expected", state), state(&server.readiness));
         if was != is {
-            lines.push(sanitize(&format!("API server {} was {was}, is now {is}", server.name)));
+            lines.push(format!("API server {} was {was}, is now {is}", server.name));
         }
     }
     if before.problems != after.problems {
-        lines.extend(after.problems.iter().map(|problem| sanitize(problem)));
+        lines.extend(after.problems.iter().cloned());
     }
     let more = lines.len().saturating_sub(MAX_PATH_LINES);
     lines.truncate(MAX_PATH_LINES);

@@ -7,14 +7,13 @@ use maint_core::command;
 use maint_core::monitor::{acceptance, verdict_of};
 use maint_core::post_check::CheckEntry;
 use maint_core::text::command::Command;
-use maint_core::text::sanitize;
 
 use super::details;
-use super::post_check::push_lines;
-use super::text::{format_ago, push};
-use crate::cli::terminal::{Style, local_time};
+use super::post_check::write_checks;
+use super::text::format_ago;
+use crate::cli::terminal::{Style, Text, local_time};
 
-pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
+pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> Text {
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let status = report.status.clone().unwrap_or_default();
     let check = status.check.unwrap_or_default();
@@ -34,10 +33,9 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     context.extend(
         check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {}", local_time::stored(&at))),
     );
-    let mut text = String::new();
-    push(&mut text, &format!("{} {}", style.status(severity, word), sanitize(&status.message)));
-    push(&mut text, &format!("  {}\n", style.dim(&sanitize(&context.join(", ")))));
-    push_lines(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), style, now);
+    let mut text = Text::from(style.status(severity, word) + " " + &status.message);
+    text.indent(2).line(style.dim(context.join(", ")));
+    write_checks(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), style, now);
     if report.spec.kind == ReportKind::PostCheck.as_str() && severity != Status::Pass && !check.routine {
         let remedy = match acceptance(report) {
             Some(word) => {
@@ -49,7 +47,7 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
                 command!("maint report {name} --accept REASON")
             ),
         };
-        push(&mut text, &format!("\n{}", sanitize(&remedy)));
+        text.group().line(remedy);
     }
     details::notifications(&mut text, &status.outbox);
     text
@@ -59,7 +57,7 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
 fn line(stored: &FindingStatus) -> CheckEntry {
     CheckEntry {
         explanation: Some(stored.explain()).filter(|explanation| !explanation.headline.is_empty()),
-        id: sanitize(&stored.gate),
+        id: stored.gate.clone(),
         status: stored.status.get().unwrap_or(Status::Unknown),
         reason: stored.reason.get().unwrap_or(Reason::ObservationMalformed),
         message: stored.message.clone(),

@@ -3,21 +3,22 @@
 use maint_core::api::Status;
 use maint_core::state::receivers::{ReceiverState, TestResult};
 
-use super::table::table;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Line, Style, Text};
 
 /// One row for each receiver.
-pub fn notify_test(result: &TestResult, style: Style) -> String {
-    // A table escapes colors.
+pub fn notify_test(result: &TestResult, style: Style) -> Text {
+    // No table has colors.
     let style = Style { color: false, ..style };
     let row = |receiver: &ReceiverState| {
         let (status, text) = match &receiver.error {
             None => (Status::Pass, "delivered".to_owned()),
             Some(error) => (Status::Block, format!("failed: {error}")),
         };
-        vec![style.mark(status), receiver.name.clone(), receiver.kind.clone(), text]
+        [style.mark(status), Line::from(&receiver.name), Line::from(&receiver.kind), Line::from(text)]
     };
-    table(&result.receivers.iter().map(row).collect::<Vec<_>>())
+    let mut text = Text::new();
+    text.table(result.receivers.iter().map(row));
+    text
 }
 
 #[cfg(test)]

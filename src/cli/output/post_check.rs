@@ -9,15 +9,15 @@ use jiff::Timestamp;
 use maint_core::api::{Moment, Status, Verdict};
 use maint_core::post_check::{CheckEntry, PostCheck, ids, not_checked};
 use maint_core::text::command;
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use serde::Serialize;
 
 use super::check::{Origin, SkippedSource};
+use super::finding::{Form, first_evidence, is_passing, write_passed};
 use super::header::Header;
 use super::tally::Tally;
-use super::text::{format_age, push, push_evidence, push_folded, push_not_checked};
-use crate::cli::terminal::cluster_options;
-use crate::cli::terminal::{Style, local_time};
+use super::text::format_age;
+use crate::cli::terminal::{Line, Style, Text, cluster_options, local_time};
 
 /// How long the post-check waited for the cluster to settle.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -57,10 +57,6 @@ pub struct PostCheckReport {
     /// The volumes that faulted and the databases that changed their primaries at an unclean stop, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unclean_stop: Option<String>,
-}
-
-const fn is_passing(status: Status) -> bool {
-    matches!(status, Status::Pass | Status::NotApplicable)
 }
 
 impl PostCheckReport {
@@ -133,41 +129,35 @@ impl PostCheckReport {
 const NOTHING_DONE: &str = "maint only reports problems; nothing was restarted, uncordoned or written";
 
 /// Renders the report as text.
-pub fn post_check(report: &PostCheckReport, style: Style) -> String {
+pub fn post_check(report: &PostCheckReport, style: Style) -> Text {
     let (status, label, summary) = report.headline();
-    let mut text = String::new();
-    push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&summary)));
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.context()))));
-    push(&mut text, "");
-    push_lines(&mut text, &report.lines, style, report.now);
-    push_not_checked(&mut text, &report.not_queried);
+    let mut text = Text::from(style.status(status, label) + " " + summary);
+    text.indent(2).line(style.dim(report.context()));
+    text.blank();
+    write_checks(&mut text, &report.lines, style, report.now);
+    Form::Full.write_not_checked(&mut text, &report.not_queried, style);
     if report.verdict != Verdict::Clear {
-        push(&mut text, "");
-        push(&mut text, NOTHING_DONE);
+        text.blank();
+        text.line(NOTHING_DONE);
     }
     text
 }
 
 /// Prints one line per check. A check that did not pass is followed by its evidence and hint.
-pub(super) fn push_lines(text: &mut String, lines: &[CheckEntry], style: Style, now: Timestamp) {
+pub(super) fn write_checks(text: &mut Text, lines: &[CheckEntry], style: Style, now: Timestamp) {
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
-    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     let fold = crate::cli::terminal::folds();
     let (folded, listed): (Vec<_>, Vec<_>) =
         lines.iter().partition(|line| fold && is_passing(line.status) && !line.is_skipped());
     for line in listed {
         let reason = if is_passing(line.status) { String::new() } else { format!("{}: ", line.reason) };
-        let message = sanitize(&format!("{reason}{}{}", line.message, timing(line, now)));
-        push(text, &format!("  {} {:width$}  {message}", style.mark(line.status), line.id));
-        if is_passing(line.status) {
-            continue;
-        }
-        push_evidence(text, &indent, &line.evidence, line.evidence_left_out, style);
-        if let Some(hint) = &line.hint {
-            push(text, &format!("{indent}{hint}"));
+        let message = format!("{reason}{}{}", line.message, timing(line, now));
+        let mut below = text.named_item(style, line.status, (&line.id, width), message);
+        if !is_passing(line.status) {
+            below.dim(style, first_evidence(&line.evidence, line.evidence_left_out)).lines(&line.hint);
         }
     }
-    push_folded(text, folded.iter().map(|line| line.status), "check", style);
+    write_passed(text, folded.iter().map(|line| line.status), "check", style);
 }
 
 /// Returns the message suffix that gives the age of the condition and the end of its wait.
@@ -184,28 +174,28 @@ fn timing(line: &CheckEntry, now: Timestamp) -> String {
 }
 
 /// Renders the report as Markdown, for a ticket or a chat.
-pub fn post_check_markdown(report: &PostCheckReport) -> String {
+pub fn post_check_markdown(report: &PostCheckReport) -> Text {
     let (_, label, summary) = report.headline();
-    let mut text = String::new();
-    push(&mut text, &format!("## Post-check: {label} {}", escape_markdown(&summary)));
-    push(&mut text, "");
-    push(&mut text, &escape_markdown(&report.context()));
-    push(&mut text, "");
-    push(&mut text, "| | check | result |");
-    push(&mut text, "|---|---|---|");
+    let mut text = Text::new();
+    text.line(format!("## Post-check: {label} {}", escape_markdown(&summary)));
+    text.blank();
+    text.line(escape_markdown(&report.context()));
+    text.blank();
+    text.line("| | check | result |");
+    text.line("|---|---|---|");
     for line in &report.lines {
         let reason = if is_passing(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
         let message = escape_markdown(&format!("{}{}", line.message, timing(line, report.now)));
         let hint = line.hint.as_ref().map_or_default(|hint| format!("<br>`{}`", hint.line()));
         let mark = Style::PLAIN.mark(line.status);
-        push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
+        text.line(Line::from("| ") + mark + format!(" | {} | {reason}{message}{hint} |", line.id));
     }
     for entry in &report.not_queried {
-        push(&mut text, &format!("| – | {} | not checked: {} |", entry.source, entry.what));
+        text.line(format!("| – | {} | not checked: {} |", entry.source, entry.what));
     }
     if report.verdict != Verdict::Clear {
-        push(&mut text, "");
-        push(&mut text, NOTHING_DONE);
+        text.blank();
+        text.line(NOTHING_DONE);
     }
     text
 }
@@ -213,7 +203,9 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
 /// Escapes text from the cluster so that it cannot form a Markdown table, link, tag or heading.
 fn escape_markdown(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    for character in sanitize(&command::render(text, cluster_options())).chars() {
+    // The backslash of an escaped control character needs its own escape.
+    let line = Line::from(&*command::render(text, cluster_options()));
+    for character in line.as_str().chars() {
         match character {
             '<' => safe.push_str("&lt;"),
             '>' => safe.push_str("&gt;"),

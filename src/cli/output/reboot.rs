@@ -4,12 +4,11 @@ use jiff::Timestamp;
 use maint_core::api::{Action, Status, Verdict};
 use maint_core::code;
 use maint_core::preview::{Begin, StartTime};
-use maint_core::text::{count, sanitize};
+use maint_core::text::count;
 use serde::Serialize;
 
 use super::header::Header;
-use super::table::table;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, Text};
 
 maint_core::api::names! {
     /// What became of one node.
@@ -107,14 +106,16 @@ impl RebootReport {
 }
 
 /// Renders the report as text.
-pub fn reboot(report: &RebootReport, style: Style) -> String {
+pub fn reboot(report: &RebootReport, style: Style) -> Text {
     let (status, headline) = report.headline();
-    let mut rows = vec![["NODE", "ACTION", "RESULT", "RUN", "MESSAGE"].map(str::to_owned).to_vec()];
+    let mut rows = vec![["NODE", "ACTION", "RESULT", "RUN", "MESSAGE"]];
     for row in &report.nodes {
         let (action, run) = (row.action.map_or("-", Action::as_str), row.run.as_deref().unwrap_or("-"));
-        rows.push([row.node.as_str(), action, row.result.as_str(), run, row.message.as_str()].map(sanitize).to_vec());
+        rows.push([row.node.as_str(), action, row.result.as_str(), run, row.message.as_str()]);
     }
-    format!("{} {}\n{}", style.mark(status), style.status(status, &headline), table(&rows))
+    let mut text = Text::from(style.headline(status, headline));
+    text.table(rows);
+    text
 }
 
 #[cfg(test)]

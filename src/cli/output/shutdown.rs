@@ -7,13 +7,12 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
 use maint_core::shutdown::{Plan, Remaining, SparedFor, Warning};
-use maint_core::text::{count, list, sanitize};
+use maint_core::text::{count, list};
 use serde::Serialize;
 
 use super::check::Origin;
 use super::header::Header;
-use super::text::push;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, Text};
 use crate::cli::time::machine_clock;
 
 /// The most namespaces of a wave that the text names.
@@ -115,7 +114,7 @@ impl ShutdownPlanReport {
 }
 
 /// Renders the plan as text.
-pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
+pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> Text {
     let pods = count(report.waves.iter().map(|wave| wave.pods.len()).sum::<usize>(), "pod");
     let (status, label, summary) = match report.verdict {
         Verdict::Clear => (Status::Pass, "CLEAR", format!("a shutdown would stop {pods}")),
@@ -124,18 +123,9 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
         }
         Verdict::Unknown => (Status::Unknown, "UNKNOWN", "not everything could be read".to_owned()),
     };
-    let mut text = String::new();
-    push(&mut text, &format!("{} {summary}", style.status(status, label)));
-    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.source.describe(report.now)))));
+    let mut text = Text::from(style.status(status, label) + " " + summary);
+    text.indent(2).line(style.dim(report.source.describe(report.now)));
 
-    let mut section = |title: &str, lines: Vec<String>| {
-        if !lines.is_empty() {
-            push(&mut text, &format!("\n{title}"));
-        }
-        for line in lines {
-            push(&mut text, &format!("  {}", sanitize(&line)));
-        }
-    };
     let remaining =
         |holds_data| report.remaining.iter().filter(move |one| one.holds_data == holds_data).map(ToString::to_string);
     let waves =
@@ -145,12 +135,12 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> String {
         |one: &&SparedWorkload| report.spared.iter().all(|other| other.namespace != one.workload.namespace);
     let workloads = report.spared_workloads.iter().filter(is_elsewhere);
 
-    section("Not stopped, and holds data:", remaining(true).collect());
-    section("Not read:", report.unread.clone());
-    section("Warnings:", Warning::lines(&report.warnings));
-    section("Pods deleted in this order, also despite disruption budgets:", waves.collect());
-    section("Spared namespaces, apart from the pods above:", vec![list(spared, usize::MAX)]);
-    section("Spared workloads:", workloads.map(|one| format!("{} ({})", one.workload, one.reason)).collect());
-    section("Not stopped:", remaining(false).collect());
+    text.section("Not stopped, and holds data:").lines(remaining(true));
+    text.section("Not read:").lines(&report.unread);
+    text.section("Warnings:").lines(Warning::lines(&report.warnings));
+    text.section("Pods deleted in this order, also despite disruption budgets:").lines(waves);
+    text.section("Spared namespaces, apart from the pods above:").line(list(spared, usize::MAX));
+    text.section("Spared workloads:").lines(workloads.map(|one| format!("{} ({})", one.workload, one.reason)));
+    text.section("Not stopped:").lines(remaining(false));
     text
 }

@@ -1,42 +1,36 @@
 //! Text output of `maint check`: the verdict, the findings, and the commands that explain them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use maint_core::api::{Evidence, Finding, GateId, Status, Verdict};
+use maint_core::api::{Finding, GateId, Status, Verdict};
 use maint_core::report::findings::{self, NodeFindings};
-use maint_core::text::{count, duration, list, sanitize};
+use maint_core::text::{duration, list};
 
-use super::check::{CheckReport, NodeReport, SkippedSource};
+use super::check::{CheckReport, NodeReport};
+use super::finding::{Form, is_passing, write_passed};
 use super::tally::Tally;
-use super::{brief, closed_window, faults};
-use crate::cli::terminal;
-use crate::cli::terminal::{Style, local_time};
+use super::{closed_window, faults};
+use crate::cli::terminal::{self, Line, Style, Text, local_time};
 
 /// Maximum number of names in a summary line. The rest are counted.
 const MAX_NAMES_PER_LINE: usize = 5;
-/// Maximum evidence lines per finding in the text output. The JSON has more.
-pub(super) const EVIDENCE_LINES: usize = 5;
 
 /// Renders a check report as text.
-pub fn check(report: &CheckReport, style: Style) -> String {
+pub fn check(report: &CheckReport, style: Style) -> Text {
     render(report, style, terminal::folds())
 }
 
-fn render(report: &CheckReport, style: Style, fold: bool) -> String {
-    let mut text = String::new();
+fn render(report: &CheckReport, style: Style, fold: bool) -> Text {
+    let mut text = Text::new();
     let view = CheckRenderer { report, style };
     match report.nodes.as_slice() {
         nodes if fold => view.short(&mut text, nodes),
         [node] => view.single_node(&mut text, node),
         nodes => view.multiple_nodes(&mut text, nodes),
     }
-    if fold {
-        brief::push_not_checked(&mut text, &report.not_queried, style);
-    } else {
-        push_not_checked(&mut text, &report.not_queried);
-    }
+    let form = if fold { Form::Short } else { Form::Full };
+    form.write_not_checked(&mut text, &report.not_queried, style);
     text
 }
 
@@ -67,59 +61,73 @@ struct CheckRenderer<'a> {
 
 impl CheckRenderer<'_> {
     /// Tells each fault once, and counts the gates that pass on all nodes.
-    fn short(&self, text: &mut String, nodes: &[NodeReport]) {
-        push(text, &if let [node] = nodes { self.headline(node) } else { self.summary(nodes) });
+    fn short(&self, text: &mut Text, nodes: &[NodeReport]) {
+        text.line(if let [node] = nodes { self.headline(node) } else { self.summary(nodes) });
         self.context(text);
-        push(text, "");
-        faults::push_faults(text, nodes, self.style, self.report.now);
+        text.blank();
+        faults::write_faults(text, nodes, self.style, self.report.now);
 
         // All nodes have the same gates, in the same order.
         let of_gate = |index| nodes.iter().filter_map(move |node: &NodeReport| node.findings.get(index));
         let gates = 0..nodes.first().map_or(0, |node| node.findings.len());
-        let passing = gates.filter(|index| of_gate(*index).all(is_passing));
+        let passing = gates.filter(|index| of_gate(*index).all(|finding| is_passing(finding.status)));
         let statuses = passing.filter_map(|index| of_gate(index).map(|finding| finding.status).max());
-        push_folded(text, statuses, "gate", self.style);
+        write_passed(text, statuses, "gate", self.style);
     }
 
-    fn single_node(&self, text: &mut String, node: &NodeReport) {
-        push(text, &self.headline(node));
+    fn single_node(&self, text: &mut Text, node: &NodeReport) {
+        text.line(self.headline(node));
         self.context(text);
-        push(text, "");
+        text.blank();
         self.findings(text, node.findings.iter());
     }
 
-    fn multiple_nodes(&self, text: &mut String, nodes: &[NodeReport]) {
-        push(text, &self.summary(nodes));
+    fn multiple_nodes(&self, text: &mut Text, nodes: &[NodeReport]) {
+        text.line(self.summary(nodes));
         self.context(text);
         let common = common(nodes);
-        let is_own = |finding: &&Finding| !is_passing(finding) && !common.contains(finding);
+        let is_own = |finding: &&Finding| !is_passing(finding.status) && !common.contains(finding);
         let mut own: Vec<NodeFindings<'_>> =
             nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
         // A node with no findings of its own appears only in the summary.
         own.retain(|(_, findings)| !findings.is_empty());
-        let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
-        let headline = |name: &str| by_name.get(name).map_or_default(|node| self.headline(node));
-        push_grouped(text, &own, headline, |text, findings| self.findings(text, findings.iter().copied()));
-        push(text, "");
-        push(text, "all nodes");
+        self.grouped(text, nodes, &own);
+        text.blank();
+        text.line("all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.gate);
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
-            let of =
-                |node: &&NodeReport| node.findings.iter().any(|finding| finding.gate == *gate && is_passing(finding));
+            let of = |node: &&NodeReport| {
+                node.findings.iter().any(|finding| finding.gate == *gate && is_passing(finding.status))
+            };
             let shared = common.iter().find(|finding| finding.gate == *gate);
             if let Some(shared) = shared {
-                push_finding(text, shared, self.style, self.report.now);
+                Form::Full.write(text, shared, self.style, self.report.now);
             } else if nodes.iter().all(|node| of(&node)) {
                 // The gate passes everywhere, but with different messages. The JSON and the single-node output show
                 // them.
-                let (mark, width) = (self.style.mark(Status::Pass), gate_width());
-                push(text, &format!("  {mark} {gate:width$}  passes on every node"));
+                Form::Full.item(text, self.style, Status::Pass, *gate, "passes on every node");
+            }
+        }
+    }
+
+    /// Adds the nodes' `own` findings, worst first. Nodes whose findings differ only by node name are shown once, with
+    /// a count.
+    fn grouped(&self, text: &mut Text, nodes: &[NodeReport], own: &[NodeFindings<'_>]) {
+        let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
+        for same in findings::group_nodes(own) {
+            let Some(((name, findings), rest)) = same.split_first() else { continue };
+            text.blank();
+            text.line(by_name.get(name).map_or_default(|node| self.headline(node)));
+            self.findings(text, findings.iter().copied());
+            if !rest.is_empty() {
+                let names = list(rest.iter().map(|(node, _)| *node), MAX_NAMES_PER_LINE);
+                text.indent(2).line(format!("same for {names} ({} nodes in total)", same.len()));
             }
         }
     }
 
     /// `worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)`
-    fn headline(&self, node: &NodeReport) -> String {
+    fn headline(&self, node: &NodeReport) -> Line {
         let mut findings: Vec<&Finding> = node.findings.iter().collect();
         findings.sort_by_key(|finding| finding.standing().precedence());
 
@@ -132,124 +140,45 @@ impl CheckRenderer<'_> {
             (Verdict::Unknown, _, Some(first)) => (Status::Unknown, format!("UNKNOWN because of {first}")),
             _ => (Status::Pass, format!("CLEAR for {}", self.report.question.scope)),
         };
-        format!("{} {}", sanitize(&node.name), self.style.status(status, &(line + &tally.warnings())))
+        Line::from(&node.name) + " " + self.style.status(status, line + &tally.warnings())
     }
 
     /// `BLOCKED worker1; clear worker2, worker3`
-    fn summary(&self, nodes: &[NodeReport]) -> String {
+    fn summary(&self, nodes: &[NodeReport]) -> Line {
         if nodes.is_empty() {
             return self.style.status(Status::Unknown, "UNKNOWN: no nodes were evaluated");
         }
 
         let waits = format!("{}:", closed_window::VERDICT);
         let group_of = |node: &NodeReport| (node.verdict, closed_window::is_only_obstacle(&node.findings));
-        let parts: Vec<String> = [
+        let groups = [
             ((Verdict::Blocked, false), Status::Block, "BLOCKED"),
             ((Verdict::Unknown, false), Status::Unknown, "UNKNOWN"),
             ((Verdict::Blocked, true), closed_window::STATUS, waits.as_str()),
             ((Verdict::Clear, false), Status::Pass, "CLEAR"),
-        ]
-        .into_iter()
-        .filter_map(|(group, status, label)| {
-            let named: Vec<String> =
-                nodes.iter().filter(|node| group_of(node) == group).map(|node| sanitize(&node.name)).collect();
-            (!named.is_empty())
-                .then(|| format!("{} {}", self.style.status(status, label), list(&named, MAX_NAMES_PER_LINE)))
-        })
-        .collect();
-        parts.join("; ")
+        ];
+        let (mut line, mut separator) = (Line::default(), "");
+        for (group, status, label) in groups {
+            let names: Vec<&String> =
+                nodes.iter().filter(|node| group_of(node) == group).map(|node| &node.name).collect();
+            if !names.is_empty() {
+                line = line + separator + self.style.status(status, label) + " " + list(names, MAX_NAMES_PER_LINE);
+                separator = "; ";
+            }
+        }
+        line
     }
 
-    fn context(&self, text: &mut String) {
+    fn context(&self, text: &mut Text) {
         let report = self.report;
-        for line in report.question.describe().into_iter().chain([report.source.describe(report.now)]) {
-            push(text, &format!("  {}", self.style.dim(&sanitize(&line))));
-        }
+        text.indent(2)
+            .dim(self.style, report.question.describe())
+            .dim(self.style, [report.source.describe(report.now)]);
     }
 
-    fn findings<'f>(&self, text: &mut String, findings: impl Iterator<Item = &'f Finding>) {
+    fn findings<'f>(&self, text: &mut Text, findings: impl Iterator<Item = &'f Finding>) {
         for finding in findings {
-            push_finding(text, finding, self.style, self.report.now);
-        }
-    }
-}
-
-/// Prints one line in place of the gates or checks that passed or do not apply.
-pub(super) fn push_folded(text: &mut String, folded: impl Iterator<Item = Status>, noun: &str, style: Style) {
-    let (passed, skipped): (Vec<_>, Vec<_>) = folded.partition(|status| *status == Status::Pass);
-    if let Some((status, summary)) = count_passed(passed.len(), skipped.len(), noun) {
-        push(text, &format!("  {} {summary} {}", style.mark(status), style.dim("(-v shows all)")));
-    }
-}
-
-/// Counts the gates or checks that passed, and those that do not apply.
-pub(super) fn count_passed(passed: usize, skipped: usize, noun: &str) -> Option<(Status, String)> {
-    match (passed, skipped) {
-        (0, 0) => None,
-        (0, _) => Some((Status::NotApplicable, format!("{} not applicable", count(skipped, noun)))),
-        (_, 0) => Some((Status::Pass, format!("{} passed", count(passed, noun)))),
-        _ => Some((Status::Pass, format!("{} passed, {skipped} not applicable", count(passed, noun)))),
-    }
-}
-
-/// Lists the sources that this input does not provide.
-pub(super) fn push_not_checked(text: &mut String, not_queried: &[SkippedSource]) {
-    if not_queried.is_empty() {
-        return;
-    }
-    push(text, "");
-    push(text, "not checked (requires a live cluster; does not affect the exit code)");
-    for entry in not_queried {
-        let gates: Vec<&str> = entry.gates.iter().map(|gate| gate.as_str()).collect();
-        push(text, &format!("  {:12}  {} (gate {})", entry.source.as_str(), entry.what, gates.join(", ")));
-    }
-}
-
-/// Prints a finding. Unless it passes, its evidence and remediation follow.
-pub(super) fn push_finding(text: &mut String, finding: &Finding, style: Style, now: Timestamp) {
-    let width = gate_width();
-    if !terminal::is_verbose()
-        && let Some(line) = closed_window::line(finding, now)
-    {
-        return push(text, &format!("  {} {:width$}  {line}", style.mark(closed_window::STATUS), finding.gate));
-    }
-
-    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
-    let passing = is_passing(finding);
-    let reason = if passing { String::new() } else { format!("{}: ", finding.reason) };
-    let message = if finding.message.is_empty() { "passed" } else { &finding.message };
-    let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.gate, sanitize(message));
-    if let (Some(instant), false) = (finding.since, passing) {
-        let _ = write!(line, "; for {}", format_age(instant, now));
-    }
-    push(text, &line);
-    if passing {
-        return;
-    }
-    for line in findings::evidence_lines(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES) {
-        push(text, &format!("{indent}{}", style.dim(&sanitize(&line))));
-    }
-    for line in findings::remedy_lines(finding) {
-        push(text, &format!("{indent}{}", sanitize(&line)));
-    }
-}
-
-/// Prints the findings of several nodes, worst first. Nodes whose findings differ only by node name are printed once,
-/// with a count.
-fn push_grouped(
-    text: &mut String,
-    nodes: &[NodeFindings<'_>],
-    headline: impl Fn(&str) -> String,
-    push_findings: impl Fn(&mut String, &[&Finding]),
-) {
-    for same in findings::group_nodes(nodes) {
-        let Some(((node, findings), rest)) = same.split_first() else { continue };
-        push(text, "");
-        push(text, &headline(node));
-        push_findings(text, findings);
-        if !rest.is_empty() {
-            let names = list(rest.iter().map(|(node, _)| *node), MAX_NAMES_PER_LINE);
-            push(text, &format!("  same for {} ({} nodes in total)", sanitize(&names), same.len()));
+            Form::Full.write(text, finding, self.style, self.report.now);
         }
     }
 }
@@ -263,42 +192,13 @@ fn common(nodes: &[NodeReport]) -> Vec<&Finding> {
     first.findings.iter().filter(|finding| rest.iter().all(|node| node.findings.contains(finding))).collect()
 }
 
-const fn is_passing(finding: &Finding) -> bool {
-    matches!(finding.status, Status::Pass | Status::NotApplicable)
-}
-
-fn gate_width() -> usize {
-    GateId::ALL.iter().map(|gate| gate.as_str().len()).max().unwrap_or(0)
-}
-
-/// Appends one line, after an empty one if it starts with a newline. Any other newline is escaped.
-pub(super) fn push(text: &mut String, line: &str) {
-    let line = line.trim_end();
-    text.extend(line.starts_with('\n').then_some('\n'));
-    text.push_str(&terminal::one_line(line.strip_prefix('\n').unwrap_or(line)));
-    text.push('\n');
-}
-
-/// Appends one line for each distinct request, with its nodes.
-pub(super) fn push_requests<'a>(text: &mut String, requests: impl Iterator<Item = (&'a str, &'a str)>) {
+/// One line for each distinct request, with its nodes.
+pub(super) fn request_lines<'a>(requests: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     let mut nodes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (node, request) in requests {
         nodes.entry(request).or_default().insert(node);
     }
-    for (request, nodes) in nodes {
-        push(text, &sanitize(&format!("  {} requested by {request}", list(nodes, 5))));
-    }
-}
-
-/// Appends the first entries of the evidence, one per line, and counts the rest.
-pub(super) fn push_evidence(text: &mut String, indent: &str, evidence: &[Evidence], left_out: usize, style: Style) {
-    for Evidence { object, field, value, wanted } in evidence.iter().take(EVIDENCE_LINES) {
-        let line = sanitize(&format!("{object}: {field} is {value}, expected {wanted}"));
-        push(text, &format!("{indent}{}", style.dim(&line)));
-    }
-    if let more @ 1.. = evidence.len().saturating_sub(EVIDENCE_LINES) + left_out {
-        push(text, &format!("{indent}{}", style.dim(&format!("and {more} more, see -o json"))));
-    }
+    nodes.into_iter().map(|(request, nodes)| format!("{} requested by {request}", list(nodes, 5))).collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Text output of a window report: the verdict, the runs, the waiting nodes and the notifications.
 
-use std::fmt::Write as _;
-
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::Status;
@@ -9,14 +7,13 @@ use maint_core::api::v1alpha1::{MaintenanceReport, MaintenanceReportSpec, Mainte
 use maint_core::command;
 use maint_core::health::Health;
 use maint_core::report::WindowVerdict;
-use maint_core::text::{duration, sanitize};
+use maint_core::text::duration;
 use serde::Serialize;
 
 use super::header::Header;
-use super::table::table;
-use super::text::{format_age, format_ago};
+use super::text::{format_age, format_ago, request_lines};
 use super::{details, dns, downtime};
-use crate::cli::terminal::{self, Style, local_time};
+use crate::cli::terminal::{self, Style, Text, local_time};
 
 /// A report as a machine-readable document of `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -61,38 +58,35 @@ pub fn severity_of(verdict: &str) -> Status {
 }
 
 /// Renders the report as text.
-pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
+pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> Text {
     if maint_core::monitor::is_monitor_report(report) {
         return super::monitor::text(report, style, now);
     }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = report.status.as_ref().filter(|status| !status.verdict.is_empty()) else {
-        return format!("{} {}\n", style.mark(Status::Unknown), sanitize(&format!("{name} is being generated")));
+        return style.marked(Status::Unknown, format!("{name} is being generated")).into();
     };
     let severity = severity_of(&status.verdict);
-    let line = sanitize(&format!("{}: {}", status.verdict.to_uppercase(), status.message));
-    let mut text = format!("{} {}\n", style.mark(severity), style.status(severity, &line));
+    let mut text =
+        Text::from(style.headline(severity, format!("{}: {}", status.verdict.to_uppercase(), status.message)));
     if let Some(window) = &report.spec.window {
         let generated =
             status.made_at.instant().map_or_else(String::new, |at| format!(", generated {}", format_ago(at, now)));
         let [start, end] = [&window.starts_at, &window.ends_at].map(local_time::stored);
         let context = format!("{start} to {end}, mode {}{generated}", status.mode);
-        let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
+        text.indent(2).line(style.dim(context));
     }
     runs(&mut text, status);
     for note in &status.notes {
-        let _ = writeln!(text, "\nnote: {}", sanitize(note));
+        text.group().line(format!("note: {note}"));
     }
     skipped(&mut text, status, now);
     let runs = status.runs.iter().map(|run| (&run.node, &run.request));
     let all = runs.chain(status.skipped.iter().map(|skipped| (&skipped.node, &skipped.request)));
-    let mut requests = String::new();
-    super::text::push_requests(&mut requests, all.filter_map(|(node, by)| Some((node.as_str(), by.as_deref()?))));
-    if !requests.is_empty() {
-        let _ = write!(text, "\nrequests\n{requests}");
-    }
+    let requests = all.filter_map(|(node, by)| Some((node.as_str(), by.as_deref()?)));
+    text.section("requests").lines(request_lines(requests));
     if !status.next_window_at.is_empty() {
-        let _ = writeln!(text, "\nnext window: {}", local_time::stored(&status.next_window_at));
+        text.group().line(format!("next window: {}", local_time::stored(&status.next_window_at)));
     }
 
     let is_delivered = status.outbox.iter().all(|entry| entry.pending.is_empty() && !entry.delivered_to.is_empty());
@@ -102,7 +96,7 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     text
 }
 
-fn runs(text: &mut String, status: &MaintenanceReportStatus) {
+fn runs(text: &mut Text, status: &MaintenanceReportStatus) {
     let rows: Vec<Vec<String>> = status
         .runs
         .iter()
@@ -110,26 +104,20 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
             let result =
                 if run.outcome.is_empty() { run.phase.to_string() } else { format!("{} ({})", run.phase, run.outcome) };
             let result = if run.was_held { format!("{result}, was held") } else { result };
-            vec![
-                sanitize(&run.node),
-                sanitize(&result),
-                duration(run.seconds),
-                sanitize(&run.maintenance),
-                sanitize(&run.message),
-            ]
+            vec![run.node.clone(), result, duration(run.seconds), run.maintenance.clone(), run.message.clone()]
         })
         .collect();
-    section(text, "runs", &["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
+    text.section("runs").table(&["NODE", "RESULT", "DURATION", "RUN", "MESSAGE"], rows);
 
     let measured = status.runs.iter().filter_map(|run| Some((&run.node, run.dns.as_ref()?)));
     let shown = measured.filter(|(_, dns)| !terminal::folds() || dns.is_notable());
-    let rows = shown.map(|(node, dns)| vec![sanitize(node), dns::summary(dns)]);
-    section(text, "dns", &["NODE", "DURING THE RUN"], rows.collect());
+    let rows = shown.map(|(node, dns)| vec![node.clone(), dns::summary(dns)]);
+    text.section("dns").table(&["NODE", "DURING THE RUN"], rows);
     let rows = status.downtime.as_ref().map_or_default(downtime::rows);
-    section(text, downtime::TITLE, &["WORKLOAD", "TIME"], rows);
+    text.section(downtime::TITLE).table(&["WORKLOAD", "TIME"], rows);
 }
 
-fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) {
+fn skipped(text: &mut Text, status: &MaintenanceReportStatus, now: Timestamp) {
     let time = |at: &str| at.parse::<Timestamp>().map_or_else(|_| "-".to_owned(), |at| format_age(at, now));
     let rows: Vec<Vec<String>> = status
         .skipped
@@ -137,28 +125,19 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
         .map(|skipped| {
             let reason = if skipped.would_have_started { "would have started" } else { &skipped.reason };
             vec![
-                sanitize(&skipped.node),
+                skipped.node.clone(),
                 time(skipped.requested_at.as_str()),
                 time(skipped.blocked_since.as_str()),
-                sanitize(if reason.is_empty() { "-" } else { reason }),
-                sanitize(&skipped.message),
+                if reason.is_empty() { "-" } else { reason }.to_owned(),
+                skipped.message.clone(),
             ]
         })
         .collect();
     let shown = i64::try_from(rows.len()).unwrap_or(i64::MAX);
-    section(text, "waiting", &["NODE", "WAITING FOR", "BLOCKED FOR", "REASON", "MESSAGE"], rows);
+    text.section("waiting").table(&["NODE", "WAITING FOR", "BLOCKED FOR", "REASON", "MESSAGE"], rows);
     if status.backlog > shown {
-        let _ = writeln!(text, "  and {} more: {}", status.backlog - shown, command!("kubectl get maintenances"));
+        text.indent(2).line(format!("and {} more: {}", status.backlog - shown, command!("kubectl get maintenances")));
     }
-}
-
-fn section(text: &mut String, title: &str, head: &[&str], rows: Vec<Vec<String>>) {
-    if rows.is_empty() {
-        return;
-    }
-    let head = head.iter().map(|word| (*word).to_owned()).collect();
-    let all: Vec<Vec<String>> = std::iter::once(head).chain(rows).collect();
-    let _ = write!(text, "\n{title}\n{}", table(&all));
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Output of `maint windows`: whether unattended runs may start now, and when the next windows open.
 
-use std::fmt::Write as _;
-
 use jiff::civil::Date;
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::Status;
@@ -14,8 +12,7 @@ use serde::Serialize;
 
 use super::Clock;
 use super::header::Header;
-use super::table::table;
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, Text};
 
 /// Number of upcoming occurrences to list.
 const UPCOMING_COUNT: u8 = 5;
@@ -235,18 +232,19 @@ impl OccurrenceReport {
 }
 
 /// Renders the report as text.
-pub fn windows(report: &WindowsReport, style: Style) -> String {
+pub fn windows(report: &WindowsReport, style: Style) -> Text {
     let (status, verdict) = report.verdict();
-    let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));
+    let mut text = Text::from(style.headline(status, verdict));
+    let mut below = text.indent(2);
     if let Some(open) = &report.open {
         let zone = &open.occurrence.rules;
         let since = open.since.map_or_else(String::new, |since| format!(", open since {}", local_and_utc(since, zone)));
-        let _ = writeln!(text, "  window {}{since}", open.occurrence.id);
+        below.line(format!("window {}{since}", open.occurrence.id));
         if report.always_open {
-            let _ = writeln!(text, "  its count of nodes lasts until {}", local_and_utc(open.occurrence.ends_at, zone));
+            below.line(format!("its count of nodes lasts until {}", local_and_utc(open.occurrence.ends_at, zone)));
         }
     } else if let Some(last) = &report.last {
-        let _ = writeln!(text, "  {} closed {}", last.id, local_and_utc(last.ends_at, &last.rules));
+        below.line(format!("{} closed {}", last.id, local_and_utc(last.ends_at, &last.rules)));
     }
     let mode = match report.mode {
         Mode::Observe => "mode observe: no unattended run starts, even in a window; set mode = \"auto\" to enable them",
@@ -254,30 +252,17 @@ pub fn windows(report: &WindowsReport, style: Style) -> String {
         Mode::Auto => "mode auto: unattended runs start when all gates pass",
     };
     let nodes = if report.max_nodes_per_window == 1 { "node" } else { "nodes" };
-    let _ = writeln!(
-        text,
-        "  {mode}\n  a run is expected to take {}; at most {} {nodes} per window\n  evaluated at {} ({})",
-        duration(report.expected_duration_seconds),
-        report.max_nodes_per_window,
-        report.now,
-        if report.clock == Clock::Given { "as given by --at" } else { report.clock.describe() }
-    );
+    let (takes, most) = (duration(report.expected_duration_seconds), report.max_nodes_per_window);
+    let clock = if report.clock == Clock::Given { "as given by --at" } else { report.clock.describe() };
+    below.line(mode);
+    below.line(format!("a run is expected to take {takes}; at most {most} {nodes} per window"));
+    below.line(format!("evaluated at {} ({clock})", report.now));
     if !report.always_open {
         let rows = report.next.iter().map(OccurrenceReport::row);
-        push_table(&mut text, &["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"], rows);
+        text.group().table(&["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"], rows);
     }
-    push_table(&mut text, &["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(blackout_row));
+    text.group().table(&["BLACKOUT", "STARTS", "ENDS", "UTC"], report.blackouts.iter().map(blackout_row));
     text
-}
-
-/// Appends a table after an empty line, unless it has no rows.
-fn push_table(text: &mut String, head: &[&str], rows: impl Iterator<Item = Vec<String>>) {
-    let rows: Vec<Vec<String>> =
-        std::iter::once(head.iter().copied().map(str::to_owned).collect()).chain(rows).collect();
-    if rows.len() > 1 {
-        text.push('\n');
-        text.push_str(&table(&rows));
-    }
 }
 
 fn blackout_row(BlackoutPeriod { name, zone, starts_at, ends_at }: &BlackoutPeriod) -> Vec<String> {

@@ -28,11 +28,6 @@ pub fn text(text: &str, colors: Colors) -> String {
     text.split('\n').map(|part| line(part, colors)).collect::<Vec<_>>().join("\n")
 }
 
-/// Sanitizes a line that may have maint's colors. Newlines are escaped too, so a value in it cannot forge a line.
-pub fn one_line(text: &str) -> String {
-    line(text, Colors::Own)
-}
-
 fn line(mut rest: &str, colors: Colors) -> String {
     let mut line = String::with_capacity(rest.len());
     while let Some(at) = rest.find('\u{1b}') {
@@ -81,10 +76,5 @@ mod tests {
         for (input, colors, expected) in rows {
             assert_eq!(text(input, colors), expected);
         }
-    }
-
-    #[test]
-    fn a_value_cannot_forge_a_line() {
-        assert_eq!(one_line("held by x\n√ all fine"), "held by x\\n√ all fine");
     }
 }

@@ -51,7 +51,7 @@ impl Screen {
 
     pub fn line(&mut self, text: &str) -> io::Result<()> {
         self.clear()?;
-        stderr(&super::line(text))
+        stderr(text)
     }
 
     pub fn live(&mut self, text: &str) -> io::Result<()> {

@@ -3,6 +3,8 @@
 use anstyle::AnsiColor;
 use maint_core::api::Status;
 
+use super::Line;
+
 /// The set of marks that a terminal can display.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Glyphs {
@@ -12,7 +14,7 @@ pub enum Glyphs {
     Ascii,
 }
 
-/// Output style for terminal text.
+/// Output style for terminal text. It escapes the strings that it is given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Style {
     /// The set of marks to use.
@@ -26,7 +28,7 @@ impl Style {
     pub const PLAIN: Self = Self { glyphs: Glyphs::Unicode, color: false };
 
     /// Returns the mark of a status, colored and padded to [`Self::mark_width`].
-    pub fn mark(self, status: Status) -> String {
+    pub fn mark(self, status: Status) -> Line {
         let (unicode, ascii) = match status {
             Status::Pass => ("√", "OK   "),
             Status::Warn => ("‼", "WARN "),
@@ -47,7 +49,7 @@ impl Style {
     }
 
     /// Colors text by status: pass is green, warn yellow, block red, unknown magenta, and not applicable dim.
-    pub fn status(self, status: Status, text: &str) -> String {
+    pub fn status(self, status: Status, text: impl Into<Line>) -> Line {
         let style = match status {
             Status::Pass => AnsiColor::Green.on_default(),
             Status::Warn => AnsiColor::Yellow.on_default(),
@@ -55,19 +57,27 @@ impl Style {
             Status::Unknown => AnsiColor::Magenta.on_default().bold(),
             Status::NotApplicable => anstyle::Style::new().dimmed(),
         };
-        let style = if self.color { style } else { anstyle::Style::new() };
-        // anstyle writes one sequence per attribute. Join them, because released output has a single one.
-        format!("{}{text}{style:#}", style.to_string().replace("m\u{1b}[", ";"))
+        if self.color { text.into().colored(style) } else { text.into() }
+    }
+
+    /// Puts the mark of a status before the text.
+    pub fn marked(self, status: Status, text: impl Into<Line>) -> Line {
+        self.mark(status) + " " + text
+    }
+
+    /// Like [`Self::marked`], and also colors the text.
+    pub fn headline(self, status: Status, text: impl Into<Line>) -> Line {
+        self.marked(status, self.status(status, text))
     }
 
     /// Whether an escape sequence is one of those that [`Self::status`] writes.
     pub fn writes(sequence: &str) -> bool {
         let style = Self { color: true, ..Self::PLAIN };
-        Status::ALL.iter().any(|status| style.status(*status, " ").split(' ').any(|own| own == sequence))
+        Status::ALL.iter().any(|status| style.status(*status, " ").as_str().split(' ').any(|own| own == sequence))
     }
 
     /// Dims secondary text.
-    pub fn dim(self, text: &str) -> String {
+    pub fn dim(self, text: impl Into<Line>) -> Line {
         self.status(Status::NotApplicable, text)
     }
 }
@@ -81,14 +91,14 @@ mod tests {
         for glyphs in [Glyphs::Unicode, Glyphs::Ascii] {
             let style = Style { glyphs, color: false };
             for status in Status::ALL {
-                assert_eq!(style.mark(*status).chars().count(), style.mark_width(), "{status} {glyphs:?}");
+                assert_eq!(style.mark(*status).as_str().chars().count(), style.mark_width(), "{status} {glyphs:?}");
             }
         }
     }
 
     #[test]
     fn colors_are_reset_and_plain_style_has_none() {
-        assert_eq!(Style { glyphs: Glyphs::Unicode, color: true }.mark(Status::Pass), "\u{1b}[32m√\u{1b}[0m");
-        assert_eq!(Style::PLAIN.mark(Status::Block), "×");
+        assert_eq!(Style { glyphs: Glyphs::Unicode, color: true }.mark(Status::Pass).as_str(), "\u{1b}[32m√\u{1b}[0m");
+        assert_eq!(Style::PLAIN.mark(Status::Block).as_str(), "×");
     }
 }

@@ -1,6 +1,5 @@
 //! Prints the demo: its story or, with `-v`, its log and, on a terminal, a status line that updates in place.
 
-use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
 
@@ -9,14 +8,13 @@ use maint_core::config::Severity;
 use maint_core::jiff::Timestamp;
 use maint_core::text::command::Command;
 use maint_core::text::quoted;
-use maint_core::text::sanitize;
 use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome, StoryLine};
 use tokio::sync::watch;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::terminal::Style;
-use crate::cli::{Common, Output, terminal};
+use crate::cli::terminal::{self, Style, Text};
+use crate::cli::{Common, Output};
 
 /// The width of the time and source columns.
 const MARGIN: usize = 20;
@@ -58,17 +56,17 @@ impl Screen {
     /// Fails if the output is closed.
     pub fn print_intro(&mut self, scenario: &DemoScenario, opening: &str, start: Timestamp) -> io::Result<()> {
         if !self.is_verbose {
-            return self.write(&terminal::line(opening));
+            return self.write(opening);
         }
-        let mut text = format!("{}: {}\n", scenario.name, scenario.summary);
+        let mut text = Text::from(format!("{}: {}", scenario.name, scenario.summary));
         let about = format!(
             "{} The cluster is simulated in memory; nothing outside this process is contacted or changed. Waits \
              are shorter than maint's defaults. The simulated time is {} UTC.",
             scenario.introduction,
             start.strftime("%a %Y-%m-%d %H:%M")
         );
-        let _ = writeln!(text, "{}\n", terminal::refill(&about));
-        self.write(&text)
+        text.paragraph(Text::from(about).refilled());
+        self.write(text)
     }
 
     /// Prints how to connect from another terminal, and returns `files`.
@@ -77,12 +75,16 @@ impl Screen {
         self.keep_serving = true;
         let [kubeconfig, config] = [files.kubeconfig(), files.config()].map(|path| quoted(&path.display().to_string()));
         let export = Command::verbatim(format!("export KUBECONFIG={kubeconfig} MAINT_CONFIG={config}"));
-        let text = format!(
-            "Status page: http://{page}/\nTo inspect the cluster, run this in another terminal. Its clock is behind \
-             real time until the scenario ends.\n  {export}\n  {}\n\n",
-            Command::verbatim("maint status; maint matrix; kubectl get nodes,maintenances")
+        let examples = Command::verbatim("maint status; maint matrix; kubectl get nodes,maintenances");
+
+        let mut text = Text::from(format!("Status page: http://{page}/"));
+        text.line(
+            "To inspect the cluster, run this in another terminal. Its clock is behind real time until the scenario \
+             ends.",
         );
-        self.write(&text)?;
+        text.indent(2).line(&export).line(&examples);
+        text.blank();
+        self.write(text)?;
         Ok(files)
     }
 
@@ -91,7 +93,7 @@ impl Screen {
         self.live.clear()
     }
 
-    fn write(&mut self, text: &str) -> io::Result<()> {
+    fn write(&mut self, text: impl Into<Text>) -> io::Result<()> {
         self.clear()?;
         if self.to_stderr { terminal::stderr(text) } else { terminal::stdout(text) }
     }
@@ -99,16 +101,16 @@ impl Screen {
 
 impl DemoOutput for Screen {
     fn line(&mut self, line: &Line) -> io::Result<()> {
-        if self.is_verbose { self.write(&format_line(line, self.style)) } else { Ok(()) }
+        if self.is_verbose { self.write(format_line(line, self.style)) } else { Ok(()) }
     }
 
     fn story(&mut self, line: &StoryLine) -> io::Result<()> {
         if self.is_verbose {
             return Ok(());
         }
-        let text = sanitize(&line.text);
-        let text = line.status.map_or_else(|| text.clone(), |status| self.style.status(status, &text));
-        self.write(&format!("{}  {:<5}  {text}\n", line.at.strftime("%H:%M"), sanitize(&line.subject)))
+        let time = terminal::Line::from(format!("{}  ", line.at.strftime("%H:%M")));
+        let subject = terminal::Line::from(&line.subject).padded(5);
+        self.write(time + subject + "  " + colored(&line.text, line.status, self.style))
     }
 
     fn live(&mut self, at: Timestamp, text: &str) -> io::Result<()> {
@@ -121,8 +123,8 @@ impl DemoOutput for Screen {
         self.time.send_replace(None);
         if !self.keep_serving {
             let (verbose, serve) = (Command::verbatim("maint demo -v"), Command::verbatim("maint demo --serve"));
-            let further = format!("Every step: {verbose}   Explore: {serve}   Other nights: --help\n");
-            return if self.is_verbose { Ok(()) } else { self.write(&further) };
+            let further = format!("Every step: {verbose}   Explore: {serve}   Other nights: --help");
+            return if self.is_verbose { Ok(()) } else { self.write(further) };
         }
         let how = if outcome.differences.is_empty() {
             "The scenario has finished."
@@ -130,35 +132,39 @@ impl DemoOutput for Screen {
             "The scenario did not end as expected."
         };
         let mut interrupts = Interrupts::listen()?;
-        self.write(&format!(
-            "\n{how} The cluster and the service keep running in real time. Try:\n  {}\nPress Ctrl-C to stop.\n",
-            Command::verbatim("maint report; maint check n2; maint reboot n2 --action pod")
-        ))?;
+        let mut text = Text::new();
+        text.section(format!("{how} The cluster and the service keep running in real time. Try:"))
+            .line(&Command::verbatim("maint report; maint check n2; maint reboot n2 --action pod"));
+        text.line("Press Ctrl-C to stop.");
+        self.write(text)?;
         interrupts.next().await;
         Ok(())
     }
 }
 
 /// Formats a line as `02:06:01  maint n1   Cordoning: ...` and indents its continuation lines.
-fn format_line(line: &Line, style: Style) -> String {
+fn format_line(line: &Line, style: Style) -> Text {
     let who = match line.source {
         LineSource::Narrator => String::new(),
         LineSource::Maint => format!("maint {}", line.label),
         LineSource::Kured => format!("kured {}", line.label),
         LineSource::Notification => "message".to_owned(),
     };
-    let mut text = String::new();
+    let mut text = Text::new();
     let mut head = format!("{}  {who:<8}  ", line.at.strftime("%H:%M:%S"));
     for sentence in line.text.lines() {
-        let sentence = sanitize(sentence.trim_start_matches(' '));
-        let styled = match status(line) {
-            Some(status) => style.status(status, &sentence),
-            None => sentence,
-        };
-        let _ = writeln!(text, "{head:<MARGIN$}{styled}");
+        let sentence = colored(sentence.trim_start_matches(' '), status(line), style);
+        text.line(terminal::Line::from(&head).padded(MARGIN) + sentence);
         head.clear();
     }
     text
+}
+
+fn colored(text: &str, status: Option<Status>, style: Style) -> terminal::Line {
+    match status {
+        Some(status) => style.status(status, text),
+        None => text.into(),
+    }
 }
 
 /// The status that determines a line's color.
@@ -190,7 +196,7 @@ mod tests {
         let line = Line { at, source: LineSource::Notification, label: "critical".into(), phase: None, text };
         let words = ["word"; 18].join(" ");
         let expected = format!("02:06:01  message   {words} end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
-        assert_eq!(format_line(&line, Style::PLAIN), expected);
+        assert_eq!(format_line(&line, Style::PLAIN), expected.as_str());
         let red = format_line(&line, Style { color: true, ..Style::PLAIN });
         assert!(red.starts_with("02:06:01  message   \u{1b}[1;31mword"), "{red:?}");
     }

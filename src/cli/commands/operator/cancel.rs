@@ -12,7 +12,6 @@ use maint_core::facts::stop::{StopEffect, Stopped};
 use maint_core::run::{can_abort, is_retry_requested};
 use maint_core::scheduling::requests::returning_request;
 use maint_core::scheduling::roll::is_left_out;
-use maint_core::text::sanitize;
 use maint_core::{code, command};
 use maint_engine::request::Field;
 use serde_json::json;
@@ -22,6 +21,7 @@ use crate::cli::author::Requester;
 use crate::cli::cluster::{Session, conflict};
 use crate::cli::commands::reboot::select_nodes;
 use crate::cli::confirmation::{Unconfirmed, confirm_stops};
+use crate::cli::terminal::{Line, Text};
 use crate::cli::{Common, Exit, Failure, stops};
 
 /// What follows a cancel that came after the commit.
@@ -140,10 +140,14 @@ impl Cancel {
             }
         }
         rows.sort_by(|one, other| one.node.cmp(&other.node));
-        let line = |row: &Row| format!("{}: {}", sanitize(row.name.as_ref().unwrap_or(&row.node)), row.message);
-        let lines: Vec<String> = rows.iter().map(line).collect();
-        let text = if lines.is_empty() { "no run or request to cancel".to_owned() } else { lines.join("\n") };
-        common.print_result(&format!("{text}\n"), "CancelReport", json!({"runs": rows}))?;
+        let mut text = Text::new();
+        for row in &rows {
+            text.append(Text::message(format!("{}: ", row.name.as_ref().unwrap_or(&row.node)), &row.message));
+        }
+        if rows.is_empty() {
+            text.line("no run or request to cancel");
+        }
+        common.print_result(text, "CancelReport", json!({"runs": rows}))?;
         Ok(exit)
     }
 
@@ -278,8 +282,8 @@ pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>
         (Exit::Success, _, Phase::Cancelled) => "confirmed by the leader: the run ended Cancelled".to_owned(),
         (Exit::Success, _, Phase::Held) => format!("confirmed by the leader: {expected}"),
         (Exit::Success, _, phase) => format!("the run ended {phase}"),
-        (Exit::Unknown, Err(why), _) => format!("{}\n  note: {why}", stops::describe(stopped)),
-        (Exit::Unknown, ..) => stops::describe(stopped),
+        (Exit::Unknown, Err(why), _) => format!("{}\n  note: {why}", stops::describe(stopped).as_str()),
+        (Exit::Unknown, ..) => stops::describe(stopped).as_str().to_owned(),
         (.., phase) if phase.is_terminal() => format!("NOT cancelled: the run was committed, and ended {phase}"),
         (_, Ok(()), Phase::Returning) if run.spec.action == Action::External && !run.spec.command_waits => {
             "NOT cancelled: the go is withdrawn, but the run continues in case someone has acted".to_owned()
@@ -294,7 +298,7 @@ pub fn describe_cancel(stopped: &Stopped, confirmation: &Result<(), Unconfirmed>
 }
 
 /// What follows the cancel of a run.
-fn notes(session: &Session, facts: &Facts, run: &Maintenance, is_cancelled: bool) -> Vec<String> {
+fn notes(session: &Session, facts: &Facts, run: &Maintenance, is_cancelled: bool) -> Vec<Line> {
     let mut notes = if is_cancelled { after_end::notes(session, facts, run.name(), true) } else { Vec::new() };
     // A run that ends unverified, was held or rolls back for another reason stops its roll.
     let has_failed = run.status.as_ref().is_some_and(|status| {
@@ -307,14 +311,15 @@ fn notes(session: &Session, facts: &Facts, run: &Maintenance, is_cancelled: bool
 }
 
 /// What requests a reboot of a node that has no run or request now.
-fn idle_notes(session: &Session, facts: &Facts, node: &str) -> Vec<String> {
+fn idle_notes(session: &Session, facts: &Facts, node: &str) -> Vec<Line> {
     let latest = facts.maintenances.valid().filter(|run| run.node_name == node).max_by_key(|run| run.created);
     latest.map_or_default(|run| after_end::notes(session, facts, &run.metadata.name, true))
 }
 
-fn with_notes(mut text: String, notes: impl IntoIterator<Item = String>) -> String {
+/// A message for the terminal, for JSON or for an error, in which each note is one line.
+fn with_notes(mut text: String, notes: impl IntoIterator<Item = Line>) -> String {
     for note in notes {
-        text.extend(["\n  note: ", &note]);
+        text.extend(["\n  note: ", note.as_str()]);
     }
     text
 }

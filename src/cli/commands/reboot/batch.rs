@@ -4,7 +4,7 @@ use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Scope;
 use maint_core::scheduling::requests::sort_for_roll;
-use maint_core::text::{count, sanitize};
+use maint_core::text::count;
 
 use super::target::{Target, select_nodes};
 use super::{Reboot, roll, tonight};
@@ -12,7 +12,8 @@ use crate::cli::action::choose_action;
 use crate::cli::cluster::Session;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, PlanReport, RebootReport, RebootResult, RebootRow};
-use crate::cli::request::{Planned, blocked_line, confirm, describe_replaced, in_progress, stderr_style};
+use crate::cli::request::{Planned, confirm, describe_replaced, in_progress, stderr_style, why_blocked};
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, terminal};
 
 /// What the order, the actions and the start times depend on.
@@ -69,7 +70,7 @@ pub(super) async fn run(
     if args.request.dry_run {
         let (report, warnings) = Box::pin(dry_run(session, common, scope, &targets)).await;
         common.print(&report, output::reboot)?;
-        let _ = terminal::stderr(&warnings);
+        let _ = terminal::stderr(warnings);
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
     let mut warnings = Box::pin(warnings(session, common, scope, &targets)).await;
@@ -77,18 +78,18 @@ pub(super) async fn run(
         // Only the first node's state is known now. The others can change until their turn.
         let (plan, timeout) = (Box::pin(plan(session, scope, first, false)).await, first.spec.start_timeout_seconds);
         args.request.skip_futile_wait(&mut first.spec, &plan);
-        warnings.extend(blocked_line(&plan, first.spec.start_timeout_seconds != timeout));
+        warnings.append(why_blocked(&plan, first.spec.start_timeout_seconds != timeout));
     }
     if args.request.yes {
         // A script may have closed stderr, which must not keep the runs from being requested.
-        let _ = terminal::stderr(&warnings);
+        let _ = terminal::stderr(warnings);
     } else {
         let (expected, what) = match targets.as_slice() {
             [other] => (other.spec.node_name.clone(), "the node name"),
             all => (all.len().to_string(), "the number of nodes"),
         };
         confirm(
-            &prompt(&session.cluster(), spec, &targets, &warnings, what),
+            prompt(&session.cluster(), spec, &targets, warnings, what),
             &expected,
             "the answer does not match; no run was requested",
         )?;
@@ -102,11 +103,11 @@ pub(super) async fn run(
 
 /// Evaluates each node on its own. With `--tonight`, windows, halts and holds are evaluated at its start time.
 /// Also returns the warnings that a confirmation would show.
-async fn dry_run(session: &Session, common: &Common, scope: &Scope, targets: &[Target]) -> (RebootReport, String) {
-    let (mut rows, mut warnings) = (Vec::with_capacity(targets.len()), String::new());
+async fn dry_run(session: &Session, common: &Common, scope: &Scope, targets: &[Target]) -> (RebootReport, Text) {
+    let (mut rows, mut warnings) = (Vec::with_capacity(targets.len()), Text::new());
     for target in targets {
         let plan = Box::pin(plan(session, scope, target, true)).await;
-        warnings.push_str(&output::plan_warnings(&plan, stderr_style(common)));
+        warnings.append(output::plan_warnings(&plan, stderr_style(common)));
         let starts = target.begins.as_ref().map_or_default(|begins| format!("; starts {}", begins.message));
         let row = target.row(RebootResult::Planned, None, format!("{}{starts}", plan.message));
         rows.push(RebootRow { verdict: Some(plan.verdict), ..row });
@@ -121,16 +122,16 @@ async fn plan(session: &Session, scope: &Scope, target: &Target, is_dry_run: boo
 }
 
 /// The warnings of each node's short plan.
-async fn warnings(session: &Session, common: &Common, scope: &Scope, targets: &[Target]) -> String {
-    let mut text = String::new();
+async fn warnings(session: &Session, common: &Common, scope: &Scope, targets: &[Target]) -> Text {
+    let mut text = Text::new();
     for target in targets {
         let plan = Box::pin(plan(session, scope, target, false)).await;
-        text.push_str(&output::plan_warnings(&plan, stderr_style(common)));
+        text.append(output::plan_warnings(&plan, stderr_style(common)));
     }
     text
 }
 
-fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], warnings: &str, what: &str) -> String {
+fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], warnings: Text, what: &str) -> Text {
     let mut lines = vec![format!("cluster   {cluster}"), format!("scope     {}", spec.scope)];
     lines.push(match targets.first().and_then(|target| target.begins.as_ref()) {
         Some(begins) => format!("starts    {}", begins.message),
@@ -143,7 +144,11 @@ fn prompt(cluster: &str, spec: &MaintenanceSpec, targets: &[Target], warnings: &
         let (node, action) = (&target.spec.node_name, &target.spec.action);
         lines.push(format!("node      {node}, action {action}{}", replaced.collect::<String>()));
     }
-    let list = lines.iter().map(|line| sanitize(line)).collect::<Vec<_>>().join("\n  ");
-    let gap = if warnings.is_empty() { "" } else { "\n" };
-    format!("Reboot of {}:\n  {list}\n\n{warnings}{gap}Type {what} to confirm: ", count(targets.len(), "node"))
+
+    let mut text = Text::from(format!("Reboot of {}:", count(targets.len(), "node")));
+    text.indent(2).lines(lines);
+    text.blank();
+    text.paragraph(warnings);
+    text.question(format!("Type {what} to confirm:"));
+    text
 }

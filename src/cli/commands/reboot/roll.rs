@@ -5,7 +5,7 @@
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{Outcome, Phase, reboot_command};
 use maint_core::scheduling::roll::is_left_out;
-use maint_core::text::{count, quoted, sanitize};
+use maint_core::text::{count, quoted};
 use maint_core::{code, command};
 
 use super::target::Target;
@@ -16,6 +16,7 @@ use crate::cli::follow::{WatchEnd, Watcher, conclude, exit_of};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::{self, RebootReport, RebootResult, RebootRow};
 use crate::cli::request::{create, in_progress};
+use crate::cli::terminal::Line;
 use crate::cli::{Common, Exit, Output, terminal};
 
 /// The number of random characters in the ID of a roll.
@@ -47,7 +48,7 @@ pub(super) async fn run(
         let command = reboot_command(&left.join(" "), &first.spec.scope, None);
         let hint = format!("to continue later, with your other options: {command}");
         // The result matters more than a failure to print it.
-        let _ = terminal::stderr(&format!("{}\n", sanitize(&hint)));
+        let _ = terminal::stderr(hint);
     }
     if matches!(result, Ok(Exit::Success)) {
         printed?;
@@ -72,12 +73,11 @@ impl Progress<'_> {
             return Ok(Exit::Interrupted);
         }
         let stored = format!("stored a rolling reboot of {} in {}", count(targets.len(), "node"), session.source());
-        terminal::stderr(&format!("{stored}; it continues if this terminal closes\n"))?;
-        terminal::stderr(&format!(
-            "  see: {}\n  to leave nodes out: {}\n",
-            command!("maint status"),
-            command!("maint cancel NODE...")
-        ))?;
+        terminal::stderr([
+            format!("{stored}; it continues if this terminal closes"),
+            format!("  see: {}", command!("maint status")),
+            format!("  to leave nodes out: {}", command!("maint cancel NODE...")),
+        ])?;
         if detaches {
             return Ok(Exit::Success);
         }
@@ -85,8 +85,8 @@ impl Progress<'_> {
         for (index, (target, maintenance)) in targets.iter().zip(self.stored.clone()).enumerate() {
             let name = maintenance.name();
             self.rows[index] = unfinished(target, name);
-            terminal::stderr(&format!(
-                "{} of {}: requested {name} with action {} (Ctrl-C cancels the requests that have not started)\n",
+            terminal::stderr(format!(
+                "{} of {}: requested {name} with action {} (Ctrl-C cancels the requests that have not started)",
                 index + 1,
                 targets.len(),
                 target.spec.action
@@ -102,7 +102,7 @@ impl Progress<'_> {
                     let rest = [vec![maintenance.clone()], later].concat();
                     self.end_from(index, rest, true).await;
                     if self.rows[index].result == RebootResult::NotRequested {
-                        terminal::stderr(&format!("\ninterrupted: cancelled {name} before its action\n"))?;
+                        terminal::stderr(["", &format!("interrupted: cancelled {name} before its action")])?;
                         return Ok(Exit::Interrupted);
                     }
                 }
@@ -234,7 +234,7 @@ impl Progress<'_> {
         for run in rest.iter().filter(|run| matches!(run.phase(), Phase::Pending | Phase::Cancelled)) {
             for note in after_end::notes(session, &facts, run.name(), run.spec.cancel.is_some()) {
                 // The result matters more than a failure to print a note.
-                let _ = terminal::stderr(&format!("note: {note}\n"));
+                let _ = terminal::stderr(Line::from("note: ") + note);
             }
         }
     }

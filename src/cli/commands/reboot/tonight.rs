@@ -112,6 +112,6 @@ pub(super) async fn queue(session: &Session, common: &Common, targets: &[Target]
         *row = target.row(RebootResult::Queued, Some(maintenance.name()), starts);
     }
     common.print(&RebootReport::new(rows, session.now()), output::reboot)?;
-    terminal::stderr(&format!("see: {}; cancel: {}\n", command!("maint plan"), command!("maint cancel NODE")))?;
+    terminal::stderr(format!("see: {}; cancel: {}", command!("maint plan"), command!("maint cancel NODE")))?;
     result
 }

@@ -12,6 +12,7 @@ use super::text_of;
 use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::interrupt::ignore_hangup;
 use crate::cli::request::confirm;
+use crate::cli::terminal::Text;
 use crate::cli::{Common, Exit, Failure, terminal};
 
 /// Shown below `maint start --help`.
@@ -40,7 +41,7 @@ impl Start {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         ignore_hangup()?;
         let session = Session::open_for_writes(common).await?;
-        let mut show = |line: &str| drop(terminal::stderr(&terminal::line(line)));
+        let mut show = |line: &str| drop(terminal::stderr(line));
         let mut releases = |waiting: &Waiting| self.releases(waiting);
         let started = session.shutdowns().start(&mut show, &mut releases).await.map_err(failure)?;
 
@@ -54,7 +55,7 @@ impl Start {
         }
 
         let fields = json!({"wasShutDown": started.was_shut_down, "warnings": warnings});
-        common.print_result(&text_of(&lines), "Start", fields)?;
+        common.print_result(text_of(&lines), "Start", fields)?;
         Ok(Exit::Success)
     }
 
@@ -62,10 +63,13 @@ impl Start {
     fn releases(&self, waiting: &Waiting) -> bool {
         let causes = [vec!["these pods cannot return to their nodes:".to_owned()], waiting.describe()].concat();
         let risks = [vec!["if they are released:".to_owned()], waiting.risks()].concat();
-        drop(terminal::stderr(&[text_of(&causes), text_of(&risks)].concat()));
+        let mut text = text_of(&causes);
+        text.append(text_of(&risks));
+        drop(terminal::stderr(text));
 
-        let prompt = format!("\nType \"{CONFIRMATION}\" to release them, or press Enter to let them wait: ");
-        self.yes || (std::io::stdin().is_terminal() && confirm(&prompt, CONFIRMATION, "").is_ok())
+        let mut prompt = Text::from("");
+        prompt.question(format!("Type \"{CONFIRMATION}\" to release them, or press Enter to let them wait:"));
+        self.yes || (std::io::stdin().is_terminal() && confirm(prompt, CONFIRMATION, "").is_ok())
     }
 }
 

@@ -1,23 +1,21 @@
 //! Text output of `maint matrix`.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use maint_core::api::{Reason, Status};
 use maint_core::matrix::{ApiServer, PathResult, PathVerdict, Probe, Readiness};
 use maint_core::text::command::Command;
-use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{MAX_PATH_LINES, MatrixReport, MatrixVerdict, PathCounts};
-use crate::cli::terminal::{Glyphs, Style};
+use crate::cli::terminal::{Glyphs, Line, Style, Text};
 
 /// Maximum width in characters of a table with nodes as columns. A wider matrix lists only the nodes with failed paths.
 const TABLE_WIDTH: usize = 100;
 /// Renders the report as text.
-pub fn text(report: &MatrixReport, style: Style) -> String {
+pub fn text(report: &MatrixReport, style: Style) -> Text {
     let view = MatrixRenderer { report, style };
-    let mut text = String::new();
+    let mut text = Text::new();
     view.headline(&mut text);
     view.table(&mut text);
     view.servers(&mut text);
@@ -32,7 +30,7 @@ struct MatrixRenderer<'a> {
 }
 
 impl MatrixRenderer<'_> {
-    fn colorize(&self, verdict: Option<PathVerdict>, text: &str) -> String {
+    fn colorize(&self, verdict: Option<PathVerdict>, text: impl Into<Line>) -> Line {
         let status = match verdict {
             Some(PathVerdict::Reachable) => Status::Pass,
             Some(PathVerdict::Broken | PathVerdict::ServerDown) => Status::Block,
@@ -58,7 +56,7 @@ impl MatrixRenderer<'_> {
         if path.is_some_and(|path| path.diagonal) { format!("({mark})") } else { mark.to_owned() }
     }
 
-    fn headline(&self, text: &mut String) {
+    fn headline(&self, text: &mut Text) {
         let report = self.report;
         let PathCounts { reachable, broken, unhealthy, server_down, unknown, not_queried } = report.counts;
         let (colored, word) = match report.verdict {
@@ -87,22 +85,19 @@ impl MatrixRenderer<'_> {
         if down > 0 && server_down == 0 {
             parts.push(format!("{} not ready", maint_core::text::count(down, "API server")));
         }
-        line(text, &format!("{} {}", self.colorize(Some(colored), word), parts.join(", ")));
+        text.line(self.colorize(Some(colored), word) + " " + parts.join(", "));
         let rows = maint_core::text::count(report.api_servers.len(), "API server");
         let columns = maint_core::text::count(report.nodes.len(), "node");
-        let only = report.node.as_ref().map_or_default(|node| format!("only paths of {}, ", sanitize(node)));
+        let only = report.node.as_ref().map_or_default(|node| format!("only paths of {node}, "));
         let only = if report.sweeps > 1 { format!("{only}{} sweeps, ", report.sweeps) } else { only };
         let how = if report.probe == Some(Probe::PodLog) { "pod logs" } else { "new connections" };
         let swept = report.swept_at.map(|at| format!(", swept {}", at.strftime("%Y-%m-%dT%H:%M:%SZ")));
-        line(
-            text,
-            &format!("{rows} x {columns}{}, {only}{how}, {}", swept.unwrap_or_default(), sanitize(&report.source)),
-        );
+        text.line(format!("{rows} x {columns}{}, {only}{how}, {}", swept.unwrap_or_default(), report.source));
         for caveat in &report.caveats {
-            line(text, &self.colorize(Some(PathVerdict::Unhealthy), &format!("note: {}", sanitize(caveat))));
+            text.line(self.colorize(Some(PathVerdict::Unhealthy), format!("note: {caveat}")));
         }
         for problem in &report.problems {
-            line(text, &self.colorize(Some(PathVerdict::Unknown), &format!("? {}", sanitize(problem))));
+            text.line(self.colorize(Some(PathVerdict::Unknown), format!("? {problem}")));
         }
     }
 
@@ -112,7 +107,7 @@ impl MatrixRenderer<'_> {
 
     /// Prints API servers as rows and nodes as columns. A wide matrix is transposed and shows only nodes with failed
     /// paths.
-    fn table(&self, text: &mut String) {
+    fn table(&self, text: &mut Text) {
         let report = self.report;
         if report.paths.is_empty() {
             return;
@@ -120,7 +115,7 @@ impl MatrixRenderer<'_> {
         let servers: Vec<&str> = report.api_servers.iter().map(|server| server.name.as_str()).collect();
         let nodes: Vec<&str> = report.nodes.iter().map(String::as_str).collect();
         let width = nodes.iter().map(|node| node.width().max(8) + 2).sum::<usize>();
-        line(text, "");
+        text.blank();
         let first = servers.iter().map(|server| server.width()).chain(["API server".len()]).max().unwrap_or_default();
         let room = crate::cli::terminal::Stream::Stdout.width().map(|columns| columns.saturating_sub(first + 2));
         if width <= room.unwrap_or(TABLE_WIDTH) {
@@ -141,7 +136,7 @@ impl MatrixRenderer<'_> {
             let more = failing.len() - shown.len();
             let more =
                 if more > 0 { format!(", {more} of them with failed paths (see -o json)") } else { String::new() };
-            line(text, &format!("{} not shown{more}", maint_core::text::count(rest, "other node")));
+            text.line(format!("{} not shown{more}", maint_core::text::count(rest, "other node")));
         }
         let marks = if self.style.glyphs == Glyphs::Ascii {
             "ok reachable, BROKEN, ERROR kubelet unhealthy, DOWN API server down, ? unknown, - not checked, () \
@@ -149,41 +144,41 @@ impl MatrixRenderer<'_> {
         } else {
             "√ reachable  × broken  ! kubelet unhealthy  ↓ API server down  ? unknown  · not checked  ( ) same node"
         };
-        line(text, &self.colorize(None, marks));
+        text.line(self.colorize(None, marks));
     }
 
     fn grid<'c>(
         &self,
-        text: &mut String,
+        text: &mut Text,
         corner: &str,
         rows: &[&str],
         columns: &[&str],
         path: impl Fn(&str, &str) -> Option<&'c PathResult>,
     ) {
         let first = rows.iter().map(|row| row.width()).max().unwrap_or(0).max(corner.width());
-        let mut head = format!("{corner:first$}");
+        let mut head = Line::from(corner).padded(first);
         for column in columns {
-            let _ = write!(head, "  {:^width$}", sanitize(column), width = column.width().max(8));
+            head = head + "  " + Line::from(*column).centered(column.width().max(8));
         }
-        line(text, head.trim_end());
+        text.line(head);
         for row in rows {
-            let mut paths = format!("{:first$}", sanitize(row));
+            let mut paths = Line::from(*row).padded(first);
             for column in columns {
                 let width = column.width().max(8);
                 let found = path(row, column);
                 let mark = self.mark(found);
                 let left = width.saturating_sub(mark.width()) / 2;
                 let right = width.saturating_sub(mark.width()) - left;
-                let colored = self.colorize(found.map(|path| path.verdict), &mark);
-                let _ = write!(paths, "  {}{colored}{}", " ".repeat(left), " ".repeat(right));
+                let colored = self.colorize(found.map(|path| path.verdict), mark);
+                paths = paths + " ".repeat(2 + left) + colored + " ".repeat(right);
             }
-            line(text, paths.trim_end());
+            text.line(paths);
         }
     }
 
     /// Lists the API servers that are not ready.
-    fn servers(&self, text: &mut String) {
-        let mut first = true;
+    fn servers(&self, text: &mut Text) {
+        let mut group = text.group();
         for server in &self.report.api_servers {
             let (verdict, detail) = match &server.readiness {
                 Readiness::Ready => continue,
@@ -193,21 +188,16 @@ impl MatrixRenderer<'_> {
                 Readiness::Unreachable { detail } => (PathVerdict::ServerDown, format!("does not respond: {detail}")),
                 Readiness::Unknown { detail } => (PathVerdict::Unknown, format!("is in an unknown state: {detail}")),
             };
-            if first {
-                line(text, "");
-                first = false;
-            }
             let at = if server.address.is_empty() { String::new() } else { format!(" ({})", server.address) };
             let mark = if verdict == PathVerdict::Unknown { "?" } else { "×" };
             let mark =
                 if self.style.glyphs == Glyphs::Ascii && verdict != PathVerdict::Unknown { "DOWN" } else { mark };
-            let message = sanitize(&format!("API server {}{at} {detail}", server.name));
-            line(text, &format!("{} {message}", self.colorize(Some(verdict), mark)));
+            group.line(self.colorize(Some(verdict), mark) + format!(" API server {}{at} {detail}", server.name));
         }
     }
 
     /// Lists the failed paths, broken ones first. Paths from an API server that is down are covered by `servers`.
-    fn failed_paths(&self, text: &mut String) {
+    fn failed_paths(&self, text: &mut Text) {
         let mut failed: Vec<&PathResult> = self
             .report
             .paths
@@ -219,34 +209,30 @@ impl MatrixRenderer<'_> {
             PathVerdict::Unhealthy => 1,
             _ => 2,
         });
-        if !failed.is_empty() {
-            line(text, "");
-        }
+        let mut group = text.group();
         for path in failed.iter().take(MAX_PATH_LINES) {
-            let mark = self.colorize(Some(path.verdict), &self.mark(Some(path)));
-            let message =
-                sanitize(&format!("{} -> {}: {} [{} ms]", path.server, path.node, path.detail, path.milliseconds));
-            line(text, &format!("{mark} {message}"));
+            let mark = self.colorize(Some(path.verdict), self.mark(Some(path)));
+            group.line(mark + format!(" {} -> {}: {} [{} ms]", path.server, path.node, path.detail, path.milliseconds));
         }
         if failed.len() > MAX_PATH_LINES {
-            line(
-                text,
-                &format!("and {}, see -o json", maint_core::text::count(failed.len() - MAX_PATH_LINES, "more path")),
-            );
+            group.line(format!(
+                "and {}, see -o json",
+                maint_core::text::count(failed.len() - MAX_PATH_LINES, "more path")
+            ));
         }
     }
 
-    fn advice(&self, text: &mut String) {
+    fn advice(&self, text: &mut Text) {
         let report = self.report;
         if report.verdict == MatrixVerdict::Healthy && report.suspects.is_empty() {
             return;
         }
-        line(text, "");
+        text.blank();
         let mut reasons: Vec<Reason> = Vec::new();
         // Unknown paths are already listed above.
         for suspect in report.suspects.iter().filter(|suspect| suspect.is_broken()) {
-            line(text, &sanitize(&suspect.what));
-            line(text, &format!("  {}", sanitize(&suspect.advice)));
+            text.line(&suspect.what);
+            text.indent(2).line(&suspect.advice);
             reasons.push(suspect.reason);
         }
         let down = |server: &ApiServer| !matches!(server.readiness, Readiness::Ready | Readiness::Unknown { .. });
@@ -255,21 +241,13 @@ impl MatrixRenderer<'_> {
         }
         if let Some(reachable) = &report.last_healthy {
             let at = reachable.at.strftime("%Y-%m-%dT%H:%M:%SZ");
-            line(
-                text,
-                &format!(
-                    "the service last recorded all paths reachable at {at} ({}); it does so every 10m at most",
-                    sanitize(&reachable.line)
-                ),
-            );
+            text.line(format!(
+                "the service last recorded all paths reachable at {at} ({}); it does so every 10m at most",
+                reachable.line
+            ));
         }
-        line(text, "maint only reports problems; nothing was restarted");
+        text.line("maint only reports problems; nothing was restarted");
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);
-        line(text, &format!("next: {}", Command::explain(first)));
+        text.line(format!("next: {}", Command::explain(first)));
     }
-}
-
-fn line(text: &mut String, line: &str) {
-    text.push_str(line);
-    text.push('\n');
 }

@@ -5,20 +5,19 @@ use std::collections::BTreeMap;
 use maint_core::config::{Mode, Zone};
 use maint_core::preview::{Basis, Estimate, Expectation, Forecast, LeftOutCause, Night, NightRun, NodeForecast};
 use maint_core::scheduling::windows::{local, local_and_utc};
-use maint_core::text::{count, duration, list, sanitize};
+use maint_core::text::{count, duration, list};
 
 use super::PlanOrderReport;
-use crate::cli::output::table::table;
-use crate::cli::output::text::push;
+use crate::cli::terminal::Text;
 
 /// Maximum number of nodes that are named for one obstacle.
 const MAX_NAMED_NODES: usize = 10;
 
 /// Appends the expected runs, and the nodes that are not expected to start.
-pub(super) fn push_night(text: &mut String, report: &PlanOrderReport) {
+pub(super) fn write_night(text: &mut Text, report: &PlanOrderReport) {
     let PlanOrderReport { night, forecast, requested, .. } = report;
     if !night.runs.is_empty() || !night.windows.is_empty() {
-        push_runs(text, night, *requested);
+        write_runs(text, night, *requested);
     }
     let mut left_out: BTreeMap<(Option<LeftOutCause>, &str), Vec<&str>> = BTreeMap::new();
     // Without a request or a window, every node would be listed for that reason alone.
@@ -29,43 +28,39 @@ pub(super) fn push_night(text: &mut String, report: &PlanOrderReport) {
     for node in forecast.nodes.iter().filter(is_annotated) {
         left_out.entry((None, &node.message)).or_default().push(&node.node);
     }
-    if !left_out.is_empty() {
-        push(text, "");
-        push(text, "not expected to start");
-    }
+    let mut section = text.section("not expected to start");
     for ((_, why), nodes) in left_out {
-        push(text, &sanitize(&format!("  {}: {why}", list(nodes, MAX_NAMED_NODES))));
+        section.line(format!("{}: {why}", list(nodes, MAX_NAMED_NODES)));
     }
-    push_backoffs(text, forecast);
+    write_backoffs(text, forecast);
 }
 
 /// Prints the next attempt of each node in a backoff, unless the reason why it does not start has named it.
-fn push_backoffs(text: &mut String, forecast: &Forecast) {
+fn write_backoffs(text: &mut Text, forecast: &Forecast) {
     let zone = forecast.time_zone();
     let nodes = forecast.nodes.iter().filter(|node| node.obstacle.is_none() || node.next_attempt.is_none());
-    let lines: Vec<String> =
-        nodes.filter_map(|node| Some(format!("  {}: {}", node.node, node.after_backoff(&zone)?))).collect();
-    if !lines.is_empty() {
-        push(text, "");
-        push(text, "waiting after a run that did not reboot the node");
-    }
-    for line in lines {
-        push(text, &sanitize(&line));
+    let mut section = text.section("waiting after a run that did not reboot the node");
+    for node in nodes {
+        if let Some(attempt) = node.after_backoff(&zone) {
+            section.line(format!("{}: {attempt}", node.node));
+        }
     }
 }
 
-fn push_runs(text: &mut String, night: &Night, requested: bool) {
-    push(text, "");
+fn write_runs(text: &mut Text, night: &Night, requested: bool) {
     let condition = if requested { "" } else { " if every node requested a reboot" };
-    push(text, &format!("expected runs{condition}"));
+    let mut section = text.section(format!("expected runs{condition}"));
     for window in &night.windows {
         let [opens, latest] = [window.starts_at, window.latest_start].map(|at| local_and_utc(at, &window.time_zone));
-        push(text, &sanitize(&format!("  window {}: from {opens}, latest start {latest}", window.occurrence)));
+        section.line(format!("window {}: from {opens}, latest start {latest}", window.occurrence));
     }
-    let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) else { return push(text, "  none") };
-    text.push_str(&table(&rows(night)));
+    let Some(last) = night.runs.iter().max_by_key(|run| run.ends_at) else {
+        section.line("none");
+        return;
+    };
+    section.table(&[], rows(night));
     let end = local_and_utc(last.ends_at, &time_zone(night, last));
-    push(text, &format!("  {} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
+    section.line(format!("{} until about {end}, if the gates keep passing", count(night.runs.len(), "run")));
 }
 
 fn time_zone(night: &Night, run: &NightRun) -> Zone {
@@ -79,7 +74,7 @@ fn rows(night: &Night) -> Vec<Vec<String>> {
     let overlap = night.runs.last().is_some_and(|last| last.group < night.runs.len());
     let shown = [overlap, true, true, any(|run| run.pool.is_some()), any(|run| run.zone.is_some()), true, true];
     let row = |cells: [String; 7]| -> Vec<String> {
-        cells.iter().zip(shown).filter(|(_, is_shown)| *is_shown).map(|(cell, _)| sanitize(cell)).collect()
+        cells.into_iter().zip(shown).filter(|(_, is_shown)| *is_shown).map(|(cell, _)| cell).collect()
     };
     let cells = |run: &NightRun| {
         let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "-".to_owned());

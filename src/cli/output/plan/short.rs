@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use maint_core::api::GateId;
 use maint_core::drain::{BudgetSummary, DownUntil, DrainPlan, NoteKind};
 use maint_core::preview::Drain;
-use maint_core::text::{count, list, sanitize};
+use maint_core::text::{count, list};
 
-use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, indented, overview, push_gate_warnings};
+use super::text::{NOTHING_CHANGED, evaluated_at, gates_line, heading, overview, write_gate_warnings};
 use super::{PlanReport, effects};
-use crate::cli::output::text::push;
-use crate::cli::output::{brief, closed_window};
-use crate::cli::terminal::{self, Style};
+use crate::cli::output::closed_window;
+use crate::cli::output::finding::{Form, distinct};
+use crate::cli::terminal::{self, Line, Rest, Style, Text};
 
 /// The most workloads that a terminal names as briefly down.
 const MAX_DOWN: usize = 8;
@@ -20,17 +20,17 @@ const MAX_DOWN: usize = 8;
 const MAX_LISTED: usize = 3;
 
 /// Renders the short plan.
-pub fn plan(report: &PlanReport, style: Style) -> String {
+pub fn plan(report: &PlanReport, style: Style) -> Text {
     let mut text = heading(report, style);
-    let start = text.len();
     // The row `starts` says when the window opens.
     let (closed, stopping): (Vec<_>, Vec<_>) =
         report.gates.stopping.iter().partition(|finding| closed_window::opens_at(finding).is_some());
-    for finding in brief::distinct(stopping) {
-        brief::push_finding(&mut text, finding, style, evaluated_at(report, finding));
+    let mut blockers = Text::new();
+    for finding in distinct(stopping) {
+        Form::Short.write(&mut blockers, finding, style, evaluated_at(report, finding));
     }
-    push_some(&mut text, obstacles(report));
-    end_section(&mut text, start);
+    write_obstacles(&mut blockers, report);
+    text.paragraph(blockers);
 
     let added_steps = report.steps.iter().filter(|step| step.is_configured).map(|step| step.what.clone());
     let rows = [
@@ -40,32 +40,36 @@ pub fn plan(report: &PlanReport, style: Style) -> String {
         effects::labeled("also", added_steps),
     ];
     overview(&mut text, report, rows.concat());
-    push(&mut text, "");
+    text.blank();
 
-    let start = text.len();
-    push_warnings(&mut text, report, style);
-    brief::push_not_checked(&mut text, &report.head.not_queried, style);
-    end_section(&mut text, start);
+    let mut warnings = gate_and_drain_warnings(report, style);
+    Form::Short.write_not_checked(&mut warnings, &report.head.not_queried, style);
+    text.paragraph(warnings);
 
-    push(&mut text, &gates_line(report));
+    text.line(gates_line(report));
     if !closed.is_empty() && !report.is_dry_run && !report.is_confirmation {
-        push(&mut text, closed_window::MANUAL_HINT);
+        text.line(closed_window::MANUAL_HINT);
     }
     if !report.is_confirmation {
-        push(&mut text, &format!("{NOTHING_CHANGED} {}", style.dim("-v lists each pod and step.")));
+        text.line(Line::from(NOTHING_CHANGED) + " " + style.dim("-v lists each pod and step."));
     }
     text
 }
 
 /// Renders only the warnings of the short plan, below the name of the node. It is empty if there are none.
-pub fn warnings(report: &PlanReport, style: Style) -> String {
-    let mut text = String::new();
-    push_warnings(&mut text, report, style);
-    push_notes(&mut text, report);
+pub fn warnings(report: &PlanReport, style: Style) -> Text {
+    let mut warnings = gate_and_drain_warnings(report, style);
+    write_notes(&mut warnings, report);
     if report.downtime.is_none() {
-        indented(&mut text, "unknown: its pods cannot be read, so nothing is known about their data");
+        warnings.indent(2).line("unknown: its pods cannot be read, so nothing is known about their data");
     }
-    if text.is_empty() { text } else { format!("{}:\n{text}", sanitize(&report.node)) }
+    if warnings.is_empty() {
+        return warnings;
+    }
+
+    let mut text = Text::from(format!("{}:", report.node));
+    text.append(warnings);
+    text
 }
 
 /// The limit of a list. A pipe gets every entry.
@@ -96,38 +100,31 @@ fn is_explained(report: &PlanReport, budget: &BudgetSummary) -> bool {
     budget.checked_by == Some(GateId::Databases) && (switches_over || is_stopped)
 }
 
-fn push_warnings(text: &mut String, report: &PlanReport, style: Style) {
-    push_gate_warnings(text, report, style);
+fn gate_and_drain_warnings(report: &PlanReport, style: Style) -> Text {
+    let mut text = Text::new();
+    write_gate_warnings(&mut text, report, style);
     for warning in drain_of(report).into_iter().flat_map(DrainPlan::warning_texts) {
-        indented(text, &warning);
+        text.indent(2).lines(warning.lines());
     }
+    text
 }
 
-fn push_notes(text: &mut String, report: &PlanReport) {
+fn write_notes(text: &mut Text, report: &PlanReport) {
     let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
     for note in drain_of(report).into_iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
-        indented(text, &note.line(effects::limit_for(note.kind, MAX_LISTED)));
+        text.indent(2).lines(note.line(effects::limit_for(note.kind, MAX_LISTED)).lines());
     }
     for why in &report.unread {
-        indented(text, &format!("unknown: {why}"));
+        text.indent(2).lines(format!("unknown: {why}").lines());
     }
 }
 
-/// Appends an empty line if anything was added since `start`.
-fn end_section(text: &mut String, start: usize) {
-    if text.len() > start {
-        push(text, "");
+fn write_obstacles(text: &mut Text, report: &PlanReport) {
+    let (obstacles, limit) = (obstacles(report), in_terminal(MAX_LISTED));
+    for obstacle in obstacles.iter().take(limit) {
+        text.indent(2).lines(obstacle.lines());
     }
-}
-
-fn push_some(text: &mut String, entries: Vec<String>) {
-    let limit = in_terminal(MAX_LISTED);
-    for entry in entries.iter().take(limit) {
-        indented(text, entry);
-    }
-    if let Some(more @ 1..) = entries.len().checked_sub(limit) {
-        indented(text, &format!("and {more} more (-v shows all)"));
-    }
+    text.indent(2).count_rest(obstacles.len(), limit, Rest::Verbose);
 }
 
 /// The pods that leave the node, by namespace.

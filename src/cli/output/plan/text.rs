@@ -5,28 +5,28 @@ use maint_core::api::{Finding, Moment, Status, action_of_scope, reboot_command};
 use maint_core::command;
 use maint_core::drain::NoteKind;
 use maint_core::preview::{Begin, Drain, SetupFault, TIME_DEPENDENT_GATES};
-use maint_core::text::{count, duration, sanitize};
+use maint_core::text::{count, duration};
 
-use super::night::push_night;
+use super::night::write_night;
 use super::{NO_ACTION, PlanHeader, PlanOrderEntry, PlanOrderReport, PlanReport, effects};
-use crate::cli::output::table::table;
-use crate::cli::output::text::{count_passed, format_age, push, push_finding, push_not_checked};
-use crate::cli::output::{CheckParameters, brief, closed_window};
-use crate::cli::terminal::{self, Style, local_time};
+use crate::cli::output::finding::{Form, count_passed};
+use crate::cli::output::text::format_age;
+use crate::cli::output::{CheckParameters, closed_window};
+use crate::cli::terminal::{self, Line, Style, Text, local_time};
 
 /// The last line of both reports.
 pub(super) const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// Renders the plan for one node.
-pub fn plan(report: &PlanReport, style: Style) -> String {
+pub fn plan(report: &PlanReport, style: Style) -> Text {
     if terminal::is_verbose() { full_plan(report, style) } else { super::short::plan(report, style) }
 }
 
 /// The verdict, and what it is about.
-pub(super) fn heading(report: &PlanReport, style: Style) -> String {
-    let mut text = String::new();
+pub(super) fn heading(report: &PlanReport, style: Style) -> Text {
+    let mut text = Text::new();
     let (status, verdict) = &report.headline;
-    push(&mut text, &format!("{} {}", sanitize(&report.node), style.status(*status, &sanitize(verdict))));
+    text.line(Line::from(&report.node) + " " + style.status(*status, verdict));
 
     let parameters = CheckParameters {
         scope: report.scope.clone(),
@@ -35,44 +35,42 @@ pub(super) fn heading(report: &PlanReport, style: Style) -> String {
         moment: Moment::Start,
         trigger: report.trigger,
     };
-    if let Some(what) = parameters.describe() {
-        push(&mut text, &format!("  {}", style.dim(&sanitize(&what))));
-    }
+    text.indent(2).dim(style, parameters.describe());
     context(&mut text, &report.head, style);
-    push(&mut text, "");
+    text.blank();
     text
 }
 
-fn full_plan(report: &PlanReport, style: Style) -> String {
+fn full_plan(report: &PlanReport, style: Style) -> Text {
     let mut text = heading(report, style);
     overview(&mut text, report, effects::downtime(report, usize::MAX));
-    push(&mut text, "");
+    text.blank();
     gates(&mut text, report, style);
     if let Some(drain) = &report.drain {
-        push(&mut text, "");
-        push(&mut text, "drain");
-        match drain {
-            Drain::Planned(plan) => {
-                // The downtime has named these workloads.
-                let mut plan = plan.clone();
-                plan.notes.retain(|note| note.kind != NoteKind::BrieflyDown);
-                indented(&mut text, &plan.to_string());
-            }
-            Drain::Unknown { unknown } => indented(&mut text, &format!("unknown: {unknown}")),
-        }
+        text.section("drain").lines(describe_drain(drain).lines());
     }
-    push(&mut text, "");
-    push(&mut text, "planned steps");
-    text.push_str(&table(&steps(report)));
-    push_not_checked(&mut text, &report.head.not_queried);
-    push(&mut text, "");
-    push(&mut text, NOTHING_CHANGED);
+    text.section("planned steps").table(&[], steps(report));
+    Form::Full.write_not_checked(&mut text, &report.head.not_queried, style);
+    text.blank();
+    text.line(NOTHING_CHANGED);
     text
+}
+
+fn describe_drain(drain: &Drain) -> String {
+    match drain {
+        Drain::Planned(plan) => {
+            // The downtime has named these workloads.
+            let mut plan = plan.clone();
+            plan.notes.retain(|note| note.kind != NoteKind::BrieflyDown);
+            plan.to_string()
+        }
+        Drain::Unknown { unknown } => format!("unknown: {unknown}"),
+    }
 }
 
 /// Renders the order in which nodes would be maintained.
-pub fn order(report: &PlanOrderReport, style: Style) -> String {
-    let mut text = String::new();
+pub fn order(report: &PlanOrderReport, style: Style) -> Text {
+    let mut text = Text::new();
     let (status, line) = match (&report.unknown, &report.next, report.nodes.len()) {
         (Some(why), ..) => {
             (Status::Unknown, format!("UNKNOWN: cannot determine which nodes requested a reboot: {why}"))
@@ -90,45 +88,35 @@ pub fn order(report: &PlanOrderReport, style: Style) -> String {
         }
         (None, None, _) => (Status::Block, "NO NODE has requested a reboot, and none could start now".to_owned()),
     };
-    push(&mut text, &style.status(status, &sanitize(&line)));
+    text.line(style.status(status, line));
     context(&mut text, &report.head, style);
     if terminal::is_verbose() {
-        push_rules(&mut text, report, style);
+        write_rules(&mut text, report, style);
     }
 
-    push(&mut text, "");
+    text.blank();
     for run in &report.in_flight {
-        push(
-            &mut text,
-            &sanitize(&format!(
-                "  in progress: {} is {} ({})",
-                run.node,
-                run.phase,
-                command!("maint show {}", run.maintenance)
-            )),
-        );
+        let show = command!("maint show {}", run.maintenance);
+        text.indent(2).line(format!("in progress: {} is {} ({show})", run.node, run.phase));
     }
     let width = report.nodes.iter().map(|node| node.node.chars().count()).max().unwrap_or_default();
     for node in &report.nodes {
-        push_entry(&mut text, node, width, style, report.head.now);
+        write_entry(&mut text, node, width, style, report.head.now);
     }
-    brief::push_not_checked(&mut text, &report.head.not_queried, style);
+    Form::Short.write_not_checked(&mut text, &report.head.not_queried, style);
 
-    push_night(&mut text, report);
+    write_night(&mut text, report);
     if let Some(first) = report.nodes.first() {
-        push(&mut text, "");
+        text.blank();
         let example = report.next.as_ref().unwrap_or(&first.node);
-        push(
-            &mut text,
-            &sanitize(&format!("full plan for one node: {}", command!("maint plan {example}{}", report.arguments))),
-        );
+        text.line(format!("full plan for one node: {}", command!("maint plan {example}{}", report.arguments)));
     }
-    push(&mut text, NOTHING_CHANGED);
+    text.line(NOTHING_CHANGED);
     text
 }
 
 /// Says what decides the order.
-fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
+fn write_rules(text: &mut Text, report: &PlanOrderReport, style: Style) {
     let leader = report.leader.as_ref().map_or_else(
         || "the node of maint's leader (unknown here)".to_owned(),
         |node| format!("{node}, which runs maint's leader"),
@@ -144,14 +132,13 @@ fn push_rules(text: &mut String, report: &PlanOrderReport, style: Style) {
     } else {
         format!("{turns}; {last}; at most {} per window", count(report.max_nodes_per_window, "node"))
     };
-    push(text, &format!("  {}", style.dim(&sanitize(&order))));
     let evaluated =
         "each node is shown on its own, as it is now; after one node goes down, the others are evaluated again";
-    push(text, &format!("  {}", style.dim(evaluated)));
+    text.indent(2).dim(style, [order.as_str(), evaluated]);
 }
 
 /// Prints one node of the order. `width` is that of the longest name.
-fn push_entry(text: &mut String, node: &PlanOrderEntry, width: usize, style: Style, now: Timestamp) {
+fn write_entry(text: &mut Text, node: &PlanOrderEntry, width: usize, style: Style, now: Timestamp) {
     let drain = match &node.drain {
         None => "no pods are evicted".to_owned(),
         Some(drain) if node.drains_in_time && !terminal::is_verbose() => {
@@ -160,24 +147,19 @@ fn push_entry(text: &mut String, node: &PlanOrderEntry, width: usize, style: Sty
         Some(drain) => drain.message.strip_prefix(&format!("{} ", node.node)).unwrap_or(&drain.message).to_owned(),
     };
     let (status, verdict) = &node.headline;
-    let summary = sanitize(&format!("{verdict}; {drain}"));
-    push(text, &format!("  {} {:width$}  {summary}", style.mark(*status), sanitize(&node.node)));
-
-    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
-    for line in &node.downtime {
-        push(text, &format!("{indent}{}", sanitize(line)));
-    }
-    for line in &node.lasting_harm {
-        push(text, &format!("{indent}at risk: {}", sanitize(line)));
+    let mut below = text.named_item(style, *status, (&node.node, width), format!("{verdict}; {drain}"));
+    below.lines(&node.downtime);
+    for harm in &node.lasting_harm {
+        below.line(format!("at risk: {harm}"));
     }
     if let Some(request) = &node.wish {
         let waits = node.since.map_or_else(String::new, |at| format!(", waiting for {}", format_age(at, now)));
-        push(text, &format!("{indent}{}", style.dim(&sanitize(&format!("request: {request}{waits}")))));
+        below.line(style.dim(format!("request: {request}{waits}")));
     }
 }
 
-fn context(text: &mut String, head: &PlanHeader, style: Style) {
-    push(text, &format!("  {}", style.dim(&sanitize(&head.source.describe(head.now)))));
+fn context(text: &mut Text, head: &PlanHeader, style: Style) {
+    text.indent(2).line(style.dim(head.source.describe(head.now)));
     if let Some(at) = head.at {
         let line = format!(
             "windows, halt and holds are evaluated for {} (--at); everything else reflects {now} and may change \
@@ -185,18 +167,16 @@ fn context(text: &mut String, head: &PlanHeader, style: Style) {
             local_time::full(at),
             now = local_time::full(head.now),
         );
-        push(text, &style.status(Status::Warn, &format!("  {line}")));
+        text.line(style.status(Status::Warn, format!("  {line}")));
     }
 }
 
 /// Prints `rows`, and below them when the run would start, its action and its duration.
-pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[String; 2]>) {
+pub(super) fn overview(text: &mut Text, report: &PlanReport, mut rows: Vec<[String; 2]>) {
     // The rows would describe another run, on a node that this one may have drained.
     if let Some(run) = &report.in_flight {
-        return push(
-            text,
-            &sanitize(&format!("For what the run does: {}", command!("maint show {}", run.maintenance))),
-        );
+        text.line(format!("For what the run does: {}", command!("maint show {}", run.maintenance)));
+        return;
     }
 
     let evaluated = report.head.at.unwrap_or(report.head.now);
@@ -236,8 +216,7 @@ pub(super) fn overview(text: &mut String, report: &PlanReport, mut rows: Vec<[St
     ]);
     rows.extend((!report.is_confirmation).then(|| ["request".to_owned(), request]));
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
-    let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.map(|cell| sanitize(&cell)).to_vec()).collect();
-    text.push_str(&table(&rows));
+    text.table(rows);
 }
 
 /// What is wrong with the images of the run's pods, with the remedies.
@@ -279,18 +258,18 @@ pub(super) fn evaluated_at(report: &PlanReport, finding: &Finding) -> Timestamp 
     report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.gate)).unwrap_or(report.head.now)
 }
 
-fn gates(text: &mut String, report: &PlanReport, style: Style) {
+fn gates(text: &mut Text, report: &PlanReport, style: Style) {
     let gates = &report.gates;
-    push(text, &gates_line(report));
+    text.line(gates_line(report));
     for finding in &gates.stopping {
-        push_finding(text, finding, style, evaluated_at(report, finding));
+        Form::Full.write(text, finding, style, evaluated_at(report, finding));
     }
-    push_gate_warnings(text, report, style);
+    write_gate_warnings(text, report, style);
 }
 
-pub(super) fn push_gate_warnings(text: &mut String, report: &PlanReport, style: Style) {
+pub(super) fn write_gate_warnings(text: &mut Text, report: &PlanReport, style: Style) {
     for warning in report.gates.lasting_effects.iter().chain(&report.gates.risks) {
-        push(text, &format!("  {} {}", style.mark(Status::Warn), sanitize(warning)));
+        text.item(style, Status::Warn, warning);
     }
 }
 
@@ -299,13 +278,7 @@ fn steps(report: &PlanReport) -> Vec<Vec<String>> {
         let limit =
             step.limit_seconds.map_or_else(|| "-".to_owned(), |seconds| format!("at most {}", duration(seconds)));
         let then = step.late.map_or_else(String::new, |then| format!("; {then}"));
-        vec![number.to_string(), step.phase.to_string(), limit, sanitize(&format!("{}{then}", step.what))]
+        vec![number.to_string(), step.phase.to_string(), limit, format!("{}{then}", step.what)]
     };
     report.steps.iter().zip(1..).map(row).collect()
-}
-
-pub(super) fn indented(text: &mut String, lines: &str) {
-    for line in lines.lines() {
-        push(text, &format!("  {}", sanitize(line)));
-    }
 }

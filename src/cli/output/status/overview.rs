@@ -19,7 +19,7 @@ const MAX_NAMES: usize = 5;
 const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;
 
-/// What is shown below the headline. No text is sanitized.
+/// What is shown below the headline. No text is escaped yet.
 #[derive(Debug)]
 pub struct Overview {
     /// The nodes: those that need a user, then in the order of the forecast.

@@ -13,7 +13,7 @@ mod nodes;
 use super::*;
 use crate::cli::output::testing::{at, maintenance};
 use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
-use crate::cli::terminal::Style;
+use crate::cli::terminal::{Style, Text};
 
 /// Builds a node with this spec and these annotations. The `cordoned_by` manager owns `spec.unschedulable`.
 #[allow(clippy::needless_pass_by_value, reason = "test tables are easier to read without references")]
@@ -491,7 +491,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         ("; for", status(&World { runs: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN)),
         (", since", crate::cli::output::details(&run, Style::PLAIN, now)),
         ("; for", check(&checked, Style::PLAIN)),
-        (", since", events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note),
+        (", since", Text::message("", &events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note)),
     ] {
         let (_, rest) = text.split_once(&format!("worker2 is on hold{age} ")).expect(&text);
         assert!(details.iter().all(|detail| plain(rest).contains(&*plain(detail))), "{details:?} in {text}");

@@ -6,14 +6,14 @@ use maint_core::api::{Finding, Phase, Reason, Status};
 use maint_core::health::{Level, Problem, ProblemKind};
 use maint_core::preview::NodeForecast;
 use maint_core::report::findings::{self, NodeFindings};
-use maint_core::text::{duration, list, sanitize};
+use maint_core::text::{duration, list};
 
 use super::overview::stopping;
 use super::{Leader, Note, Overview, Row, RunRow, StatusReport, context};
+use crate::cli::output::finding::Form;
 use crate::cli::output::health::problems;
-use crate::cli::output::table::table;
-use crate::cli::output::text::{format_age, format_ago, push, push_finding, push_requests};
-use crate::cli::terminal::{self, Style, local_time};
+use crate::cli::output::text::{format_age, format_ago, request_lines};
+use crate::cli::terminal::{self, Line, Rest, Style, Text, local_time};
 
 /// The most node names in one line.
 const MAX_NAMES: usize = 5;
@@ -21,51 +21,51 @@ const MAX_NAMES: usize = 5;
 const MAX_ROWS: usize = 12;
 
 /// Renders the report as text. It starts with the forecast, unless a problem sets the exit code.
-pub fn status(report: &StatusReport, style: Style) -> String {
+pub fn status(report: &StatusReport, style: Style) -> Text {
     render(report, style, if terminal::folds() { MAX_ROWS } else { usize::MAX })
 }
 
-pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> String {
+pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Text {
     let now = report.header.generated_at;
     let mut health = report.health.clone();
     let described = Overview::from_report(report, limit);
     health.problems.retain(|problem| !described.explained.covers(problem));
-    let problems = problems(&health, style, now);
-    let source = style.dim(&sanitize(&format!("{}, {}", report.source, local_time::full(now))));
+    let mut problems = problems(&health, style, now);
+    let source = style.dim(format!("{}, {}", report.source, local_time::full(now)));
     // Without maint there is no forecast, and no run makes progress.
     if health.find(ProblemKind::Removed).is_some() {
-        return format!("{problems}{source}\n");
+        problems.line(source);
+        return problems;
     }
     // The rest would repeat the error, or describe a part of the cluster as if it were all.
     if health.problems.iter().any(Problem::is_failed_request) && !terminal::is_verbose() {
-        return format!("{problems}{source}\n");
+        problems.line(source);
+        return problems;
     }
 
     let (has_fault, is_short) =
         (health.problems.iter().any(|problem| problem.level > Level::Warning), limit < usize::MAX);
     if has_fault && is_short {
         // The rest would repeat the fault's effects for each node, and push its cause off the screen.
-        let mut text = problems + &headline(report, style);
+        let mut text = problems;
+        text.line(headline(report, style));
         let to_fix: Vec<Note> = described.notes.into_iter().filter(|note| note.next.is_some()).collect();
-        push_notes(&mut text, &to_fix, style, limit);
-        return format!("{text}  {}\n{source}\n", style.dim("(-v shows the nodes, the runs and the service)"));
+        write_notes(&mut text, &to_fix, style, limit);
+        text.indent(2).line(style.dim("(-v shows the nodes, the runs and the service)"));
+        text.line(source);
+        return text;
     }
 
     let overview = overview(report, described, style, limit);
-    let mut text = if has_fault { problems + &overview } else { overview + &problems };
+    let (mut text, second) = if has_fault { (problems, overview) } else { (overview, problems) };
+    text.append(second);
     // The table of nodes has what matters of a request.
     let runs: Vec<&RunRow> = report.runs.iter().filter(|run| !is_short || run.phase != Phase::Pending).collect();
-    let length = text.len();
-    if !runs.is_empty() {
-        text.push_str(&run_table(report, &runs, limit));
-        push_rest(&mut text, runs.len(), limit);
-    }
+    let mut about_runs = run_table(report, &runs, limit);
     let requests = report.runs.iter().take(limit).filter_map(|run| Some((run.node.as_str(), run.request.as_deref()?)));
-    push_requests(&mut text, requests);
-    push_blockers(&mut text, report, style);
-    if text.len() > length {
-        text.push('\n');
-    }
+    about_runs.indent(2).lines(request_lines(requests));
+    write_blockers(&mut about_runs, report, style);
+    text.paragraph(about_runs);
 
     let leader = report.leader.as_ref().filter(|leader| leader.alive).map(|Leader { holder, renewed, .. }| {
         let renewed = renewed.map_or_default(|at| format!(", renewed {}", format_ago(at, now)));
@@ -76,68 +76,57 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Strin
     let running = report.reports.iter().filter_map(|row| row.line(now));
     let last = report.last_window.iter().map(|result| (Status::NotApplicable, format!("last window: {result}")));
     for (severity, line) in lines.chain(locks).chain(running).chain(last) {
-        push(&mut text, &format!("{} {}", style.mark(severity), sanitize(&line)));
+        text.line(style.marked(severity, line));
     }
-    push(&mut text, &source);
+    text.line(source);
     text
 }
 
-fn headline(report: &StatusReport, style: Style) -> String {
-    let status = report.mark();
-    terminal::line(&format!("{} {}", style.mark(status), style.status(status, &sanitize(&report.forecast.headline))))
+fn headline(report: &StatusReport, style: Style) -> Line {
+    style.headline(report.mark(), &report.forecast.headline)
 }
 
 /// The headline with the nodes, and the notes on them.
-fn overview(report: &StatusReport, described: Overview, style: Style, limit: usize) -> String {
+fn overview(report: &StatusReport, described: Overview, style: Style, limit: usize) -> Text {
     let Overview { rows, notes, states, .. } = described;
-    let mut text = headline(report, style);
-    if !rows.is_empty() {
-        text.push_str(&node_table(&rows, limit));
-        push_rest(&mut text, rows.len(), limit);
-        text.push('\n');
-    }
-    let length = text.len();
-    push_notes(&mut text, &notes, style, limit);
-    push_notes(&mut text, &states, style, limit);
-    for step in &report.ways_out {
-        push(&mut text, &format!("  {}", sanitize(&step.to_string())));
-    }
-    if text.len() > length {
-        text.push('\n');
-    }
+    let mut text = Text::from(headline(report, style));
+    text.paragraph(node_table(&rows, limit));
+
+    let mut remarks = Text::new();
+    write_notes(&mut remarks, &notes, style, limit);
+    write_notes(&mut remarks, &states, style, limit);
+    remarks.indent(2).lines(report.ways_out.iter().map(ToString::to_string));
+    text.paragraph(remarks);
     text
 }
 
-fn push_notes(text: &mut String, notes: &[Note], style: Style, limit: usize) {
+fn write_notes(text: &mut Text, notes: &[Note], style: Style, limit: usize) {
     for note in notes.iter().take(limit) {
-        push(text, &format!("  {} {}: {}", style.mark(note.status), sanitize(&note.title), sanitize(&note.text)));
+        text.item(style, note.status, format!("{}: {}", note.title, note.text));
         if let Some(step) = &note.next {
-            push(text, &format!("    {}", sanitize(&step.to_string())));
+            text.indent(4).line(step.to_string());
         }
     }
-    push_rest(text, notes.len(), limit);
+    text.indent(2).count_rest(notes.len(), limit, Rest::Verbose);
 }
 
-fn push_rest(text: &mut String, total: usize, limit: usize) {
-    if total > limit {
-        push(text, &format!("  and {} more (-v shows all)", total - limit));
-    }
-}
-
-fn node_table(nodes: &[Row], limit: usize) -> String {
-    let header = ["NODE", "NEEDS REBOOT", "LAST REBOOT", "KERNEL", "NEXT", "BLOCKED BY"];
-    let mut rows = vec![header.map(str::to_owned).to_vec()];
+fn node_table(nodes: &[Row], limit: usize) -> Text {
+    let mut rows = Vec::new();
     for Row { name, need, last_reboot, kernel, next, blocker, .. } in nodes.iter().take(limit) {
         let cells = [name, need, last_reboot, kernel, next, blocker];
-        rows.push(cells.map(|cell| if cell.is_empty() { "-".to_owned() } else { sanitize(cell) }).to_vec());
+        rows.push(cells.map(|cell| if cell.is_empty() { "-" } else { cell.as_str() }));
     }
-    table(&rows)
+
+    let mut text = Text::new();
+    let titles = ["NODE", "NEEDS REBOOT", "LAST REBOOT", "KERNEL", "NEXT", "BLOCKED BY"];
+    text.indent(2).table(&titles, rows).count_rest(nodes.len(), limit, Rest::Verbose);
+    text
 }
 
-fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> String {
+fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> Text {
     let now = report.header.generated_at;
     let queued = report.runs.iter().filter(|run| run.position.is_some()).count();
-    let mut rows = vec![["RUN", "NODE", "PHASE", "AGE", "MESSAGE"].map(str::to_owned).to_vec()];
+    let mut rows = Vec::new();
     for run in runs.iter().take(limit) {
         let phase = match run.position {
             Some(position) => format!("{}, {position} of {queued} in queue", run.phase),
@@ -154,9 +143,13 @@ fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> String {
             },
         };
         let age = run.since.map_or_else(|| "-".to_owned(), |at| duration(now.duration_since(at).as_secs()));
-        rows.push([&run.name, &run.node, &phase, &age, &message].map(|cell| sanitize(cell)).to_vec());
+        rows.push([run.name.clone(), run.node.clone(), phase, age, message]);
     }
-    table(&rows)
+
+    let mut text = Text::new();
+    let titles = ["RUN", "NODE", "PHASE", "AGE", "MESSAGE"];
+    text.indent(2).table(&titles, rows).count_rest(runs.len(), limit, Rest::Verbose);
+    text
 }
 
 /// The first of a run's findings that has no other cause than a request of the leader that has failed.
@@ -167,7 +160,7 @@ fn failed_request(run: &RunRow) -> Option<&Finding> {
 /// Prints each blocking finding once, below the nodes that it blocks. While a run is in flight, the findings of
 /// requests are its effects and are left out. So are a closed window and the faults that other lines tell,
 /// and the findings of a request whose blocker the forecast has named.
-fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
+fn write_blockers(text: &mut Text, report: &StatusReport, style: Style) {
     let is_busy = report.runs.iter().any(|run| run.phase != Phase::Pending);
     let shown = report.runs.iter().filter(|run| run.phase != Phase::Held && (run.phase != Phase::Pending || !is_busy));
     let is_named = |node: &&NodeForecast| stopping(node).is_some_and(|blocker| blocker.finding.status == Status::Block);
@@ -189,7 +182,7 @@ fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     if let Some(finding) = unread {
         let age = finding.since.map_or_default(|at| format!(" for {}", format_age(at, report.header.generated_at)));
         let line = format!("the leader has been retrying{age}: {}", finding.cause());
-        push(text, &format!("\n{} {}", style.mark(Status::Unknown), sanitize(&line)));
+        text.group().line(style.marked(Status::Unknown, line));
     }
 
     let mut sections: Vec<(Vec<&str>, Vec<&Finding>)> = Vec::new();
@@ -203,9 +196,9 @@ fn push_blockers(text: &mut String, report: &StatusReport, style: Style) {
     }
     for (nodes, findings) in sections {
         let verb = if nodes.len() == 1 { "is" } else { "are" };
-        push(text, &format!("\n{} {verb} blocked by", sanitize(&list(nodes, MAX_NAMES))));
+        text.group().line(format!("{} {verb} blocked by", list(nodes, MAX_NAMES)));
         for finding in findings {
-            push_finding(text, finding, style, report.header.generated_at);
+            Form::Full.write(text, finding, style, report.header.generated_at);
         }
     }
 }

@@ -94,7 +94,7 @@ fn shown_with(request: Maintenance, change: impl FnOnce(&mut NodeForecast)) -> S
     let node = report.forecast.nodes.iter_mut().find(|node| node.node == "worker2").expect("the node");
     (node.expected, node.blockers) = (Expectation::Waits, Vec::new());
     change(node);
-    status(&report, Style::PLAIN)
+    status(&report, Style::PLAIN).to_string()
 }
 
 #[test]

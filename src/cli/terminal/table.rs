@@ -1,7 +1,7 @@
 //! Aligned columns of text that fit the terminal.
 
-use crate::cli::terminal::wrap::{columns, hanging};
-use crate::cli::terminal::{Stream, one_line};
+use super::Line;
+use super::wrap::{columns, hanging};
 
 /// The spaces before each column.
 const GAP: usize = 2;
@@ -11,13 +11,10 @@ const MIN_WRAPPED: usize = 32;
 const INDENT: usize = 6;
 
 /// Formats rows as aligned columns, each preceded by two spaces. The last column is not padded.
-pub(super) fn table(rows: &[Vec<String>]) -> String {
-    fitted(rows, Stream::Stdout.width().unwrap_or(usize::MAX))
-}
-
+///
 /// If the rows are wider than `limit`, wraps the last column, or else moves the last columns below each row.
-fn fitted(rows: &[Vec<String>], limit: usize) -> String {
-    let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| one_line(cell)).collect()).collect();
+pub(super) fn fitted(rows: &[Vec<Line>], limit: usize) -> String {
+    let rows: Vec<Vec<&str>> = rows.iter().map(|row| row.iter().map(Line::as_str).collect()).collect();
     let count = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| columns(cell)).max();
     let widths: Vec<usize> = (0..count).map(|column| width(column).unwrap_or_default()).collect();
@@ -39,12 +36,12 @@ fn fitted(rows: &[Vec<String>], limit: usize) -> String {
         }
         text.push_str(&hanging(&line, if kept == count { last_start } else { INDENT }, limit));
         text.push('\n');
-        let moved = row.iter().enumerate().skip(kept).filter(|(_, cell)| !["", "-"].contains(&cell.as_str()));
+        let moved = row.iter().enumerate().skip(kept).filter(|(_, cell)| !["", "-"].contains(*cell));
         let is_alone = moved.clone().count() == 1;
         let moved: Vec<String> = moved
             .map(|(column, cell)| match header.and_then(|header| header.get(column)) {
-                Some(title) if title != "MESSAGE" || !is_alone => format!("{}: {cell}", title.to_lowercase()),
-                _ => cell.clone(),
+                Some(title) if *title != "MESSAGE" || !is_alone => format!("{}: {cell}", title.to_lowercase()),
+                _ => (*cell).to_owned(),
             })
             .collect();
         if !moved.is_empty() && (index > 0 || header.is_none()) {
@@ -59,8 +56,12 @@ fn fitted(rows: &[Vec<String>], limit: usize) -> String {
 mod tests {
     use super::*;
 
-    fn rows<const N: usize>(rows: &[[&str; N]]) -> Vec<Vec<String>> {
-        rows.iter().map(|row| row.map(str::to_owned).to_vec()).collect()
+    fn rows<const N: usize>(rows: &[[&str; N]]) -> Vec<Vec<Line>> {
+        rows.iter().map(|row| row.map(Line::from).to_vec()).collect()
+    }
+
+    fn table(rows: &[Vec<Line>]) -> String {
+        fitted(rows, usize::MAX)
     }
 
     #[test]
