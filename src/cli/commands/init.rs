@@ -193,11 +193,13 @@ fn describe_rules(rules: &[AcceptingRule]) -> Text {
          harmless, add the workload's rule to the configuration, before any other that selects it:",
     );
     for AcceptingRule { workload, loses, rule } in rules {
-        section.line("").line(format!("# {workload} would lose its {loses}"));
+        section.line("").pasted(&format!("# {workload} would lose its {loses}"));
         if rule.is_empty() {
-            section.line("# its pods first need a label of their own, such as app.kubernetes.io/name");
+            section.pasted("# its pods first need a label of their own, such as app.kubernetes.io/name");
         }
-        section.lines(rule);
+        for line in rule {
+            section.pasted(line);
+        }
     }
     text
 }

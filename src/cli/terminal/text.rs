@@ -7,6 +7,7 @@ use std::fmt;
 use std::ops::Deref;
 
 use maint_core::api::Status;
+use maint_core::text::command::Command;
 
 use super::escape::{self, Colors};
 use super::{Line, Stream, Style, refill, table};
@@ -161,6 +162,12 @@ impl Block<'_> {
         self.lines(lines.into_iter().map(|line| style.dim(line)))
     }
 
+    /// Adds a line that the user pastes into a file. It is never wrapped, because a break would change its meaning.
+    pub fn pasted(&mut self, line: &str) -> &mut Self {
+        // The marks of a command keep it on one line, and this kind gets no options.
+        self.line(&Command::verbatim(line))
+    }
+
     /// Adds at most `limit` lines, and counts the others.
     pub fn folded(&mut self, lines: &[String], limit: usize, rest: Rest) -> &mut Self {
         self.lines(lines.iter().take(limit)).count_rest(lines.len(), limit, rest)
@@ -267,8 +274,10 @@ impl PartialEq<&str> for Text {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::text::command::plain;
+
     use super::*;
-    use crate::cli::terminal::Glyphs;
+    use crate::cli::terminal::{Glyphs, wrap};
 
     #[test]
     fn every_way_to_add_a_value_escapes_it() {
@@ -280,9 +289,10 @@ mod tests {
         text.group().table(&[hostile], [[hostile]]);
         text.item(Style::PLAIN, Status::Block, hostile).list([hostile]);
         text.named_item(Style::PLAIN, Status::Block, (hostile, 1), hostile);
+        text.indent(2).pasted(hostile);
         text.question(hostile);
 
-        assert_eq!(text.matches("a\\n\\u{1b}[32m\\u{202e}").count(), 14, "{text}");
+        assert_eq!(text.matches("a\\n\\u{1b}[32m\\u{202e}").count(), 15, "{text}");
         assert!(!text.contains(['\u{1b}', '\u{202e}']), "{text}");
     }
 
@@ -317,6 +327,14 @@ mod tests {
             text.indent(0).folded(&lines, limit, Rest::Verbose);
             assert_eq!(text, expected);
         }
+    }
+
+    #[test]
+    fn a_line_to_paste_is_not_wrapped() {
+        let line = "pods = \"app=one,instance=two\" # a comment";
+        let mut text = Text::new();
+        text.indent(2).pasted(line);
+        assert_eq!(plain(&wrap::lines(&text, 20)), format!("  {line}\n"));
     }
 
     #[test]
