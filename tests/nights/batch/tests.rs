@@ -94,6 +94,7 @@ fn regression_seeds_pass() {
 
 /// Seeds that failed with all their faults and switches, and why.
 const FRESH_SEEDS: &[(u64, &str)] = &[
+    (25, "a node failed during a restart of k3s, and the downtime began only when its pods were marked"),
     (3_820_490_954_153, "the checker expected a chat to get the routine start of a held run"),
     (3_820_490_953_100, "the same, after lost responses"),
     (3_820_490_953_610, "the same, for a node that did not reboot"),
@@ -106,7 +107,7 @@ const FRESH_SEEDS: &[(u64, &str)] = &[
 #[test]
 #[ignore = "long"]
 fn fresh_seeds_that_once_failed_pass() {
-    for (seed, bug) in FRESH_SEEDS.iter().take(sample::or_full(1, FRESH_SEEDS.len())) {
+    for (seed, bug) in FRESH_SEEDS.iter().take(sample::or_full(2, FRESH_SEEDS.len())) {
         let outcome = simulate(Transport::Typed, &SimulationCase::of(*seed), false).expect("a runtime");
         assert_eq!(outcome.failures, Vec::new(), "{seed}, regression: {bug}\n{}", outcome.details);
     }

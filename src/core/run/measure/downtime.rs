@@ -22,8 +22,9 @@
 //! The times come from the pods' Ready conditions and deletions, so they are accurate to about a second if the clocks
 //! agree. A pod that stays on the node keeps its Ready condition when that goes down. It counts as down from when the
 //! kubelet stopped renewing its Lease, or the API went down with the node, which is accurate to about five seconds. If
-//! maint saw neither, the time from the hand-over until Kubernetes marks the pod is unknown. A pod that becomes Ready
-//! while the API is down counts from the API's return.
+//! maint saw neither, the time from the hand-over until Kubernetes marks the pod is unknown. So are the 55 seconds
+//! before that mark if the node fails outside its reboot. A pod that becomes Ready while the API is down counts from
+//! the API's return.
 
 mod absence;
 mod account;
@@ -212,6 +213,7 @@ impl DowntimeTracker {
             };
             let pods = pods.get(key).map_or(&[][..], Vec::as_slice);
             account.count(&evicted, at.map(|at| Listing { at, pods }));
+            account.count_unnoticed_silence(node, pods);
         }
     }
 

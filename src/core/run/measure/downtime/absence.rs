@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{Time, after};
 use crate::drain::is_only_node;
-use crate::facts::{Facts, Lease};
+use crate::facts::{Facts, Lease, TriState};
 use crate::run::record::api_outage::expects_outage;
 use crate::state::election::Outage;
 
@@ -19,12 +19,19 @@ pub(super) struct Absence {
     fell_silent: Option<Timestamp>,
     /// The outage of the API that went down with the node.
     outage: Option<Outage>,
+    /// When Kubernetes noticed that the node is silent, if no reboot of the run explains that.
+    noticed_silent: Option<Timestamp>,
 }
 
 impl Absence {
     /// When the node went down. It may also be only its kubelet that has stopped, until the pods show more.
     pub(super) fn stopped_at(&self) -> Option<Timestamp> {
         self.fell_silent.or(self.outage.map(|outage| outage.from))
+    }
+
+    /// When Kubernetes marked the pods of a node that has gone down unexpectedly.
+    pub(super) const fn noticed_silent(&self) -> Option<Timestamp> {
+        self.noticed_silent
     }
 
     /// The time in which no pod could begin to serve, because no Service could get its endpoint.
@@ -34,8 +41,9 @@ impl Absence {
 
     /// Records the facts of a step. `seen` is the latest outage that this replica has observed.
     pub(super) fn observe(&mut self, status: &MaintenanceStatus, facts: &Facts, node: &str, seen: Option<Outage>) {
+        self.noticed_silent = unexpected_silence(status, facts, node);
         let Some(offered) = instant(status.offered_at.as_ref()).filter(|_| status.reboots) else {
-            *self = Self::default();
+            *self = Self { noticed_silent: self.noticed_silent, ..Self::default() };
             return;
         };
         self.fell_silent = fell_silent(status, facts, node).map(|at| at.max(offered)).or(self.fell_silent);
@@ -51,6 +59,16 @@ impl Absence {
 
 fn instant(time: Option<&Time>) -> Option<Timestamp> {
     time.and_then(Time::instant)
+}
+
+/// Since when the node's state is unknown, if that began during the run, but not between its hand-over and the return.
+fn unexpected_silence(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Option<Timestamp> {
+    let ready = facts.nodes.named(node)?.condition("Ready").filter(|ready| ready.status == TriState::Unknown)?;
+    let since = ready.last_transition?;
+
+    let is_offered = status.reboots && instant(status.offered_at.as_ref()).is_some_and(|offered| offered <= since);
+    let has_returned = instant(status.returned_at.as_ref()).is_some_and(|returned| returned < since);
+    (since > status.started_at()? && (!is_offered || has_returned)).then_some(since)
 }
 
 fn expected_outage(incident: &Incident) -> Option<Outage> {

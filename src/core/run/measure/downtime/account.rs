@@ -23,6 +23,8 @@ const MAX_UNOBSERVED: SignedDuration = SignedDuration::from_secs(30);
 const MAX_BEFORE_CHANGE: SignedDuration = SignedDuration::from_secs(5);
 /// In a longer time without a list, a pod may have come and gone. It is the longest interval between two steps.
 const MAX_UNLISTED: SignedDuration = SignedDuration::from_secs(15);
+/// How long a node can be silent before Kubernetes marks its pods: the default grace period, and one interval of its controller.
+const MAX_UNNOTICED: SignedDuration = SignedDuration::from_secs(55);
 /// Maximum number of periods retained for one workload.
 const MAX_PERIODS: usize = 1_000;
 
@@ -110,6 +112,8 @@ pub(super) struct Account {
     node_of_stay: Option<String>,
     /// The last list in which such a pod still had the Ready condition of the counted time.
     appeared_ready: Option<Timestamp>,
+    /// The last unexpected silence of the node that was counted.
+    counted_silence: Option<Timestamp>,
 }
 
 /// When the pod's Ready condition last changed. A time well before the pod's creation is from a clock that was wrong.
@@ -158,6 +162,7 @@ impl Account {
             absence: Absence::default(),
             node_of_stay: None,
             appeared_ready: None,
+            counted_silence: None,
         }
     }
 
@@ -310,6 +315,21 @@ impl Account {
         let counted = self.until.min(at);
         self.periods.retain(|_, period| period.until >= counted);
         self.is_current = self.until >= at && (self.is_down || self.has_ready_pod(true));
+    }
+
+    /// A node that fails takes its pods down some time before they are marked. That time has been counted as served, so
+    /// add it as unknown. `pods` are those of the workload.
+    pub(super) fn count_unnoticed_silence(&mut self, node: &str, pods: &[&Pod]) {
+        let Some(noticed) = self.absence.noticed_silent() else { return };
+        let was_marked = |pod: &&Pod| {
+            let is_then = last_transition(pod).is_some_and(|at| at.duration_since(noticed).abs() <= MAX_BEFORE_CHANGE);
+            is_then && pod.node_name.as_deref() == Some(node)
+        };
+
+        if self.is_down && self.counted_silence != Some(noticed) && pods.iter().any(was_marked) {
+            self.counted_silence = Some(noticed);
+            self.unknown = self.unknown.saturating_add(MAX_UNNOTICED);
+        }
     }
 
     /// Moves over the periods that continue the counted time without a gap.
