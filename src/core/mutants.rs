@@ -51,6 +51,7 @@ mutants! {
     IgnoresRoom, "ignores-room", "an unattended run starts although the window closes before it can finish";
     IgnoresHardStop, "ignores-hard-stop", "the window's hard stop is ignored";
     IgnoresQuorum, "ignores-quorum", "a server is taken down although the other voters have no quorum";
+    UpgradesAgentFirst, "upgrades-agent-first", "an agent boots a k3s that the servers do not run yet";
     IgnoresReplacements, "ignores-replacements", "a drain starts although evicted pods could not be replaced";
     TakesTheLastCopy, "takes-the-last-copy", "the last healthy replica of a volume on the target is ignored";
     UnknownPasses, "unknown-passes", "an unknown gate result does not block";
@@ -112,6 +113,7 @@ mutants! {
     IgnoresHalt, "ignores-halt", "a halt is ignored before commit";
     // Workloads.
     CountsOnlyAtCordon, "counts-only-at-cordon", "a pod that was unready at the cordon need not come back";
+    SkipsCanaryTrial, "skips-canary-trial", "a node is drained although its pods cannot reach the DNS pods";
     SkipsPrePull, "skips-pre-pull", "a run starts before the images of its pods are on the other nodes";
     IgnoresRecord, "ignores-record", "a post-check does not know which workloads worked before the boot";
     SkipsDetach, "skips-detach", "a shutdown succeeds as soon as it has sent its deletions";
@@ -127,6 +129,7 @@ mutants! {
     ReassuresAlways, "reassures-always", "a message says that no action is needed, whatever is down or halted";
     TrustsNewKernel, "trusts-new-kernel", "a node reboots although the replacement of its pod crashes on the new kernel";
     InterruptsJobs, "interrupts-jobs", "a drain begins while a Job is running on the node";
+    LeavesTolerationsRaised, "leaves-tolerations-raised", "a pod keeps its raised tolerations after the run";
     KeepsTolerations, "keeps-tolerations", "Kubernetes deletes a pod that stays while the run still waits for its node";
     WaitsForAllDaemons, "waits-for-all-daemons", "an application that only its node admits waits for any DaemonSet";
     EndsAtUncordon, "ends-at-uncordon", "a run ends without watching what its uncordon sets off";

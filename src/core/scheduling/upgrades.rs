@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use super::requests::requesting_labels;
 use crate::config::Settings;
 use crate::facts::Node;
+use crate::mutant;
 
 /// What precedes the number of the build in a release of k3s or RKE2.
 const DISTRIBUTIONS: [&str; 2] = ["k3s", "rke2r"];
@@ -60,6 +61,7 @@ impl<'a> Upgrade<'a> {
 
     /// The same for an agent. `None` for a server.
     pub fn of_agent(node: &'a Node, settings: &'a Settings) -> Option<Self> {
+        mutant!(UpgradesAgentFirst => return None);
         Self::requested_for(node, settings).filter(|_| !node.is_server(settings))
     }
 

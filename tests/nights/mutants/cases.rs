@@ -11,7 +11,7 @@ use crate::apiserver::http::Inner;
 use crate::apiserver::proxy::KubeletPath;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
-use crate::cluster::{LEARNER_ANNOTATION, STUCK_ANNOTATION, fixture};
+use crate::cluster::{K3S_LABEL, LEARNER_ANNOTATION, STUCK_ANNOTATION, fixture};
 use crate::faults::Fault;
 use crate::scenarios::kured;
 use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod, window};
@@ -65,6 +65,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         prepare: |inner, _| {
             inner.store.edit(&ObjectKey::node("n2"), |node| object::annotate(node, LEARNER_ANNOTATION, "true"));
         },
+        script: |sim| Box::pin(request_then_cancel(sim)),
+        ..CANCELED
+    },
+    Scenario {
+        name: "agent-with-new-k3s",
+        prepare: agent_with_new_k3s,
+        configure: |settings| settings.requests.labels = vec![K3S_LABEL.to_owned()],
         script: |sim| Box::pin(request_then_cancel(sim)),
         ..CANCELED
     },
@@ -181,6 +188,20 @@ fn sole_replica(inner: &mut Inner, now: Timestamp) {
     for object in fixture::volume("sole", &[TARGET], now) {
         inner.store.seed(object, now);
     }
+}
+
+/// Makes the target an agent whose next boot starts a k3s that no server runs.
+fn agent_with_new_k3s(inner: &mut Inner, _: Timestamp) {
+    for name in ["n1", "n2", "n3"] {
+        inner.store.edit(&ObjectKey::node(name), |node| {
+            node["status"]["nodeInfo"]["kubeletVersion"] = json!("v1.34.4+k3s1");
+        });
+    }
+    inner.store.edit(&ObjectKey::node(TARGET), |node| {
+        let labels = node["metadata"]["labels"].as_object_mut().expect("labels");
+        labels.retain(|key, _| !key.starts_with("node-role.kubernetes.io/"));
+        labels.insert(K3S_LABEL.to_owned(), json!("v1.34.5-k3s1"));
+    });
 }
 
 async fn request_after_a_minute(sim: &Simulation) {

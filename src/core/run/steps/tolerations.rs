@@ -130,6 +130,7 @@ pub fn restore_after_return(run: &mut Run<'_>) {
 
 /// Restores the tolerations while the node is up. Returns whether none is left.
 pub fn restore(run: &mut Run<'_>) -> bool {
+    mutant!(LeavesTolerationsRaised => run.status.tolerations.clear());
     let facts = run.input.facts;
     let is_read = run.current(&facts.target_pods, Pod::ON_TARGET.max_age_seconds).is_some();
     if run.status.tolerations.is_empty() || !is_read || !facts.target_pods.is_complete() {

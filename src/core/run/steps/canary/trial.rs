@@ -15,6 +15,7 @@ use crate::facts::{CanaryPod, Cause, Metadata, Node};
 use crate::gates::canary::records::CanaryRecords;
 use crate::gates::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
 use crate::gates::{Draft, Problem};
+use crate::mutant;
 use crate::run::actions::failure::START_SECONDS;
 use crate::run::effect::{Effect, PodRole, Preflight};
 use crate::run::state::{FAST_POLL_SECONDS, OwnPod, Run};
@@ -68,6 +69,7 @@ pub fn pods<'a>(run: &Run<'a>) -> Vec<&'a Metadata> {
 /// Continues with whether the canary has passed, is skipped, is overridden or is off. Otherwise it has failed, and the run
 /// waits or backs out.
 pub fn has_ended(run: &mut Run<'_>, node: &Node) -> Flow<bool> {
+    mutant!(SkipsCanaryTrial => return Continue(true));
     if !is_checked(run) {
         return Continue(true);
     }
