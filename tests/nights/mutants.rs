@@ -136,7 +136,7 @@ impl Source {
             }
             Self::Slow(name) => {
                 let chances = Chances::from_weights([(FaultKind::Delay, 300)]);
-                let plan = Plan { chances, chaos: Duration::from_secs(900), ..plain };
+                let plan = Plan { chances, chaos: Duration::from_mins(15), ..plain };
                 crate::sample::block_on(scenarios::simulate(Transport::Typed, named(name), &plan)).violations
             }
             Self::Kured(name) => {
@@ -187,7 +187,7 @@ impl Source {
             }
         };
         let invariants = violations.iter().map(|violation| violation.invariant).collect();
-        let what = violations.first().map(|violation| violation.what.clone()).unwrap_or_default();
+        let what = violations.first().map_or_default(|violation| violation.what.clone());
         Some(Violations { invariants, what })
     }
 }

@@ -65,7 +65,7 @@ impl Reboot {
     /// See [`RequestArgs`].
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (session, (spec, scope)) = open_and_validate(common, |settings| self.build_spec(settings)).await?;
-        self.run_in(&session, common, spec, &scope, Interrupts::listen).await
+        Box::pin(self.run_in(&session, common, spec, &scope, Interrupts::listen)).await
     }
 
     /// Builds the spec and resolves its scope. The action stays empty without `--action`.
