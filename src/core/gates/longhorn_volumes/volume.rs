@@ -4,7 +4,7 @@ use super::view::{ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
 use crate::api::{Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
-use crate::facts::longhorn::{AttachState, ProcessState, Volume};
+use crate::facts::longhorn::{AttachState, ProcessState, Robustness, Volume};
 use crate::gates::Problem;
 use crate::gates::support::storage::NodeIndex;
 
@@ -24,13 +24,7 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
     problems.extend(operations_in_progress(view));
     match &volume.state {
         Lenient::Known(AttachState::Attached) => attached::check(view, problems),
-        Lenient::Known(AttachState::Detached) => {
-            let is_requested = view.requested_node().is_some();
-            problems.extend(is_requested.then(|| transition::problem(view)));
-            if !(is_requested && transition::has_engine_failed(view)) {
-                detached::check(view, problems);
-            }
-        }
+        Lenient::Known(AttachState::Detached) => check_detached(view, problems),
         Lenient::Known(_) => problems.push(transition::problem(view)),
         Lenient::Unknown(other) => problems.push(unrecognized_value(view, "status.state", other)),
     }
@@ -40,6 +34,20 @@ pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) 
     if view.moment() == Moment::Start {
         problems.extend(data_engine_v2(view));
     }
+}
+
+fn check_detached(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
+    if view.requested_node().is_some() {
+        if transition::has_engine_failed(view) {
+            problems.push(transition::problem(view));
+            return;
+        }
+        // A volume without a usable replica cannot attach. That wait would lead the finding and hide its cause.
+        if view.volume.robustness != Robustness::Faulted {
+            problems.push(transition::problem(view));
+        }
+    }
+    detached::check(view, problems);
 }
 
 fn unrecognized_value(view: &VolumeState<'_, '_>, field: &str, value: &str) -> Problem {

@@ -196,6 +196,15 @@ pub(super) const DETACHED: &[Row] = &[
             }
         })
         .blocks(LonghornVolumeFaulted, "volume pvc-c (media/pvc-c) is faulted: it has no usable replica"),
+    when("faulted, so that its pod is stuck")
+        .cluster(|w| {
+            w.request("pvc-c", 600);
+            w.status("pvc-c")["robustness"] = json!("faulted");
+            for node in NODES {
+                w.fail("pvc-c", node, 900);
+            }
+        })
+        .blocks(LonghornVolumeFaulted, "volume pvc-c (media/pvc-c) is faulted: it has no usable replica"),
     when("detached without a healthy replica")
         .cluster(|w| {
             for node in NODES {
