@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::{Input, reports};
-use crate::api::{ReportKind, Verdict};
+use crate::api::{CheckStatus, ReportKind, Verdict};
+use crate::config::Settings;
 use crate::facts::Node;
 use crate::gates::NO_NODE;
 use crate::text::hash;
@@ -54,6 +55,19 @@ impl<'a> Boots<'a> {
     /// Whether any boot of this node is covered.
     pub(super) fn has_node(&self, node: &Node) -> bool {
         self.nodes.contains(node_of(&digest(node)))
+    }
+}
+
+impl Input<'_> {
+    /// The settings, with the nodes ignored that a post-check does not cover.
+    pub(super) fn settings_for(&self, check: &CheckStatus) -> Settings {
+        let mut settings = self.settings.clone();
+        if !check.all_nodes {
+            let boots = Boots::collect(&check.boots);
+            let others = self.facts.nodes.valid().filter(|node| !boots.has_node(node));
+            settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
+        }
+        settings
     }
 }
 

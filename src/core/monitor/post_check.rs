@@ -183,9 +183,7 @@ fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a Str
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
-    let (boots, mut settings) = (Boots::collect(&check.boots), input.settings.clone());
-    let others = input.facts.nodes.valid().filter(|node| !check.all_nodes && !boots.has_node(node));
-    settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
+    let mut settings = input.settings_for(check);
     if check.routine && !check.all_nodes {
         // DaemonSets count pods across all nodes, so some are always starting while workers join.
         settings.gates.insert(GateId::Workloads, Policy::Warn);

@@ -3,6 +3,8 @@
 //!
 //! Paths of a node that is not Ready or has a run in flight count as neither broken nor recovered, because other
 //! monitoring or the run reports them. The same applies to paths whose state is unknown.
+//!
+//! A post-check watches its paths for a whole settle period. When it passes, they have recovered without further sweeps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,7 @@ use jiff::Timestamp;
 use super::Input;
 use super::reports::{AlertCause, Condition, Update};
 use crate::api::v1alpha1::{EvidenceStatus, FindingStatus};
-use crate::api::{Finding, GateId, Policy, ReportKind, Status, after};
+use crate::api::{Finding, GateId, Policy, ReportKind, Status, Verdict, after};
 use crate::config::Settings;
 use crate::facts::Observation;
 use crate::gates::NO_NODE;
@@ -57,7 +59,10 @@ impl Sweeps {
 
     /// Evaluates a sweep if one is due. Also returns the gate's finding.
     pub(super) fn watch(&mut self, input: &Input<'_>, post_check: Option<&Update>) -> (Condition, Option<Finding>) {
-        if self.due_in(input.settings, input.now) != Some(0) || matches!(input.facts.matrix, Observation::NotQueried) {
+        let verified = verified_nodes(input, post_check);
+        let has_news = !verified.is_empty() && !input.stored(ReportKind::Sweep).told.is_empty();
+        let is_due = self.due_in(input.settings, input.now).is_some_and(|seconds| seconds == 0 || has_news);
+        if !is_due || matches!(input.facts.matrix, Observation::NotQueried) {
             return (Condition::Unknown, None);
         }
         let slow = input.settings.monitor.sweep_seconds.max(input.node_count());
@@ -68,7 +73,7 @@ impl Sweeps {
             *self = Self { last: Some((input.now, slow)), ..Self::default() };
             return (Condition::Unknown, None);
         };
-        let condition = self.count(input, matrix, post_check);
+        let condition = self.count(input, matrix, post_check, &verified);
         let in_doubt = |count: &i64| (1..input.settings.run.sweeps).contains(count);
         let soon = self.broken.values().chain(self.recovered.values()).any(in_doubt);
         let pause =
@@ -79,7 +84,13 @@ impl Sweeps {
         (condition, evaluate_at_settle(&input.post_check_input(), GateId::KubeletReachability, NO_NODE))
     }
 
-    fn count(&mut self, input: &Input<'_>, matrix: &Matrix, post_check: Option<&Update>) -> Condition {
+    fn count(
+        &mut self,
+        input: &Input<'_>,
+        matrix: &Matrix,
+        post_check: Option<&Update>,
+        verified: &BTreeSet<&str>,
+    ) -> Condition {
         let (paths, needed) = (evaluated_paths(input, matrix), input.settings.run.sweeps);
         self.broken = extend_streaks(
             &self.broken,
@@ -88,6 +99,11 @@ impl Sweeps {
         let (reported, unhealthy) = (&input.stored(ReportKind::Sweep).told, unhealthy_paths(input, matrix));
         self.recovered =
             extend_streaks(&self.recovered, reported.iter().filter(|path| !unhealthy.contains(*path)).cloned());
+        for path in paths.iter().filter(|path| verified.contains(path.node.as_str())) {
+            if let Some(streak) = self.recovered.get_mut(&path_name(path)) {
+                *streak = needed;
+            }
+        }
         let is_left = |path: &&String| self.recovered.get(*path).is_none_or(|count| *count < needed);
         let left: Vec<String> = reported.iter().filter(is_left).cloned().collect();
         // A running post-check will report the paths that stay broken, and a failed one already has.
@@ -111,6 +127,22 @@ impl Sweeps {
         let alert = text::broken_paths(&keys, &input.report_name(ReportKind::Sweep), &findings);
         Condition::Wrong(AlertCause { findings, ..AlertCause::new(alert, keys) })
     }
+}
+
+/// The nodes whose paths a post-check has verified, if it passes in this poll.
+fn verified_nodes<'a>(input: &Input<'a>, post_check: Option<&Update>) -> BTreeSet<&'a str> {
+    let Some(Update { status, check, .. }) = post_check else { return BTreeSet::new() };
+    // The post-check also passes if the gate only warns.
+    let has_passed = |finding: &FindingStatus| {
+        finding.gate == GateId::KubeletReachability.as_str() && finding.status.as_str() == Status::Pass.as_str()
+    };
+    if status.verdict != Verdict::Clear.as_str() || !check.findings.iter().any(has_passed) {
+        return BTreeSet::new();
+    }
+
+    let settings = input.settings_for(check);
+    let checked = input.facts.nodes.valid().filter(|node| !node.is_ignored(&settings));
+    checked.map(|node| node.metadata.name.as_str()).collect()
 }
 
 /// Increments the streaks of `paths` and drops all others.

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::v1alpha1::open_entries;
-use crate::api::{Acceptance, Moment, Status};
+use crate::api::{Acceptance, Moment, Status, Verdict};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::spec_of;
 use crate::gates::testing::{Case, NODES, World, ago, api_servers, node, node_lease, now, valid};
@@ -311,6 +311,35 @@ fn path_is_reported_once_when_broken_and_once_when_recovered() {
     let [broke, healed] = leader.notifications()[..] else { panic!("{:?}", leader.notifications()) };
     assert!(broke.contains("worker1 cannot open a connection to the kubelet on worker2"), "{broke}");
     assert!(healed.contains("recovered: worker1 -> worker2"), "{healed}");
+}
+
+#[test]
+fn post_check_that_passes_resolves_the_paths_that_it_has_verified() {
+    const RARE_SWEEPS: fn(&mut Case) = |case| case.settings.monitor.sweep_seconds = 300;
+    let sweep_after_a_boot_of = |name: &str, later: fn(&mut Case)| {
+        let mut leader = Leader::new();
+        make_worker(leader.node("worker2"));
+        make_worker(leader.node("worker3"));
+        let broken = leader.poll_times(2, |case| {
+            RARE_SWEEPS(case);
+            BROKEN_PATH(case);
+        });
+        assert_eq!(broken, "-b");
+
+        leader.boots(name);
+        leader.poll_times(4, later);
+        assert_eq!(open(&leader.reports, ReportKind::PostCheck), None);
+        open(&leader.reports, ReportKind::Sweep).and_then(verdict_of)
+    };
+
+    assert_eq!(sweep_after_a_boot_of("worker2", RARE_SWEEPS), None);
+    assert_eq!(sweep_after_a_boot_of("worker3", RARE_SWEEPS), Some(Verdict::Blocked), "worker2 was not checked");
+    let only_warned: fn(&mut Case) = |case| {
+        RARE_SWEEPS(case);
+        BROKEN_PATH(case);
+        case.settings.gates = [(GateId::KubeletReachability, crate::api::Policy::Warn)].into();
+    };
+    assert_eq!(sweep_after_a_boot_of("worker2", only_warned), Some(Verdict::Blocked));
 }
 
 #[test]
