@@ -24,8 +24,8 @@ use jiff::Timestamp;
 
 use crate::api::stored_text::{self, REMINDER};
 use crate::api::v1alpha1::{Content, DowntimeStatus, OutboxEntry, ShortForm, is_resolved};
-use crate::api::{Attention, Explanation, MessageKind, NextStep, Time, after};
-use crate::config::{Settings, Severity};
+use crate::api::{Attention, Explanation, MessageKind, NextStep, Time};
+use crate::config::Severity;
 use crate::mutant;
 use crate::text::command::{Command, plain};
 use crate::text::{duration, lowercase_first, sanitize, shorten};
@@ -42,8 +42,6 @@ const MAX_LINE_CHARS: usize = 400;
 const MAX_WORKLOADS: usize = 20;
 /// The second line of the text of a notification that needs the user.
 pub(crate) const ACTION_NEEDED: &str = "Action needed";
-/// The interval between reminders grows up to this, in seconds.
-const DAY_SECONDS: i64 = 86_400;
 
 /// A notification that is not queued yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -218,20 +216,4 @@ impl Notification {
 /// Whether the entry repeats an earlier one.
 pub(crate) fn is_reminder(entry: &OutboxEntry) -> bool {
     entry.content.as_ref().is_some_and(|content| content.reminder)
-}
-
-/// The seconds until the first reminder of a notification, or 0 for none. Only a critical one is repeated on the same
-/// day.
-pub(crate) fn first_reminder_seconds(entry: &OutboxEntry, settings: &Settings) -> i64 {
-    match settings.monitor.reminder_seconds {
-        seconds if seconds == 0 || entry.severity == Severity::Critical.as_str() => seconds,
-        seconds => seconds.max(DAY_SECONDS),
-    }
-}
-
-/// Whether to repeat `last`, the latest notification of a problem that started at `since`. The first reminder comes
-/// after `first` seconds, and then whenever the problem's age has doubled, but at least daily.
-pub(crate) fn is_reminder_due(last: &OutboxEntry, since: Timestamp, first: i64, now: Timestamp) -> bool {
-    let Some(sent) = last.created_at.instant() else { return first > 0 };
-    first > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(first))
 }

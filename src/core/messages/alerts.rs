@@ -5,12 +5,18 @@
 
 use jiff::Timestamp;
 
-use super::{Notification, first_reminder_seconds, is_reminder, is_reminder_due};
+use super::{Notification, is_reminder};
+use crate::api::after;
 use crate::api::v1alpha1::{OutboxEntry, open_entries};
-use crate::config::Settings;
+use crate::config::{Settings, Severity};
 
 /// After this many notifications, news of a problem that has reminders waits for the next of them.
 const MAX_NEWS: usize = 20;
+const DAY_SECONDS: i64 = 86_400;
+/// The longest time until the first reminder of an instruction, which is valid only for the return timeout.
+const INSTRUCTION_SECONDS: i64 = 600;
+/// How much earlier than its interval a reminder may follow a window. Windows are not exactly a day apart.
+const EARLY_SECONDS: i64 = 4 * 3_600;
 
 /// When an alert is repeated. Each time is the start of its problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,8 +24,76 @@ pub(crate) enum Repeat {
     Never,
     /// While it needs the user: whenever the problem's age has doubled, but at least daily.
     Since(Timestamp),
-    /// At once. The caller has a schedule of its own.
+    /// The same for an instruction to act on a node, but sooner.
+    Instruction(Timestamp),
+    /// Daily or weekly, after the end of a window. Until then, nothing shows whether the user has removed the cause.
+    AfterWindow {
+        since: Timestamp,
+        is_weekly: bool,
+        /// `None` if no window has ended yet.
+        last_window: Option<Timestamp>,
+    },
+    /// At once, because the reminder has news.
     Now(Timestamp),
+}
+
+impl Repeat {
+    /// The reminder of `last`, which is the problem's latest notification, if one is due. `word` is called only then.
+    pub(crate) fn reminder(
+        self,
+        last: Option<&OutboxEntry>,
+        word: impl FnOnce() -> Option<Notification>,
+        settings: &Settings,
+        now: Timestamp,
+    ) -> Option<Notification> {
+        let (since, is_due) = match self {
+            Self::Never => return None,
+            Self::Now(since) => (since, true),
+            Self::Since(since) => (since, has_doubled(last?, since, interval(last?, settings), now)),
+            Self::Instruction(since) => {
+                (since, has_doubled(last?, since, interval(last?, settings).min(INSTRUCTION_SECONDS), now))
+            }
+            Self::AfterWindow { since, is_weekly, last_window } => {
+                (since, last.is_none_or(|last| follows_window(last, is_weekly, last_window, settings, now)))
+            }
+        };
+        if is_due { Some(word()?.reminder(since, now)) } else { None }
+    }
+}
+
+/// The seconds until the first reminder of a notification, or 0 for none. Only a critical one is repeated on the same day.
+fn interval(last: &OutboxEntry, settings: &Settings) -> i64 {
+    match settings.monitor.reminder_seconds {
+        seconds if seconds == 0 || last.severity == Severity::Critical.as_str() => seconds,
+        seconds => seconds.max(DAY_SECONDS),
+    }
+}
+
+/// Whether the age of a problem has doubled since `last` was sent. The pause is at least `interval`, and else at most a day.
+fn has_doubled(last: &OutboxEntry, since: Timestamp, interval: i64, now: Timestamp) -> bool {
+    let Some(sent) = last.created_at.instant() else { return interval > 0 };
+    interval > 0 && now >= after(sent, sent.duration_since(since).as_secs().min(DAY_SECONDS).max(interval))
+}
+
+fn follows_window(
+    last: &OutboxEntry,
+    is_weekly: bool,
+    last_window: Option<Timestamp>,
+    settings: &Settings,
+    now: Timestamp,
+) -> bool {
+    let mut seconds = interval(last, settings);
+    if seconds == 0 {
+        return false;
+    }
+    if is_weekly {
+        seconds = seconds.max(7 * DAY_SECONDS);
+    }
+    match (last.created_at.instant(), last_window) {
+        (None, _) => true,
+        (Some(sent), Some(ended)) => ended > after(sent, seconds - EARLY_SECONDS),
+        (Some(sent), None) => now >= after(sent, seconds),
+    }
 }
 
 /// The present state of a problem, with the notification that would describe it.
@@ -47,15 +121,14 @@ impl Alert {
 
         let due = match self {
             Self::New(news, repeat) if has_room || !matches!(repeat, Repeat::Since(_)) => news,
-            Self::New(again, repeat) | Self::Known(again, repeat) => match repeat {
-                Repeat::Never => return None,
-                Repeat::Now(since) => again.reminder(since, now),
-                Repeat::Since(since) => {
-                    let last = open.last().filter(|_| again.content.needs_action)?;
-                    let is_due = is_reminder_due(last, since, first_reminder_seconds(last, settings), now);
-                    is_due.then(|| again.reminder(since, now))?
-                }
-            },
+            Self::New(again, Repeat::Since(_)) | Self::Known(again, Repeat::Since(_))
+                if !again.content.needs_action =>
+            {
+                return None;
+            }
+            Self::New(again, repeat) | Self::Known(again, repeat) => {
+                repeat.reminder(open.last().copied(), || Some(again), settings, now)?
+            }
             Self::Ended(_) if open.is_empty() => return None,
             Self::Ended(resolution) => resolution,
         };
@@ -81,8 +154,7 @@ impl Alert {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::{MessageKind, after};
-    use crate::config::Severity;
+    use crate::api::MessageKind;
 
     fn down() -> Notification {
         Notification::new(MessageKind::Dns, Severity::Critical, "down").needs_action(true)

@@ -1,8 +1,11 @@
 //! Tests of rendering, the bounds of an outbox, and the schedule of reminders.
 
+use super::alerts::Repeat;
 use super::*;
+use crate::api::after;
 use crate::api::migration::tests::decoded;
 use crate::api::v1alpha1::open_entries;
+use crate::config::Settings;
 
 fn at(hours: i64) -> Timestamp {
     after(Timestamp::UNIX_EPOCH, hours * 3_600)
@@ -33,6 +36,10 @@ fn lines_are_sanitized_and_bounded() {
     assert_eq!(content.lines[MAX_LINES - 3..], ["13", "and 16 more", "30"]);
 }
 
+fn reminder_of(last: &OutboxEntry, settings: &Settings, hour: i64) -> Option<Notification> {
+    Repeat::Since(at(0)).reminder(Some(last), || Notification::from_entry(last), settings, at(hour))
+}
+
 #[test]
 fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     let (mut outbox, mut hours) = (Vec::new(), Vec::new());
@@ -41,9 +48,8 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
     held().explained(Explanation::default()).queue(&mut outbox, "u", at(0));
     for hour in 0..=365 * 24 {
         let last = outbox.last().expect("an entry").clone();
-        if is_reminder_due(&last, at(0), first_reminder_seconds(&last, &Settings::default()), at(hour)) {
-            let again = Notification::from_entry(&last).expect("known").reminder(at(0), at(hour)).resolves([&last]);
-            again.queue(&mut outbox, "u", at(hour));
+        if let Some(again) = reminder_of(&last, &Settings::default(), hour) {
+            again.resolves([&last]).queue(&mut outbox, "u", at(hour));
             hours.push(hour);
         }
     }
@@ -62,9 +68,9 @@ fn a_year_of_reminders_fits_the_outbox_and_leaves_one_open() {
 fn a_warning_is_repeated_daily_and_zero_disables_reminders() {
     let warning = Notification { severity: Severity::Warning, ..held() }.into_entry(String::new(), at(0));
     let mut settings = Settings::default();
-    assert_eq!(first_reminder_seconds(&warning, &settings), DAY_SECONDS);
+    assert_eq!([23, 24].map(|hour| reminder_of(&warning, &settings, hour).is_some()), [false, true]);
     settings.monitor.reminder_seconds = 0;
-    assert!(!is_reminder_due(&warning, at(0), first_reminder_seconds(&warning, &settings), at(999)));
+    assert_eq!(reminder_of(&warning, &settings, 999), None);
 }
 
 #[test]

@@ -1,18 +1,18 @@
 //! Watches for nodes that are overdue for their reboot, whatever blocks them. Their names are the keys, so that no new
 //! request repeats the call.
 
+use jiff::Timestamp;
+
 use super::Input;
 use super::reports::{self, AlertCause, Condition};
-use crate::api::v1alpha1::{SkippedNode, open_entries};
+use crate::api::v1alpha1::SkippedNode;
 use crate::api::{Outcome, Phase, ReportKind, after};
 use crate::facts::MaintenanceSummary;
+use crate::messages::ProblemKey;
 use crate::messages::alerts::Repeat;
 use crate::messages::waiting::{Late, MAX_LISTED, Stop, none_overdue, overdue};
-use crate::messages::{self, ProblemKey};
 use crate::scheduling::backlog::{self, Overdue};
 
-/// How much earlier than its interval a reminder may follow a window.
-const EARLY_SECONDS: i64 = 4 * 3_600;
 const WEEK_SECONDS: i64 = 7 * 86_400;
 
 pub(super) fn watch(input: &Input<'_>) -> Condition {
@@ -35,8 +35,8 @@ pub(super) fn watch(input: &Input<'_>) -> Condition {
             one.skip.is_some_and(|skip| skip.needs_action) || stopping_run(input, one.wait.request).is_some();
         if was_asked { &mut known } else { &mut keys }.push(one.wait.request.node_name.clone());
     }
-    let is_due = known.iter().any(|node| !told.contains(node)) || is_reminder_due(input, &late);
-    let repeat = if is_due { Repeat::Now(oldest.wait.since) } else { Repeat::Never };
+    let has_news = known.iter().any(|node| !told.contains(node));
+    let repeat = if has_news { Repeat::Now(oldest.wait.since) } else { schedule(input, &late, oldest.wait.since) };
 
     let nodes = late.iter().map(|one| ProblemKey::overdue(&one.wait.request.node_name));
     let waits = late.iter().take(MAX_LISTED).filter_map(|one| last_wait(input, one));
@@ -84,25 +84,15 @@ fn is_between_requests(input: &Input<'_>, node: &str) -> bool {
         })
 }
 
-/// Reminders are daily, or weekly if a user has decided that all these nodes wait. Each follows a window, because until
-/// then nothing shows whether the user has removed the cause.
-fn is_reminder_due(input: &Input<'_>, late: &[Late<'_>]) -> bool {
-    let status = reports::open(input.reports, ReportKind::Overdue).and_then(|report| report.status.as_ref());
-    let Some(last) = status.and_then(|status| open_entries(&status.outbox).next_back()) else { return true };
-    let mut seconds = messages::first_reminder_seconds(last, input.settings);
-    if seconds > 0 && late.iter().all(|one| one.wait.is_intended) {
-        seconds = seconds.max(WEEK_SECONDS);
-    }
-
+/// Reminders are daily, or weekly if a user has decided that all these nodes wait.
+fn schedule(input: &Input<'_>, late: &[Late<'_>], since: Timestamp) -> Repeat {
     let windows = reports::of_kind(input.reports, ReportKind::Window).flat_map(|report| &report.status);
-    match windows.filter_map(|status| status.made_at.instant()).max() {
-        // Windows are not exactly a day apart.
-        Some(ended) => {
-            let is_late = last.created_at.instant().is_none_or(|at| ended > after(at, seconds - EARLY_SECONDS));
-            seconds > 0 && is_late && !input.is_run_active()
-        }
-        None => messages::is_reminder_due(last, input.now, seconds, input.now),
+    let last_window = windows.filter_map(|status| status.made_at.instant()).max();
+    // The run may remove the cause.
+    if last_window.is_some() && input.is_run_active() {
+        return Repeat::Never;
     }
+    Repeat::AfterWindow { since, is_weekly: late.iter().all(|one| one.wait.is_intended), last_window }
 }
 
 fn last_skip<'a>(input: &Input<'a>, request: &MaintenanceSummary) -> Option<&'a SkippedNode> {

@@ -6,7 +6,7 @@ use super::record::api_outage::expects_outage;
 use super::state::placement::LeaderPosition;
 use super::state::{Run, Target};
 use super::steps::{acceptance, addresses, failing, hooks, host, host_data, other_workloads, workloads};
-use crate::api::v1alpha1::{Content, FindingStatus, open_entries};
+use crate::api::v1alpha1::{Content, FindingStatus, OutboxEntry, open_entries};
 use crate::api::{
     Attention, Author, Circumstances, MessageKind, Moment, Outcome, Phase, Reason, Time, Trigger, explain_run,
 };
@@ -14,12 +14,10 @@ use crate::config::{Mode, Severity, WhenHealed};
 use crate::facts::longhorn::Robustness;
 use crate::facts::{Item, Observation};
 use crate::failures::{Object, State};
+use crate::messages::alerts::Repeat;
 use crate::messages::run::{Ending, GoesDown, SLOW_CLOSING};
-use crate::messages::{self, Calls, Notification, ProblemKey};
+use crate::messages::{Calls, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
-
-/// Seconds until the first reminder of a go, which is valid only for the return timeout.
-const GO_REMINDER_SECONDS: i64 = 600;
 
 impl Run<'_> {
     pub fn notify_started(&mut self) {
@@ -190,48 +188,63 @@ impl Run<'_> {
 
     /// Repeats the notification that the run waits on, and expires a go that no longer applies.
     pub fn remind(&mut self) {
-        let (now, phase) = (self.input.now, self.status.phase.effective());
+        let (now, settings) = (self.input.now, self.input.settings);
         if !self.awaits_action() {
             let contents = self.status.outbox.iter_mut().filter_map(|entry| entry.content.as_mut());
             for content in contents.filter(|content| content.expires_at.instant().is_some_and(|at| at > now)) {
                 content.expires_at = Time::from(now);
             }
         }
-        let is_untouched = || matches!(self.target(), Target::Found(node) if node.is_ready());
-        let is_down = self.status.left_down().iter().any(|workload| !workload.unknown);
-        let waits_for_workloads = is_down && phase.is_terminal() && !self.has_finalizer();
-        let last = match phase {
-            Phase::Held => self.open_notifications(MessageKind::Held).last().cloned(),
-            Phase::Returning if self.awaits_action() && is_untouched() && self.halt().is_free() => {
-                self.open_notifications(MessageKind::Go).last().cloned()
-            }
-            Phase::BackingOut if self.closing().is_some() => self.open_for(MessageKind::Held, SLOW_CLOSING).pop(),
-            _ if phase.is_terminal() && self.has_finalizer() => {
-                self.open_for(MessageKind::BackedOut, SLOW_CLOSING).pop()
-            }
-            _ if waits_for_workloads => open_entries(&self.status.outbox).next_back().cloned(),
-            _ => None,
-        };
-        let Some(last) = last else { return };
-        let down_since = self.status.watched().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
-        let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(now);
-        let since = down_since.filter(|_| waits_for_workloads).map_or(since, |down| down.max(since));
-        let first = messages::first_reminder_seconds(&last, self.input.settings);
-        let first = if phase == Phase::Returning { first.min(GO_REMINDER_SECONDS) } else { first };
-        if !messages::is_reminder_due(&last, since, first, now) {
-            return;
-        }
 
-        // An instruction stays as it was given, but a hold is described as it is now.
-        let severity = last.severity.parse().unwrap_or(Severity::Critical);
-        let again = match phase {
-            Phase::Held => Some(self.held(severity).lines(self.messages().way_out())),
-            _ if waits_for_workloads => failing::alerts::reminder(self, severity),
-            _ => Notification::from_entry(&last).map(|again| again.resolves([&last])),
-        };
-        if let Some(again) = again {
-            self.notify(again.reminder(since, now));
+        let Some((last, repeat)) = self.open_alert() else { return };
+        if let Some(reminder) = repeat.reminder(Some(&last), || self.again(&last), settings, now) {
+            self.notify(reminder);
         }
+    }
+
+    /// The notification on which the run waits for the user, and when to repeat it.
+    fn open_alert(&self) -> Option<(OutboxEntry, Repeat)> {
+        let phase = self.status.phase.effective();
+        let since = self.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(self.input.now);
+        let is_untouched = matches!(self.target(), Target::Found(node) if node.is_ready());
+
+        let (last, repeat) = match phase {
+            Phase::Held => (self.open_notifications(MessageKind::Held).last().cloned(), Repeat::Since(since)),
+            Phase::Returning if self.awaits_action() && is_untouched && self.halt().is_free() => {
+                (self.open_notifications(MessageKind::Go).last().cloned(), Repeat::Instruction(since))
+            }
+            Phase::BackingOut if self.closing().is_some() => {
+                (self.open_for(MessageKind::Held, SLOW_CLOSING).pop(), Repeat::Since(since))
+            }
+            _ if phase.is_terminal() && self.has_finalizer() => {
+                (self.open_for(MessageKind::BackedOut, SLOW_CLOSING).pop(), Repeat::Since(since))
+            }
+            _ if self.waits_for_workloads() => {
+                let down = self.status.watched().filter_map(|workload| workload.down_since.as_ref()?.instant()).min();
+                let since = down.map_or(since, |down| down.max(since));
+                (open_entries(&self.status.outbox).next_back().cloned(), Repeat::Since(since))
+            }
+            _ => return None,
+        };
+        Some((last?, repeat))
+    }
+
+    /// Whether the run has ended, and a workload that it has left down keeps the other nodes waiting.
+    fn waits_for_workloads(&self) -> bool {
+        let has_ended = self.status.phase.effective().is_terminal() && !self.has_finalizer();
+        has_ended && self.status.left_down().iter().any(|workload| !workload.unknown)
+    }
+
+    /// An instruction stays as it was given, but a hold or a failure is described as it is now.
+    fn again(&mut self, last: &OutboxEntry) -> Option<Notification> {
+        let severity = last.severity.parse().unwrap_or(Severity::Critical);
+        if self.status.phase.effective() == Phase::Held {
+            return Some(self.held(severity).lines(self.messages().way_out()));
+        }
+        if self.waits_for_workloads() {
+            return failing::alerts::reminder(self, severity);
+        }
+        Some(Notification::from_entry(last)?.resolves([last]))
     }
 
     /// Whether a go still applies: the run waits for the action, and nothing shows that it was performed or withdrawn.
