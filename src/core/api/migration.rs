@@ -1,7 +1,6 @@
 //! Brings the records of earlier releases into today's form. No other module knows how they differ.
 //!
-//! The specs and statuses migrate in their `Deserialize`, so no reader can miss it. The decoders of `facts`, which read single
-//! fields, and the snapshot call the functions for those.
+//! The specs and statuses migrate in their `Deserialize`, so no reader can miss it.
 //!
 //! A rule fills in a field from what the record has, or leaves out an entry that was never true. It must keep these properties:
 //!
@@ -111,7 +110,7 @@ pub(crate) fn working_record(record: &mut WorkingRecord, shutdown: Option<Timest
 }
 
 /// The cause of an unattended request without `spec.cause`. Release 0.1.0 named the annotation only as the requester.
-pub(crate) fn request_cause(requested_by: &str) -> Option<RequestCause> {
+fn request_cause(requested_by: &str) -> Option<RequestCause> {
     (requested_by == "annotation").then_some(RequestCause::Annotation)
 }
 
@@ -161,7 +160,7 @@ fn remaining_pods(drain: &mut DrainStatus) {
 }
 
 /// Whether a remaining pod with this cause has `surges`.
-pub(crate) fn is_surge(cause: &str) -> bool {
+fn is_surge(cause: &str) -> bool {
     matches!(cause, "waits for its replacement" | "is waiting because it may not be able to surge")
 }
 
@@ -207,7 +206,7 @@ pub(crate) fn remove_logs(value: &mut Value) {
 
 /// A text without the termination messages that releases up to 0.7.0 have quoted, as `exit code 1: Error (MESSAGE)`. Such a
 /// message has no line break, but it can have parentheses, so the rest of its line goes too.
-pub(crate) fn without_logs(text: &str) -> String {
+fn without_logs(text: &str) -> String {
     text.split('\n').map(before_log).collect::<Vec<_>>().join("\n")
 }
 

@@ -9,41 +9,57 @@ use serde::{Deserialize, Serialize};
 
 /// A stored time. Text that is not a valid time is kept and written back unchanged. The default is empty.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Time(String);
+#[serde(from = "String", into = "String")]
+pub struct Time {
+    text: String,
+    instant: Option<Timestamp>,
+}
 
 impl Time {
     /// The instant, if the time is valid. Callers fail closed: an invalid deadline has passed.
-    pub fn instant(&self) -> Option<Timestamp> {
-        self.0.parse().ok()
+    pub const fn instant(&self) -> Option<Timestamp> {
+        self.instant
     }
 
     /// The stored text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
     }
 
     /// Whether no time is set.
     pub const fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.text.is_empty()
     }
 }
 
 impl From<Timestamp> for Time {
     fn from(at: Timestamp) -> Self {
-        Self(Timestamp::from_second(at.as_second()).unwrap_or(at).to_string())
+        let at = Timestamp::from_second(at.as_second()).unwrap_or(at);
+        Self { text: at.to_string(), instant: Some(at) }
     }
 }
 
 impl From<&str> for Time {
     fn from(text: &str) -> Self {
-        Self(text.to_owned())
+        Self::from(text.to_owned())
+    }
+}
+
+impl From<String> for Time {
+    fn from(text: String) -> Self {
+        Self { instant: text.parse().ok(), text }
+    }
+}
+
+impl From<Time> for String {
+    fn from(time: Time) -> Self {
+        time.text
     }
 }
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
+        f.pad(&self.text)
     }
 }
 

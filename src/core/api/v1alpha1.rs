@@ -134,8 +134,8 @@ impl Maintenance {
         serde_json = "::serde_json"
     )
 )]
-#[serde(remote = "Self", rename_all = "camelCase")]
-#[schemars(!remote)]
+#[serde(remote = "Self", rename_all = "camelCase", default)]
+#[schemars(!remote, !default)]
 pub struct MaintenanceSpec {
     /// Name of the node.
     pub node_name: String,
@@ -527,7 +527,8 @@ pub struct Intent {
 
 /// The stored result of a gate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct FindingStatus {
     /// ID of the gate.
     pub gate: String,
@@ -572,7 +573,8 @@ pub struct RemediationStatus {
 
 /// A field of an object that supports a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct EvidenceStatus {
     /// The object, as `Kind namespace/name`.
     pub object: String,
@@ -600,7 +602,8 @@ pub struct MatrixStatus {
 
 /// A condition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct ConditionStatus {
     /// Ready, Reconciling, Stalled, GatesPassed, Drained, Rebooted, KubeletReachable, Settled.
     #[serde(rename = "type")]
@@ -619,7 +622,8 @@ pub struct ConditionStatus {
 
 /// An event in a run.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct TimelineEntry {
     /// When the event happened.
     pub at: Time,

@@ -3,6 +3,7 @@
 //! Objects keep only the fields that maint decodes, without secrets. The [`Snapshot`] says which lists are complete,
 //! and has the results that only a live cluster can give.
 
+mod records;
 mod redact;
 #[cfg(test)]
 mod tests;

@@ -1,18 +1,17 @@
-//! The fields of Maintenances and MaintenanceReports that gates read.
+//! What the gates and the queue need of a Maintenance. The resource is read by serde, and only this summary is kept, because a
+//! cluster can have thousands of them. A field that is added here must also be listed in `dump/snapshot/records.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
+use super::{Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
 use crate::api::v1alpha1::{
-    AcceptedFaults, CheckStatus, MaintenanceStatus, PullStatus, Software, SuspectedKernel, WorkloadStatus,
+    AcceptedFaults, FindingStatus, MaintenanceSpec, MaintenanceStatus, PullStatus, Software, SuspectedKernel,
+    WorkloadStatus,
 };
-use crate::api::{
-    Action, Author, Lenient, Outcome, Phase, Reason, ReportKind, SourceId, Status, Strategy, Trigger, Verdict,
-    Verified, migration, names,
-};
+use crate::api::{Action, Lenient, Outcome, Phase, Reason, SourceId, Strategy, Time, Trigger, names};
 
 /// The fields of a Maintenance that the gates and the queue read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,8 +78,8 @@ pub struct MaintenanceSummary {
     pub unrecovered: Vec<Unrecovered>,
     /// The kernel that a finished run gives cause to suspect, unless a user has accepted it.
     pub suspected_kernel: Option<Box<SuspectedKernel>>,
-    /// What the list of failures needs. No lasting block depends on it, so an invalid status does not make the run unreadable.
-    pub record: Option<Box<RunRecord>>,
+    /// What the list of failures needs.
+    pub record: Box<RunRecord>,
     /// `status.acceptedFaults`
     pub accepted_faults: Option<Box<AcceptedFaults>>,
     /// `status.dataLeftAt`: when a pod last left its data on the node.
@@ -124,108 +123,6 @@ impl Unrecovered {
     pub(crate) fn stops(&self, node: &super::Node) -> bool {
         self.software.as_ref().is_none_or(|software| software.is_newer_than(&node.software()))
     }
-}
-
-/// Reads the name and the count of a workload that had several Ready pods.
-fn replicated(workload: &Fields<'_>) -> Option<WorkloadStatus> {
-    let text = |key| workload.str(key).ok().map(str::to_owned);
-    let ready = workload.i64("ready").ok().filter(|ready| *ready > 1)?;
-    let (kind, namespace, name) = (text("kind")?, text("namespace")?, text("name")?);
-    Some(WorkloadStatus { kind, namespace, name, ready, ..WorkloadStatus::default() })
-}
-
-/// Reads the key and start time of a stored finding. An invalid one is skipped, because it only supplies a date.
-fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Timestamp)> {
-    let object = finding.objects("evidence").ok()?.first()?.str("object").ok()?;
-    let key = (finding.str("gate").ok()?.to_owned(), finding.str("reason").ok()?.to_owned(), object.to_owned());
-    Some((key, finding.optional_time("since").ok()??))
-}
-
-/// Reads the reason of a stored finding that blocks.
-fn blocker(finding: &Fields<'_>) -> Option<String> {
-    let blocks = matches!(finding.str("status").ok()?.parse(), Ok(Status::Block | Status::Unknown));
-    blocks.then_some(finding.str("reason").ok()?.to_owned())
-}
-
-/// Reads `waited` of a status. An invalid one is skipped, because no gate depends on it.
-fn last_wait(status: &Fields<'_>) -> Option<LastWait> {
-    let waited = status.object("waited").ok()?;
-    Some(LastWait {
-        window_ends: waited.optional_time("endsAt").ok()??,
-        reason: waited.str("reason").ok()?.parse().ok()?,
-        object: waited.optional_str("object").ok()?.unwrap_or_default().to_owned(),
-    })
-}
-
-/// Reads a stored pull, if it has failed.
-fn failed_pull(pull: &Fields<'_>) -> Option<PullStatus> {
-    let text = |key| pull.str(key).ok().map(str::to_owned);
-    let (image, node, error) = (text("image")?, text("node")?, text("error")?);
-    let always = pull.optional_bool("always").ok()? == Some(true);
-    Some(PullStatus { image, node, always, error, ..PullStatus::default() }).filter(PullStatus::has_failed)
-}
-
-/// Reads `node.members` of a status.
-fn members(status: &Fields<'_>) -> Result<BTreeMap<String, i64>, Malformed> {
-    status.object_or_empty("node")?.integer_map("members")
-}
-
-/// Reads `unrecovered` of a status.
-fn unrecovered(status: &Fields<'_>, workloads: &[Fields<'_>]) -> Result<Vec<Unrecovered>, Malformed> {
-    let name_of = |one: &Fields<'_>| {
-        Some(format!("{} {}/{}", one.str("kind").ok()?, one.str("namespace").ok()?, one.str("name").ok()?))
-    };
-    let read = |entry: &Fields<'_>| {
-        let object = entry.str("object")?;
-        let workload = workloads.iter().find(|workload| name_of(workload).as_deref() == Some(object));
-        Ok(Unrecovered {
-            object: object.to_owned(),
-            message: migration::without_logs(entry.str("message")?),
-            needs: entry.optional_str("needs")?.unwrap_or_default().to_owned(),
-            is_away_from_data: entry.optional_str("reason")? == Some(Reason::PodAwayFromData.as_str()),
-            software: entry.optional_object("software")?.and_then(|software| software.deserialize().ok()),
-            pod_nodes: workload.map(|workload| workload.string_map("podNodes")).transpose()?.unwrap_or_default(),
-        })
-    };
-    status.objects("unrecovered")?.iter().map(read).collect()
-}
-
-/// Reads what needs the whole status: the record, and the suspected kernel.
-fn record(
-    root: &Fields<'_>,
-    spec: &Fields<'_>,
-    status: &Fields<'_>,
-) -> Option<(Box<RunRecord>, Option<SuspectedKernel>)> {
-    let (metadata, node) = (root.object("metadata").ok()?, spec.str("nodeName").ok()?);
-    let resume = spec.optional_object("resume").ok().flatten().and_then(|resume| resume.deserialize().ok());
-    let status: MaintenanceStatus = status.deserialize().ok()?;
-
-    let record = RunRecord::from_status(metadata.str("name").ok()?, node, &status, resume.as_ref());
-    let kernel = status.suspected_kernel(node, spec.str("scope").unwrap_or_default());
-    let kernel = kernel.filter(|_| record.phase.is_terminal() && record.accepted_by.is_none());
-    Some((Box::new(record), kernel))
-}
-
-/// Reads `acceptedFaults` of a status. An invalid one excuses nothing, so it does not make the run unreadable.
-fn accepted_faults(status: &Fields<'_>) -> Option<Box<AcceptedFaults>> {
-    status.optional_object("acceptedFaults").ok()??.deserialize().ok()
-}
-
-/// Reads the pods that a failed drain left in their surge. Invalid entries are skipped, because they only cause a warning.
-fn failed_surges(status: &Fields<'_>) -> Option<Vec<String>> {
-    if !matches!(status.str("outcome").ok()?.parse(), Ok(Outcome::DrainDeadline | Outcome::EvictionsRefused)) {
-        return None;
-    }
-    let pods = status.object("drain").ok()?.objects("pods").ok()?;
-    let surges = |pod: &&Fields<'_>| pod.bool("surges") == Ok(true) || pod.str("cause").is_ok_and(migration::is_surge);
-    Some(pods.iter().filter(surges).filter_map(|pod| pod.str("name").ok().map(str::to_owned)).collect())
-}
-
-/// Reads the start of a run from its timeline. An invalid one is skipped, because it only supplies an estimate.
-fn start_time(status: &Fields<'_>) -> Option<Timestamp> {
-    let timeline = status.objects("timeline").ok()?;
-    let first = timeline.iter().find(|entry| entry.str("phase") == Ok(Phase::Cordoning.as_str()))?;
-    first.optional_time("at").ok()?
 }
 
 impl MaintenanceSummary {
@@ -281,156 +178,146 @@ impl Source for MaintenanceSummary {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.object_or_empty("status")?;
-        let phase = status.optional_str("phase")?;
-        let occurrence = status.object_or_empty("window")?.optional_str("opening")?;
-        let spec = root.object("spec")?;
-        let waiting = (phase == Some("Pending")).then_some(&status);
-        let unfinished = (!matches!(phase, Some("Succeeded" | "Failed" | "Cancelled"))).then_some(&status);
-        let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
-        let pulls = waiting.and_then(|status| status.object("prePull").ok()?.objects("pulls").ok()).unwrap_or_default();
-        let workloads = status.objects("workloads")?;
-        // No gate reads the conditions, so invalid ones do not make the run unreadable.
-        let conditions = Condition::list(&status).unwrap_or_default();
-        let drained = conditions.iter().find(|condition| condition.kind == "Drained");
-        let (record, suspected_kernel) = record(root, &spec, &status).unzip();
+        let metadata = Metadata::decode(root)?;
+        let spec: MaintenanceSpec = root.member("spec")?;
+        let status: MaintenanceStatus = root.member("status")?;
+        if spec.node_name.is_empty() {
+            return Err(root.malformed("spec.nodeName", "is missing"));
+        }
+
+        let phase = if status.phase.is_empty() { Phase::Pending.into() } else { status.phase.clone() };
+        let is_finished = phase.get().is_ok_and(Phase::is_terminal);
+        // A status keeps the fields of its earlier phases, but they no longer apply.
+        let none = MaintenanceStatus::default();
+        let pending = if phase == Phase::Pending { &status } else { &none };
+        let unfinished = if is_finished { &none } else { &status };
+
+        let record = RunRecord::from_status(&metadata.name, &spec.node_name, &status, spec.resume.as_ref());
+        let mut suspected_kernel = None;
+        if is_finished && record.accepted_by.is_none() {
+            suspected_kernel = status.suspected_kernel(&spec.node_name, &spec.scope).map(Box::new);
+        }
+
         Ok(Self {
-            metadata: Metadata::decode(root)?,
-            node_name: spec.str("nodeName")?.to_owned(),
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
-            trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
-            request: Request::decode(&spec, &status)?,
-            reboot: Reboot::decode(&status)?,
-            scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
-            action: spec.optional_str("action")?.unwrap_or_default().into(),
-            strategy: spec.optional_str("strategy")?.map(Lenient::from),
-            blocked: status.optional_time("blockedSince")?.is_some(),
-            blockers: findings.iter().filter_map(blocker).collect(),
-            last_wait: waiting.and_then(last_wait).map(Box::new),
-            failed_pulls: pulls.iter().filter_map(failed_pull).collect(),
-            // These only affect the order, so an invalid one does not make the run unreadable.
-            pods_with_outage: waiting.and_then(|status| status.optional_i64("podsWithOutage").ok()?),
-            primaries: waiting.and_then(|status| status.optional_i64("primaries").ok()?).unwrap_or(0),
-            members: unfinished.map_or(Ok(BTreeMap::new()), members)?,
-            outcome: status.optional_str("outcome")?.unwrap_or_default().into(),
-            step_started: status.optional_time("stepStartedAt")?,
-            held_at: status.optional_time("heldAt")?,
-            halted_since: status.optional_time("haltedSince")?,
-            started: status.optional_object("node")?.is_some(),
-            started_at: start_time(&status),
-            approved: status.object_or_empty("approval")?.optional_bool("valid")? == Some(true),
-            drained: drained.map_or(TriState::Unknown, |condition| condition.status),
-            waits_since: findings.iter().filter_map(finding_start).collect(),
-            replicated: workloads.iter().filter(|_| phase == Some("Draining")).filter_map(replicated).collect(),
-            workload_namespaces: workloads
-                .iter()
-                .map(|workload| workload.str("namespace").map(str::to_owned))
-                .collect::<Result<_, _>>()?,
-            unrecovered: unrecovered(&status, &workloads)?,
-            suspected_kernel: suspected_kernel.flatten().map(Box::new),
-            record,
-            accepted_faults: accepted_faults(&status),
-            data_left_at: status.optional_time("dataLeftAt")?,
-            surges: unfinished.and_then(|status| status.objects("surges").ok()).map_or(0, |pods| pods.len()),
-            failed_surges: failed_surges(&status).unwrap_or_default(),
-            phase: phase.unwrap_or("Pending").into(),
-            occurrence: occurrence.map(str::to_owned),
+            request: Request::new(&spec, &status),
+            reboot: Reboot::new(&status),
+            occurrence: occurrence(&status),
+            blocked: root.checked_time("status.blockedSince", status.blocked_since.as_ref())?.is_some(),
+            blockers: blockers(pending),
+            last_wait: last_wait(pending).map(Box::new),
+            failed_pulls: failed_pulls(pending),
+            pods_with_outage: pending.pods_with_outage,
+            primaries: pending.primaries,
+            waits_since: pending.findings.iter().filter_map(finding_start).collect(),
+            members: unfinished.node.as_ref().map_or_default(|node| node.members.clone()),
+            surges: unfinished.surges.len(),
+            outcome: status.outcome.clone(),
+            step_started: root.checked_time("status.stepStartedAt", status.step_started_at.as_ref())?,
+            held_at: root.checked_time("status.heldAt", status.held_at.as_ref())?,
+            halted_since: root.checked_time("status.haltedSince", status.halted_since.as_ref())?,
+            data_left_at: root.checked_time("status.dataLeftAt", status.data_left_at.as_ref())?,
+            started: status.node.is_some(),
+            started_at: record.started,
+            approved: status.approval.as_ref().is_some_and(|approval| approval.valid),
+            drained: drained(&status),
+            replicated: replicated(&status),
+            workload_namespaces: status.workloads.iter().map(|workload| workload.namespace.clone()).collect(),
+            unrecovered: unrecovered(&status),
+            failed_surges: failed_surges(&status),
+            accepted_faults: status.accepted_faults,
+            suspected_kernel,
+            record: Box::new(record),
+            metadata,
+            phase,
+            node_name: spec.node_name,
+            trigger: spec.trigger,
+            scope: spec.scope,
+            action: spec.action,
+            strategy: spec.strategy,
         })
     }
 }
 
-/// A report of a window or a post-check.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MaintenanceReport {
-    /// Name.
-    pub metadata: Metadata,
-    /// `metadata.creationTimestamp`, which every stored object has.
-    pub created: Timestamp,
-    /// `spec.kind`: see [`crate::api::ReportKind`].
-    pub kind: String,
-    /// `status.verdict`; none while it is being written.
-    pub verdict: Option<String>,
-    /// `status.message`: the verdict line; empty while there is none.
-    pub message: String,
-    /// The author of `spec.accepted`, if the acceptance is for the current round.
-    pub accepted_by: Option<Author>,
-    /// `status.check.routine`: workers joined or maint was installed, and nothing has restarted.
-    pub routine: bool,
-    /// The message of its finding that a workload has not recovered.
-    pub unrecovered: Option<String>,
-    /// The message of its finding that a pod is away from its data.
-    pub away_from_data: Option<String>,
-    /// Whether the user was told that a workload is down with an error that will not pass.
-    pub has_broken_workload: bool,
-    /// The message of its finding that a disk is missing or read-only.
-    pub lost_disk: Option<String>,
-    /// The message of its finding that the pod network loses traffic.
-    pub lossy_network: Option<String>,
-    /// Whether the user was told of one of these two, because repeated tests have confirmed it.
-    pub has_confirmed_fault: bool,
+fn occurrence(status: &MaintenanceStatus) -> Option<String> {
+    let window = status.window.as_ref().filter(|window| !window.occurrence.is_empty())?;
+    Some(window.occurrence.clone())
 }
 
-impl MaintenanceReport {
-    /// Whether this is a post-check, sweep or DNS check that is not clear.
-    pub fn is_open(&self) -> bool {
-        matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep | ReportKind::Dns))
-            && self.verdict.as_deref() != Some(Verdict::Clear.as_str())
+fn blockers(status: &MaintenanceStatus) -> Vec<String> {
+    status.findings.iter().filter(|finding| finding.blocks()).map(|finding| finding.reason.to_string()).collect()
+}
+
+/// The key and the start time of a stored finding.
+fn finding_start(finding: &FindingStatus) -> Option<((String, String, String), Timestamp)> {
+    let key = (finding.gate.clone(), finding.reason.to_string(), finding.evidence.first()?.object.clone());
+    Some((key, finding.since.as_ref().and_then(Time::instant)?))
+}
+
+fn last_wait(status: &MaintenanceStatus) -> Option<LastWait> {
+    let waited = status.waited.as_ref()?;
+    Some(LastWait {
+        window_ends: waited.ends_at.instant()?,
+        reason: waited.reason.parse().ok()?,
+        object: waited.object.clone(),
+    })
+}
+
+/// Only what identifies each pull, and its error.
+fn failed_pulls(status: &MaintenanceStatus) -> Vec<PullStatus> {
+    let mut failed = Vec::new();
+    for PullStatus { image, node, always, error, .. } in status.pre_pull.iter().flat_map(|all| all.pulls.clone()) {
+        let pull = PullStatus { image, node, always, error, ..PullStatus::default() };
+        if pull.has_failed() {
+            failed.push(pull);
+        }
+    }
+    failed
+}
+
+fn drained(status: &MaintenanceStatus) -> TriState {
+    let condition = status.conditions.iter().find(|condition| condition.kind == "Drained");
+    match condition.map(|condition| condition.status.as_str()) {
+        Some("True") => TriState::True,
+        Some("False") => TriState::False,
+        _ => TriState::Unknown,
     }
 }
 
-fn accepted_by(spec: &Fields<'_>, check: Option<&Fields<'_>>) -> Result<Option<Author>, Malformed> {
-    let Some(acceptance) = spec.optional_object("accepted")? else { return Ok(None) };
-    let round = check.map_or(Ok(Some(0)), |check| check.optional_i64("round"))?;
-    let is_current = round.is_some() && acceptance.optional_i64("round")? == round;
-    let verified = match acceptance.optional_object("verified")? {
-        Some(fields) => Some(Verified { username: fields.str("username")?.to_owned(), at: fields.str("at")?.into() }),
-        None => None,
-    };
-    let at = acceptance.optional_str("at")?.unwrap_or_default().into();
-    Ok(is_current.then_some(Author::of_command(acceptance.str("by")?, &at, verified.as_ref())))
+/// The name and the count of each workload of a drain that had several Ready pods.
+fn replicated(status: &MaintenanceStatus) -> Vec<WorkloadStatus> {
+    if status.phase != Phase::Draining {
+        return Vec::new();
+    }
+    let mut all = Vec::new();
+    for workload in status.workloads.iter().filter(|workload| workload.ready > 1) {
+        let WorkloadStatus { kind, namespace, name, ready, .. } = workload.clone();
+        all.push(WorkloadStatus { kind, namespace, name, ready, ..WorkloadStatus::default() });
+    }
+    all
 }
 
-impl Source for MaintenanceReport {
-    const SPEC: SourceSpec = SourceSpec {
-        id: SourceId::MaintenanceReports,
-        group: names::GROUP,
-        version: "v1alpha1",
-        kind: "MaintenanceReport",
-        resource: "maintenancereports",
-        namespaces: Namespaces::All,
-        label_selector: None,
-        max_age_seconds: 60,
-        built_in: false,
-    };
-
-    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let status = root.object_or_empty("status")?;
-        let spec = root.object("spec")?;
-        let check = status.optional_object("check")?;
-        let metadata = root.object("metadata")?;
-        let created = metadata.optional_time("creationTimestamp")?;
-
-        // No gate reads these, so invalid ones do not make the report unreadable.
-        let findings = check.as_ref().and_then(|check| check.objects("findings").ok()).unwrap_or_default();
-        let told = check.as_ref().and_then(|check| check.strings("told").ok()).unwrap_or_default();
-        let message_of = |reason: Reason| {
-            let finding = findings.iter().find(|finding| blocker(finding).as_deref() == Some(reason.as_str()))?;
-            Some(finding.str("message").ok()?.to_owned())
-        };
-        Ok(Self {
-            metadata: Metadata::decode(root)?,
-            created: created.ok_or_else(|| metadata.malformed("creationTimestamp", "is missing"))?,
-            kind: spec.str("kind")?.to_owned(),
-            verdict: status.optional_str("verdict")?.map(str::to_owned),
-            message: status.optional_str("message")?.unwrap_or_default().to_owned(),
-            unrecovered: message_of(Reason::WorkloadNotRecovered),
-            away_from_data: message_of(Reason::PodAwayFromData),
-            has_broken_workload: told.iter().any(|entry| entry == CheckStatus::TOLD_BROKEN),
-            lost_disk: message_of(Reason::HostMountMissing).or_else(|| message_of(Reason::HostMountReadOnly)),
-            lossy_network: message_of(Reason::CanaryFailed),
-            has_confirmed_fault: told.iter().any(|entry| entry.starts_with(CheckStatus::TOLD_CONFIRMED)),
-            accepted_by: accepted_by(&spec, check.as_ref())?,
-            routine: check.as_ref().map_or(Ok(None), |check| check.optional_bool("routine"))? == Some(true),
-        })
+fn unrecovered(status: &MaintenanceStatus) -> Vec<Unrecovered> {
+    let mut all = Vec::new();
+    for entry in &status.unrecovered {
+        let workload = status.workloads.iter().find(|workload| workload.to_string() == entry.object);
+        all.push(Unrecovered {
+            object: entry.object.clone(),
+            message: entry.message.clone(),
+            needs: entry.needs.clone(),
+            is_away_from_data: entry.is_away_from_data(),
+            software: entry.software.clone(),
+            pod_nodes: workload.map_or_default(|workload| workload.pod_nodes.clone()),
+        });
     }
+    all
+}
+
+/// The pods that a failed drain left in their surge.
+fn failed_surges(status: &MaintenanceStatus) -> Vec<String> {
+    if !matches!(status.outcome.known(), Some(Outcome::DrainDeadline | Outcome::EvictionsRefused)) {
+        return Vec::new();
+    }
+    let pods = status.drain.iter().flat_map(|drain| &drain.pods);
+    pods.filter(|pod| pod.surges).map(|pod| pod.name.clone()).collect()
 }

@@ -11,7 +11,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::trace::Trace;
-use super::{Malformed, ObjectName, SharedString};
+use super::{ApiValue, Malformed, ObjectName, SharedString};
+use crate::api::Time;
 
 /// An object inside a document, with its path.
 #[derive(Debug, Clone)]
@@ -76,6 +77,31 @@ impl<'a> Fields<'a> {
     /// Fails if the object does not match the type.
     pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
         T::deserialize(self.map).map_err(|error| self.malformed("(whole object)", error.to_string()))
+    }
+
+    /// Deserializes a member of one of maint's own resources, which `dump::snapshot` reduces by a list of its own.
+    /// Fails if the member does not match the type.
+    pub(super) fn member<T: Deserialize<'a> + Default>(&self, key: &str) -> Result<T, Malformed> {
+        let Some(value) = self.map.get(key).filter(|value| !value.is_null()) else { return Ok(T::default()) };
+        // The text of serde's error can quote the value.
+        serde_path_to_error::deserialize(ApiValue(value)).map_err(|error| {
+            let path = if error.path().iter().len() == 0 { key.to_owned() } else { format!("{key}.{}", error.path()) };
+            self.malformed(&path, "is incomplete or has the wrong type")
+        })
+    }
+
+    /// The instant of a time that [`Self::member`] has read from `path`. Fails if it is set and invalid.
+    pub(super) fn checked_time(&self, path: &str, time: Option<&Time>) -> Result<Option<Timestamp>, Malformed> {
+        match time {
+            Some(time) if !time.is_empty() => {
+                time.instant().map(Some).ok_or_else(|| self.invalid_time(path, time.as_str()))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn invalid_time(&self, key: &str, text: &str) -> Malformed {
+        self.malformed(key, format!("is `{text}`, expected a time such as 2026-01-31T23:59:59Z"))
     }
 
     fn get(&self, key: &str) -> Option<&'a Value> {
@@ -148,10 +174,7 @@ impl<'a> Fields<'a> {
     pub fn optional_time(&self, key: &str) -> Result<Option<Timestamp>, Malformed> {
         match self.optional_str(key)? {
             None | Some("") => Ok(None),
-            Some(text) => text
-                .parse()
-                .map(Some)
-                .map_err(|_| self.malformed(key, format!("is `{text}`, expected a time such as 2026-01-31T23:59:59Z"))),
+            Some(text) => text.parse().map(Some).map_err(|_| self.invalid_time(key, text)),
         }
     }
 

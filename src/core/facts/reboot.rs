@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::{Fields, Malformed};
+use crate::api::Time;
+use crate::api::v1alpha1::MaintenanceStatus;
 
 /// The reboot of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -28,26 +29,22 @@ pub struct Reboot {
 }
 
 impl Reboot {
-    pub(super) fn decode(status: &Fields<'_>) -> Result<Self, Malformed> {
-        let node = status.optional_object("node")?;
-        let boot_id = |key: &str| node.as_ref().map_or(Ok(None), |node| node.optional_str(key));
-        // These only prevent a repeated warning and add a read, so invalid ones do not make the run unreadable.
-        let host = status.optional_object("host").ok().flatten();
-        let of_host = |key: &str| host.as_ref()?.optional_str(key).ok().flatten();
-        Ok(Self {
-            reported_kernel: of_host("reportedKernel").unwrap_or_default().to_owned(),
-            is_examining: of_host("startedAt").is_some(),
-            is_required: status.optional_bool("reboots")? == Some(true),
-            is_committed: status.optional_str("committedAt")?.is_some(),
-            // It only supplies a date.
-            returned_at: status.optional_time("returnedAt").ok().flatten(),
-            boot_id_before: boot_id("bootIdBefore")?.unwrap_or_default().to_owned(),
-            boot_id_after: boot_id("bootIdAfter")?.unwrap_or_default().to_owned(),
-            devices_before: node
-                .as_ref()
-                .map(|node| node.integer_map("devicesBefore"))
-                .transpose()?
-                .unwrap_or_default(),
-        })
+    pub(super) fn new(status: &MaintenanceStatus) -> Self {
+        let mut reboot = Self {
+            is_required: status.reboots,
+            is_committed: status.committed_at.is_some(),
+            returned_at: status.returned_at.as_ref().and_then(Time::instant),
+            ..Self::default()
+        };
+        if let Some(node) = &status.node {
+            reboot.boot_id_before = node.boot_id_before.clone();
+            reboot.boot_id_after = node.boot_id_after.clone();
+            reboot.devices_before = node.devices_before.clone();
+        }
+        if let Some(host) = &status.host {
+            reboot.reported_kernel = host.reported_kernel.clone();
+            reboot.is_examining = host.started_at.is_some();
+        }
+        reboot
     }
 }

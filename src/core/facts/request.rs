@@ -1,8 +1,7 @@
 //! The fields of a Maintenance that say what was requested.
 
-use super::{Fields, Malformed};
-use crate::api::v1alpha1::{Roll, describe_request, describe_requester};
-use crate::api::{Author, RequestCause, Trigger, migration};
+use crate::api::RequestCause;
+use crate::api::v1alpha1::{MaintenanceSpec, MaintenanceStatus, Roll, describe_request, describe_requester};
 
 /// The request behind a Maintenance.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -25,36 +24,22 @@ pub struct Request {
     pub has_started: bool,
 }
 
-fn roll(fields: &Fields<'_>) -> Result<Roll, Malformed> {
-    Ok(Roll { id: fields.str("id")?.to_owned(), position: fields.i64("position")?, size: fields.i64("size")? })
-}
-
 impl Request {
-    pub(super) fn decode(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Self, Malformed> {
-        let text = |key: &str| spec.optional_str(key).map(Option::unwrap_or_default);
-        let (mut cause, mut description) = (None, None);
-        // A snapshot keeps what is read, and does not need the users and reasons of manual runs.
-        if text("trigger")? != Trigger::Manual.as_str() {
-            let by = text("requestedBy")?;
-            cause = match spec.optional_str("cause")? {
-                Some(cause) => cause.parse().ok(),
-                None => migration::request_cause(by),
-            };
-            if cause.is_some() {
-                let author = Author::new(by, spec.optional_str("requestedByUsername")?);
-                description = Some(describe_request(&describe_requester(&author, cause), text("reason")?));
-            }
+    pub(super) fn new(spec: &MaintenanceSpec, status: &MaintenanceStatus) -> Self {
+        let cause = spec.own_cause();
+        let mut description = None;
+        if cause.is_some() {
+            description = Some(describe_request(&describe_requester(&spec.author(), cause), &spec.reason));
         }
-        Ok(Self {
+        Self {
             cause,
             description,
-            boot_id: text("bootID")?.to_owned(),
-            roll: spec.optional_object("roll")?.as_ref().map(roll).transpose()?,
-            start_timeout_seconds: spec.optional_i64("startTimeoutSeconds")?,
-            is_cancelled: spec.optional_object("cancel")?.is_some(),
-            has_running_command: spec.optional_object("claimed")?.is_some()
-                && spec.optional_object("actionDone")?.is_none(),
-            has_started: status.optional_object("node")?.is_some(),
-        })
+            boot_id: spec.boot_id.clone().unwrap_or_default(),
+            roll: spec.roll.clone(),
+            start_timeout_seconds: spec.start_timeout_seconds,
+            is_cancelled: spec.cancel.is_some(),
+            has_running_command: spec.claimed.is_some() && spec.action_done.is_none(),
+            has_started: status.node.is_some(),
+        }
     }
 }

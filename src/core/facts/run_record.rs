@@ -80,7 +80,7 @@ pub struct RunRecord {
 impl RunRecord {
     /// The runs in the facts.
     pub(crate) fn all(facts: &Facts) -> Vec<&Self> {
-        facts.maintenances.valid().filter_map(|run| run.record.as_deref()).collect()
+        facts.maintenances.valid().map(|run| &*run.record).collect()
     }
 
     /// `resume` is that of the run's spec.

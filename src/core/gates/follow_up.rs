@@ -202,7 +202,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
 }
 
 fn is_watched(run: &MaintenanceSummary, facts: &Facts) -> bool {
-    run.record.as_ref().zip(facts.maintenances.at()).is_some_and(|(record, now)| record.may_watch(now))
+    facts.maintenances.at().is_some_and(|now| run.record.may_watch(now))
 }
 
 fn examines_before_start(run: &MaintenanceSummary) -> bool {

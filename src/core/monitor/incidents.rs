@@ -63,7 +63,7 @@ impl Incidents {
             return Condition::Unknown;
         }
 
-        let of_runs = facts.maintenances.valid().filter_map(|run| Some((run, run.record.as_deref()?)));
+        let of_runs = facts.maintenances.valid().map(|run| (run, &*run.record));
         let of_runs = of_runs.filter(|(run, _)| run.in_flight() || !run.unrecovered.is_empty());
         let calls: Vec<OpenCalls> =
             of_runs.map(|(_, record)| record.calls.clone()).chain(calls_of(input.reports)).collect();

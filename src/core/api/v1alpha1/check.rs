@@ -102,7 +102,8 @@ const fn is_zero(number: &i64) -> bool {
 
 /// A user's decision to allow runs although a post-check is not clear.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct Acceptance {
     /// The user who accepted the post-check. It is free text, and changes only together with `at`.
     pub by: String,
@@ -125,10 +126,17 @@ impl Acceptance {
     }
 }
 
+impl super::MaintenanceReportSpec {
+    /// The user's acceptance, if it was given for this round.
+    pub(crate) fn acceptance_of(&self, round: i64) -> Option<&Acceptance> {
+        self.accepted.as_ref().filter(|acceptance| acceptance.round == round)
+    }
+}
+
 impl MaintenanceReport {
     /// The user's acceptance, if it applies to the report's current round.
     pub fn acceptance(&self) -> Option<&Acceptance> {
-        self.spec.accepted.as_ref().filter(|value| value.round == self.round())
+        self.spec.acceptance_of(self.round())
     }
 
     /// Returns `status.check.round`, or 0 before the first round.

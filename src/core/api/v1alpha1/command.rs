@@ -19,7 +19,8 @@ pub struct Override {
 
 /// A command from a user or client.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct OperatorCommand {
     /// Who issued the command. It is free text, and changes only together with `at`.
     pub by: String,

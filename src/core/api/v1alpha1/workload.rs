@@ -10,7 +10,8 @@ use crate::api::Time;
 
 /// A controller and its Ready pods before the drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(!default)]
 pub struct WorkloadStatus {
     /// The controller's kind, such as Deployment.
     pub kind: String,

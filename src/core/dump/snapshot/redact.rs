@@ -7,12 +7,14 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::records;
 use crate::api::{Denial, migration, names};
 use crate::facts::components::IGNORE_EXCLUSION;
 use crate::facts::rbac::ClusterRoleBinding;
 use crate::facts::{
-    CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceSummary, Manager,
-    Metadata, NetworkIdentity, Node, Pod, ReplicaSet, Source, SourceSpec, Violations, cnpg, fields_read, traefik,
+    CiliumConfig, ConfigMap, Container, DaemonSet, DataDirectory, Fields, ImageName, Item, MaintenanceReport,
+    MaintenanceSummary, Manager, Metadata, NetworkIdentity, Node, Pod, ReplicaSet, Source, SourceSpec, Violations,
+    cnpg, fields_read, traefik,
 };
 use crate::kured;
 use crate::text::{REDACTED, redact_urls};
@@ -71,11 +73,11 @@ pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
             }
         }
     }
-    // No decision reads these, and they repeat whatever a finding has said.
     if spec.is_same_kind(&MaintenanceSummary::SPEC) {
-        for condition in entries(saved.pointer_mut("/status/conditions")) {
-            remove(Some(condition), "message");
-        }
+        records::copy_run(object, &mut saved);
+    }
+    if spec.is_same_kind(&MaintenanceReport::SPEC) {
+        records::copy_report(object, &mut saved);
     }
     migration::remove_logs(&mut saved);
     // The other subjects of a binding are the names of users.
@@ -202,7 +204,7 @@ fn containers(spec: Option<&mut Value>, other: impl Fn(&Container) -> Container)
 }
 
 /// Replaces every string.
-fn blank(value: &mut Value) {
+pub(super) fn blank(value: &mut Value) {
     match value {
         Value::String(text) => REDACTED.clone_into(text),
         Value::Array(list) => list.iter_mut().for_each(blank),

@@ -1,6 +1,7 @@
 //! Tests what a snapshot keeps. `tests/it/fixtures/snapshot.rs` compares the findings of all fixtures.
 
 use super::*;
+use crate::facts::MaintenanceSummary;
 
 const SECRET: &str = "hunter2";
 
@@ -81,7 +82,8 @@ fn a_log_that_an_earlier_release_has_quoted_is_not_saved() {
         "evidence": [{"object": "Pod shop/api-1", "value": text}]});
     let status = json!({"phase": "Pending", "message": text, "findings": [finding], "check": {"findings": [finding]},
         "conditions": [{"type": "Drained", "status": "False", "message": SECRET}], "warnings": [text],
-        "timeline": [{"phase": "Held", "message": text}], "outbox": [{"text": text}],
+        "timeline": [{"phase": "Held", "message": text}],
+        "outbox": [{"id": "a", "kind": "held", "severity": "info", "createdAt": "", "text": text}],
         "unrecovered": [{"object": "Deployment shop/api", "message": text, "needs": text}]});
     let record = |kind: &str| {
         json!({"kind": kind, "metadata": {"name": "a", "creationTimestamp": "2026-01-01T00:00:00Z"},
@@ -100,6 +102,41 @@ fn a_log_that_an_earlier_release_has_quoted_is_not_saved() {
     }
     let document: Value = serde_json::from_str(items[0]["data"]["document"].as_str().expect("a text")).expect("JSON");
     assert_eq!(document[0]["node"], "n1");
+}
+
+#[test]
+fn a_run_keeps_what_makes_other_nodes_wait() {
+    let at = "2026-01-01T00:00:00Z";
+    let fault = json!({"reason": "WorkloadNotRecovered", "object": "Deployment shop/web", "ready": 1});
+    let statuses = [
+        json!({"failedOn": {"node": "n1", "kernel": "6.8.0-49", "workload": "Deployment shop/api"}}),
+        json!({"wasNotBack": true, "node": {"kernelAfter": "6.8.0-48"}, "host": {"before": {"newerKernel": "6.8.0-49"}}}),
+        json!({"unrecovered": [{"object": "Deployment shop/api", "software": {"kernel": "6.8.0-49"}}]}),
+        json!({"acceptedFaults": {"by": "ops", "at": at, "faults": [fault]}}),
+        json!({"workloads": [{"kind": "Deployment", "namespace": "shop", "name": "api", "ready": 1, "images": "1f"}]}),
+    ];
+    for mut status in statuses {
+        (status["phase"], status["stepStartedAt"]) = (json!("Succeeded"), json!(at));
+        let spec = json!({"nodeName": "n1", "scope": "reboot", "trigger": "manual", "action": "pod", "reason": SECRET});
+        let run = json!({"metadata": {"name": "a"}, "spec": spec, "status": status});
+
+        let saved = reduced(&MaintenanceSummary::SPEC, &run);
+        assert!(matches!(MaintenanceSummary::item(&run), Item::Valid(_)), "{run}");
+        assert_eq!(MaintenanceSummary::item(&saved), MaintenanceSummary::item(&run));
+        assert!(!saved.to_string().contains(SECRET), "{saved}");
+    }
+}
+
+#[test]
+fn a_malformed_run_stays_malformed_without_its_texts() {
+    let status = json!({"message": SECRET, "term": SECRET});
+    let run = json!({"metadata": {"name": "a"}, "spec": {"nodeName": "n1"}, "status": status});
+    let saved = reduced(&MaintenanceSummary::SPEC, &run);
+
+    let Item::Malformed(malformed) = MaintenanceSummary::item(&saved) else { panic!("{saved}") };
+    assert_eq!(malformed.path, "status.term");
+    assert_eq!(MaintenanceSummary::item(&run), Item::Malformed(malformed));
+    assert!(!saved.to_string().contains(SECRET), "{saved}");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn counts(input: &GateInput<'_>, since: Option<Timestamp>) -> bool {
 }
 
 fn down_since(run: &MaintenanceSummary, object: &str) -> Option<Timestamp> {
-    let workload = run.record.as_ref()?.workloads.iter().find(|workload| workload.to_string() == object)?;
+    let workload = run.record.workloads.iter().find(|workload| workload.to_string() == object)?;
     workload.down_since.as_ref()?.instant()
 }
 
@@ -85,10 +85,10 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
 
 /// Blocks while the watch has yet to decide on a workload that is down. Otherwise the node would get the software in that time.
 fn check_suspects(draft: &mut Draft<'_>, input: &GateInput<'_>, run: &MaintenanceSummary, target: &Node) {
-    let Some(record) = run.record.as_ref().filter(|record| !target.software().is_newer_than(&record.software_before))
-    else {
+    let record = &run.record;
+    if target.software().is_newer_than(&record.software_before) {
         return;
-    };
+    }
 
     for workload in &record.workloads {
         let Some(since) = workload.down_since.as_ref().and_then(Time::instant) else { continue };

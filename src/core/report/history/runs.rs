@@ -159,7 +159,7 @@ impl FinishedRuns {
             (run.is_unattended_run(), (Series::Unattended(""), many, ended)),
             (run.is_typical(), (Series::Durations("", &run.scope), ESTIMATE_RUNS, ended)),
             (!run.unrecovered.is_empty() || run.suspected_kernel.is_some(), (Series::Unrecovered, many, ended)),
-            (run.record.as_ref().is_some_and(|record| record.has_recorded_harm()), (Series::Harmful, NEWEST, ended)),
+            (run.record.has_recorded_harm(), (Series::Harmful, NEWEST, ended)),
             (failed_at.is_some(), (Series::Failures, OF_CLUSTER, newest(failed_at))),
             (breaker::is_success(run), (Series::Successes, many, ended)),
             (self.has_retention, (Series::Oldest(node.unwrap_or_default()), expiring, oldest(run.ended()))),
