@@ -32,7 +32,7 @@ mod workloads;
 use jiff::Timestamp;
 
 use crate::api::v1alpha1::MaintenanceReport;
-use crate::api::{NextStep, SourceId, WorkloadName};
+use crate::api::{NamedObject, NextStep, SourceId, WorkloadName};
 use crate::config::{Mode, Settings};
 use crate::facts::working::Fault;
 use crate::facts::{Facts, HarmKind, RunRecord};
@@ -196,9 +196,9 @@ impl Object {
     /// The object of a [`Failure::key`].
     pub(crate) fn of_key(key: &str) -> Option<Self> {
         let object = key.strip_suffix(" degraded").filter(|rest| rest.contains('/')).unwrap_or(key);
-        match object.split_once(' ') {
-            Some(("Node", name)) => Some(Self::Node(name.to_owned())),
-            Some(("Volume", name)) => Some(Self::Volume(name.to_owned())),
+        match NamedObject::parse(object) {
+            Some(NamedObject { kind: "Node", full_name }) => Some(Self::Node(full_name.to_owned())),
+            Some(NamedObject { kind: "Volume", full_name }) => Some(Self::Volume(full_name.to_owned())),
             _ => WorkloadName::parse(object).map(Self::Workload),
         }
     }

@@ -195,6 +195,9 @@ pub struct Problem {
     /// Whether it can explain other problems: a node, a volume, or a workload that holds a run.
     #[serde(skip)]
     pub is_cause: bool,
+    /// Whether it is about applications that are down, which are named first.
+    #[serde(skip)]
+    pub is_down: bool,
 }
 
 impl Problem {
@@ -211,6 +214,7 @@ impl Problem {
             undrained: Vec::new(),
             blocked: Vec::new(),
             is_cause: false,
+            is_down: false,
         }
     }
 
@@ -308,8 +312,8 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     let found = failures::find(input);
     let mut problems = runs::problems(input, &found);
     let FailureProblems { down, others, accepted } = failures::problems(input, &found);
-    let (failures, known): (Vec<_>, Vec<_>) =
-        down.iter().cloned().chain(others).partition(|problem| problem.level > Level::Warning);
+    let down = down.into_iter().map(|problem| Problem { is_down: true, ..problem });
+    let (failures, known): (Vec<_>, Vec<_>) = down.chain(others).partition(|problem| problem.level > Level::Warning);
     let names_broken = failures.iter().any(|problem| problem.kind == ProblemKind::CheckFailed);
     problems.extend(failures);
     problems.extend(service::problems(input, names_broken));
@@ -342,8 +346,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
         cause.level = cause.level.max(of_effects.unwrap_or(Level::Ok));
     }
     problems.sort_by_cached_key(|problem| {
-        let is_down = down.iter().any(|one| one.summary == problem.summary);
-        (std::cmp::Reverse(problem.level), !is_down, !(problem.is_cause && of_effects.is_some()), problem.kind)
+        (std::cmp::Reverse(problem.level), !problem.is_down, !(problem.is_cause && of_effects.is_some()), problem.kind)
     });
     Health::from_problems(problems)
 }

@@ -488,12 +488,12 @@ fn warn_of_single_dns_replica(lines: &mut [CheckEntry], request: &PostCheckInput
     let input = gate_input(request, request.settings, &scope);
     let mut draft = Draft::new(GateId::CorednsReplicas, &input);
 
-    let object = format!("Deployment {}", dns.metadata.full_name());
+    let object = dns.metadata.subject("Deployment");
     let message = format!("DNS works, but {object} has only one replica; maint reboots a node only with {wanted}");
     let evidence = Evidence::new(object, "spec.replicas", "1", format!(">= {wanted}"));
     let problem = Problem::warn(Reason::CoreDNSReplicasInsufficient, message, evidence);
     draft.push(problem.lasting().needs("another replica, or `min_replicas = 1` and `min_nodes = 1` under [coredns]"));
-    *passed = line(id, draft.finish(""));
+    *passed = line(id, draft.finish_early());
 }
 
 fn worst(lines: &[CheckEntry]) -> Verdict {

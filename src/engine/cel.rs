@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use cel::{ExecutionError, Value};
-use maint_core::api::{Evidence, Reason};
+use maint_core::api::{Evidence, Reason, Subject};
 use maint_core::config::custom::{Cel, CelInput};
 use maint_core::facts::custom::{AnyObject, CustomResult, MAX_ITEMS};
 use maint_core::facts::{FailureKind, Item, Listed, Observation};
@@ -71,14 +71,18 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
                 objects.push((object.name(kind), value_of(object.value)));
             }
             Item::Valid(object) if gate.namespace.is_some() && object.metadata.namespace.is_empty() => {
-                let evidence =
-                    Evidence::new(object.name(kind), "metadata.namespace", "missing", "a gate without `namespace`");
+                let evidence = Evidence::new(
+                    Subject::verbatim(object.name(kind)),
+                    "metadata.namespace",
+                    "missing",
+                    "a gate without `namespace`",
+                );
                 return Ok(vec![(Reason::ObservationMalformed, evidence)]);
             }
             Item::Valid(_) => {}
             Item::Malformed(malformed) => {
                 let evidence = Evidence::new(
-                    *malformed.object,
+                    &*malformed.object,
                     malformed.path,
                     malformed.problem.trim_start_matches("is "),
                     "a readable field",
@@ -92,7 +96,10 @@ fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> R
     }
     // An empty selection would pass trivially.
     if objects.is_empty() && !gate.allow_empty {
-        return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(gate.selection(), "count", "0", ">= 1"))]);
+        return Ok(vec![(
+            Reason::CustomGateSelectorEmpty,
+            Evidence::new(Subject::verbatim(gate.selection()), "count", "0", ">= 1"),
+        )]);
     }
     if gate.over == CelInput::List {
         let all: Vec<Value> = objects.into_iter().map(|(_, value)| value).collect();
@@ -146,10 +153,14 @@ fn evaluate(
 }
 
 fn to_failure(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {
-    let of_expression =
-        |reason, value: &str| Some((reason, Evidence::new(&name, "the expression", one_line(value), "true")));
+    let of_expression = |reason, value: &str| {
+        Some((reason, Evidence::new(Subject::verbatim(&name), "the expression", one_line(value), "true")))
+    };
     let absent = |field: String| {
-        Some((Reason::CustomGateFieldAbsent, Evidence::new(&name, one_line(&field), "absent", "a value")))
+        Some((
+            Reason::CustomGateFieldAbsent,
+            Evidence::new(Subject::verbatim(&name), one_line(&field), "absent", "a value"),
+        ))
     };
     match result {
         Ok(Value::Bool(true)) => None,

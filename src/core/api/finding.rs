@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::gate::names;
 use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
-use super::{GateId, Problem, Property, Reason, Remediation, Time};
+use super::{GateId, Problem, Property, Reason, Remediation, Subject, Time};
 use crate::mutant;
 use crate::text::command::Command;
 
@@ -29,8 +29,8 @@ names! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Evidence {
-    /// `Kind namespace/name`, or `Kind name`.
-    pub object: String,
+    /// What it is about.
+    pub object: Subject,
     /// The API field path, or a short description if the value is derived from several fields.
     pub field: String,
     /// The observed value.
@@ -42,7 +42,7 @@ pub struct Evidence {
 impl Evidence {
     /// Creates a piece of evidence.
     pub fn new(
-        object: impl Into<String>,
+        object: impl Into<Subject>,
         field: impl Into<String>,
         value: impl Into<String>,
         wanted: impl Into<String>,
@@ -65,14 +65,14 @@ impl std::fmt::Display for Evidence {
 
 impl From<&EvidenceStatus> for Evidence {
     fn from(stored: &EvidenceStatus) -> Self {
-        Self::new(&stored.object, &stored.field, &stored.value, &stored.wanted)
+        Self::new(Subject::verbatim(&stored.object), &stored.field, &stored.value, &stored.wanted)
     }
 }
 
 impl From<&Evidence> for EvidenceStatus {
     fn from(evidence: &Evidence) -> Self {
         let Evidence { object, field, value, wanted } = evidence.clone();
-        Self { object, field, value, wanted }
+        Self { object: object.into(), field, value, wanted }
     }
 }
 

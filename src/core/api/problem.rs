@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Evidence, Explanation, Finding, Fix, Reason, Remediation, SelfResolving, Status};
+use super::{Evidence, Explanation, Finding, Fix, Reason, Remediation, SelfResolving, Status, Subject};
 
 /// One problem that a gate has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,9 +130,9 @@ impl Problem {
             alike.filter_map(Self::subject).map(|evidence| &evidence.object)
         };
 
-        let blocking: Vec<&String> = objects(true).collect();
+        let blocking: Vec<&Subject> = objects(true).collect();
         let warned = objects(false).filter(|object| !blocking.is_empty() && !blocking.contains(object));
-        warned.take(Finding::MAX_EVIDENCE).cloned().collect()
+        warned.take(Finding::MAX_EVIDENCE).map(Subject::to_string).collect()
     }
 
     fn resolves(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {

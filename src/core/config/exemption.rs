@@ -14,6 +14,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::NamedObject;
+
 /// An object whose problems do not block a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -67,7 +69,7 @@ crate::api::names! {
 impl Exemption {
     /// The kind and the `namespace/name` of an object that can be exempt.
     pub fn parse_object(object: &str) -> Option<(ExemptibleKind, &str)> {
-        let (kind, name) = object.split_once(' ')?;
+        let NamedObject { kind, full_name: name } = NamedObject::parse(object)?;
         let is_name = !name.is_empty() && !name.contains([' ', '*']);
         kind.parse().ok().filter(|_| is_name).map(|kind| (kind, name))
     }

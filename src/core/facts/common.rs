@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Fields, Malformed, SharedString};
+use crate::api::Subject;
 use crate::api::meta::selector::{LabelSelector, Labels};
 use crate::api::names::ANNOTATION_EXEMPT;
 
@@ -65,6 +66,11 @@ impl Metadata {
         })
     }
 
+    /// The object as the subject of evidence.
+    pub fn subject(&self, kind: &str) -> Subject {
+        Subject::new(kind, &self.full_name())
+    }
+
     /// `namespace/name`, or the name alone.
     pub fn full_name(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
@@ -91,6 +97,11 @@ impl MinimalMetadata {
         let Metadata { name, namespace, deletion_timestamp, annotations, .. } = Metadata::decode(root)?;
         let exemption = annotations.get(ANNOTATION_EXEMPT).map(|reason| reason.as_str().into());
         Ok(Self { name, namespace: namespace.into(), deletion_timestamp: deletion_timestamp.map(Box::new), exemption })
+    }
+
+    /// The object as the subject of evidence.
+    pub fn subject(&self, kind: &str) -> Subject {
+        Subject::new(kind, &self.full_name())
     }
 
     /// `namespace/name`, or the name alone.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{Fields, Malformed, Metadata, Namespaces, ObjectName, Observation, Source, SourceSpec};
-use crate::api::{CustomId, Evidence, Policy, Reason, SourceId};
+use crate::api::{CustomId, Evidence, Part, Policy, Reason, SourceId, Subject};
 use crate::config::Settings;
 use crate::config::custom::{Cel, CustomGate, Expect, Http, PromQl};
 use crate::matrix::classify::one_line;
@@ -99,9 +99,9 @@ impl Http {
     pub fn evaluate(&self, status: u16, body: &[u8]) -> CustomResult {
         let url = one_line(self.url_without_query());
         let evidence = if status != self.status {
-            Evidence::new(url, "status", status.to_string(), self.status.to_string())
+            Evidence::new(Subject::verbatim(url), "status", status.to_string(), self.status.to_string())
         } else if !String::from_utf8_lossy(body).contains(&self.contains) {
-            Evidence::new(url, "body", "text not found", one_line(&self.contains))
+            Evidence::new(Subject::verbatim(url), "body", "text not found", one_line(&self.contains))
         } else {
             return Vec::new();
         };
@@ -132,7 +132,7 @@ impl PromQl {
             _ => return Err(invalid("expected an instant vector or a scalar")),
         };
         if samples.is_empty() && self.expect == Expect::Ones {
-            return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new("the query", "samples", "0", ">= 1"))]);
+            return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(Part::Query, "samples", "0", ">= 1"))]);
         }
         let mut faults = CustomResult::new();
         for (labels, value) in samples {
@@ -146,7 +146,10 @@ impl PromQl {
             let labels: Vec<String> =
                 labels.as_object().into_iter().flatten().map(|(key, value)| format!("{key}={value}")).collect();
             let series = one_line(&format!("series {{{}}}", labels.join(",")));
-            faults.push((Reason::CustomGateFalse, Evidence::new(series, "value", number.to_string(), expected)));
+            faults.push((
+                Reason::CustomGateFalse,
+                Evidence::new(Subject::verbatim(series), "value", number.to_string(), expected),
+            ));
         }
         // Prometheus returns series in any order, and findings must be stable.
         faults.sort_by(|a, b| a.1.object.cmp(&b.1.object));

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::api::{NamedObject, Subject};
+
 /// The result of reading one source.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "state")]
@@ -181,11 +183,8 @@ impl ObjectName {
 
     /// Reads the displayed form, as evidence and the configuration have it.
     pub fn parse(text: &str) -> Option<Self> {
-        let (kind, full_name) = text.split_once(' ')?;
-        Some(match full_name.split_once('/') {
-            Some((namespace, name)) => Self::new(kind, Some(namespace), Some(name)),
-            None => Self::new(kind, None, Some(full_name)),
-        })
+        let object = NamedObject::parse(text)?;
+        Some(Self::new(object.kind, object.namespace(), Some(object.name())))
     }
 
     /// `namespace/name`, or the name if there is no namespace.
@@ -215,6 +214,12 @@ impl ObjectName {
 impl fmt::Display for ObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.kind, self.full_name())
+    }
+}
+
+impl From<&ObjectName> for Subject {
+    fn from(object: &ObjectName) -> Self {
+        Self::new(&object.kind, &object.full_name())
     }
 }
 

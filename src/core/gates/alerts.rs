@@ -26,7 +26,7 @@ use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;
 use super::support::reading::may_be_a_dump;
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::Alert;
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -100,7 +100,8 @@ fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
     let location = if location.is_empty() { String::new() } else { format!(" ({})", location.join(", ")) };
     let severity = alert.labels.get("severity").map_or_else(String::new, |severity| format!(" [{severity}]"));
     let message = format!("alert {}{severity} is firing{location}", alert.name());
-    let evidence = Evidence::new(format!("Alert {}{location}", alert.name()), "state", "firing", "not firing");
+    let evidence =
+        Evidence::new(Subject::new("Alert", &format!("{}{location}", alert.name())), "state", "firing", "not firing");
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if after && was_failing(input, GateId::Alerts, &evidence) {
         let message = format!("{message}; already failing before the run");

@@ -31,7 +31,7 @@ use super::support::baseline::is_in_baseline;
 use super::support::drain;
 use super::support::storage::{NodeIndex, claims_of};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Subject};
 use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
 
@@ -67,7 +67,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no VolumeAttachments"),
         Read::Absent => {
             // The kind is built in, so its absence is an invalid response.
-            let evidence = Evidence::new("volume-attachments", "read", "absent", "a list");
+            let evidence = Evidence::new(SourceId::VolumeAttachments, "read", "absent", "a list");
             draft.unknown(
                 Reason::ObservationFailed,
                 "the API server reports that the VolumeAttachment kind does not exist",
@@ -137,7 +137,7 @@ fn check_attachment(
 ) -> Option<Problem> {
     let (name, node) = (&attachment.metadata.name, &attachment.node_name);
     let label = volumes.label(attachment);
-    let object = format!("VolumeAttachment {name}");
+    let object = Subject::new("VolumeAttachment", name);
     let block = |reason, message, since, evidence| Some(Problem::block(reason, message, evidence).since(since));
     if nodes.is_some_and(|nodes| nodes.is_gone(node)) {
         let message = format!("{label} is attached to node {node}, which does not exist");
@@ -198,7 +198,7 @@ fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Opti
         let attached = attachment.attached.map_or("not set", |yes| if yes { "true" } else { "false" });
         let value = format!("{} (attached: {attached})", attachment.node_name);
         Evidence::new(
-            format!("VolumeAttachment {}", attachment.metadata.name),
+            Subject::new("VolumeAttachment", &attachment.metadata.name),
             "spec.nodeName",
             value,
             "one node per volume",

@@ -34,7 +34,7 @@ use jiff::Timestamp;
 
 use super::support::reading::required;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod, PodPhase};
 
@@ -136,7 +136,7 @@ impl Job<'_> {
         let since = started.map_or_else(String::new, |since| format!(", since {since}"));
         let operation = kind.to_lowercase();
         let name = format!("{tool} {operation} {}{about}", metadata.full_name());
-        let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "finished");
+        let evidence = Evidence::new(metadata.subject(kind), *field, phase, "finished");
         if let Some(why) = self.why_abandoned(now) {
             let message = format!("{name} appears abandoned ({phase}{since}): {why}");
             return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(started));
@@ -261,8 +261,12 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     let (name, target) = (pod.metadata.full_name(), input.target);
     let message = format!("pod {name} on {target} is moving data for {tool}");
     let value = pod.metadata.labels.get(key).map_or("", String::as_str);
-    let evidence =
-        Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or on another node");
+    let evidence = Evidence::new(
+        Subject::new("Pod", &name),
+        format!("metadata.labels[{key}]"),
+        value,
+        "finished, or on another node",
+    );
     if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {
         let message =
             format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");

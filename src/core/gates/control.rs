@@ -22,8 +22,8 @@ use crate::api::names::{
     ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY, CONTROL_SHUTDOWN_KEY,
 };
 use crate::api::{
-    CRD_REMEDY, Evidence, Finding, GateId, Moment, Phase, Policy, Reason, Remediation, ReportKind, SourceId, Status,
-    Trigger, Verdict, VerifiedBoot, describe_missing,
+    CRD_REMEDY, Evidence, Finding, GateId, Moment, Part, Phase, Policy, Reason, Remediation, ReportKind, SourceId,
+    Status, Subject, Trigger, Verdict, VerifiedBoot, describe_missing,
 };
 use crate::code;
 use crate::config::Mode;
@@ -111,7 +111,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     // If the halt is unknown, reading the list has added an unknown to the draft.
     let maps = required(draft, SourceId::ConfigMaps, &input.facts.config_maps);
     let (Some(_), Ok(halt)) = (maps, input.facts.halt(input.settings, input.now)) else { return };
-    let object = format!("ConfigMap {}/{CONTROL_CONFIG_MAP}", input.settings.namespace);
+    let object = Subject::new("ConfigMap", &format!("{}/{CONTROL_CONFIG_MAP}", input.settings.namespace));
     let key = if input.facts.shutdown(input.settings).is_set() { CONTROL_SHUTDOWN_KEY } else { CONTROL_HALT_KEY };
     let field = format!("data.{key}");
     let Some(halt) = active(draft, &object, &field, halt) else { return };
@@ -137,7 +137,7 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
 
 fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let Some(node) = nodes.iter().find(|node| node.metadata.name == input.target) else { return };
-    let object = format!("Node {}", input.target);
+    let object = Subject::node(input.target);
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
     let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
     // After the action, a hold only keeps the cordon.
@@ -173,12 +173,12 @@ pub(crate) fn leader_on_target(input: &GateInput<'_>) -> Problem {
          released Lease",
         input.target
     );
-    let evidence = Evidence::new("the leader's pod", "spec.nodeName", input.target, "another node, or a Ready standby");
+    let evidence = Evidence::new(Part::Leader, "spec.nodeName", input.target, "another node, or a Ready standby");
     Problem::block(Reason::LeaderOnTarget, message, evidence)
 }
 
 fn check_crds(input: &GateInput<'_>, draft: &mut Draft<'_>) {
-    let evidence = |found: &str| Evidence::new("maint's CRDs", "schema", found, "every field");
+    let evidence = |found: &str| Evidence::new(Part::Crds, "schema", found, "every field");
     let why = match &input.facts.missing_fields {
         Observation::Known { value, .. } if !value.is_empty() => {
             let message = format!("{}; {CRD_REMEDY}", describe_missing(value));
@@ -211,12 +211,17 @@ fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     match Breaker::from_facts(input.facts, input.settings, input.now) {
         Ok(state) if state.is_open() => {
             let message = format!("the circuit breaker is open, because {}", state.cause());
-            let evidence = Evidence::new("the circuit breaker", "state", "open", "closed");
+            let evidence = Evidence::new(Part::Breaker, "state", "open", "closed");
             draft.push(Problem::block(Reason::BreakerOpen, message, evidence).since(state.opened_at));
         }
         Ok(_) => {}
         Err(error) => {
-            let evidence = Evidence::new(&error.object, format!("data.{}", error.key), "invalid", "a valid document");
+            let evidence = Evidence::new(
+                Subject::verbatim(&error.object),
+                format!("data.{}", error.key),
+                "invalid",
+                "a valid document",
+            );
             draft.unknown(Reason::BreakerOpen, format!("cannot read the circuit breaker: {error}"), evidence);
         }
     }
@@ -235,7 +240,7 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         Mode::Approve => (
             Reason::ApprovalRequired,
             format!("mode is approve, so an unattended run needs {}", code!("maint approve {}", input.target)),
-            Evidence::new(format!("the request for {}", input.target), "approval", "missing", "valid"),
+            Evidence::new(Subject::request(input.target), "approval", "missing", "valid"),
         ),
         Mode::Observe => (
             Reason::ObserveMode,
@@ -243,7 +248,7 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
                 "mode is observe, so maint starts no unattended runs; use {} to start one manually",
                 code!("maint reboot")
             ),
-            Evidence::new("the configuration", "mode", Mode::Observe.as_str(), Mode::Auto.as_str()),
+            Evidence::new(Part::Configuration, "mode", Mode::Observe.as_str(), Mode::Auto.as_str()),
         ),
     };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
@@ -269,7 +274,7 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
         };
         let message = format!("a post-check is {state}{note}; run {} for details", code!("maint report {name}"));
         let evidence =
-            Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
+            Evidence::new(Subject::new("MaintenanceReport", name), "status.verdict", state, Verdict::Clear.as_str());
         draft.push(Problem::new(status, reason, message, evidence).since(report.created));
     }
 }
@@ -282,7 +287,7 @@ fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node],
     let mut never = Vec::new();
     for node in nodes.iter().filter(|node| !in_flight.contains_key(node.metadata.name.as_str())) {
         let name = &node.metadata.name;
-        let object = format!("Node {name}");
+        let object = Subject::node(name);
         let Some(text) = node.metadata.annotations.get(ANNOTATION_PROVEN) else {
             never.push(Evidence::new(object, field.clone(), "missing", &node.boot_id));
             continue;

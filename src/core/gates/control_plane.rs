@@ -21,8 +21,7 @@ use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::stored_text::server_object;
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
 
@@ -84,7 +83,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             if may_be_a_dump(input) {
                 endpoints::check(&mut draft, input, nodes.items.iter().copied());
             } else {
-                let evidence = Evidence::new(SourceId::ApiServers.as_str(), "/readyz", "not queried", "a response");
+                let evidence = Evidence::new(SourceId::ApiServers, "/readyz", "not queried", "a response");
                 draft.unknown(Reason::NotAsked, "the API servers were not queried for /readyz", evidence);
             }
             None
@@ -146,7 +145,7 @@ fn check_expected_servers(
             draft.unknown(
                 Reason::APIServerNotReady,
                 format!("node {name} has the control-plane label, but no API server on it was queried"),
-                Evidence::new(format!("Node {name}"), "/readyz", "not queried", "ready"),
+                Evidence::new(Subject::node(name), "/readyz", "not queried", "ready"),
             );
         }
     }
@@ -173,7 +172,7 @@ fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     let note = if on_target { "; this does not block, because it runs on the target" } else { "" };
     let (name, address) = (&server.name, &server.address);
     let message = format!("API server {name} ({address}) is {value}{note}");
-    let evidence = Evidence::new(server_object(name), "/readyz", value, "ready");
+    let evidence = Evidence::new(Subject::api_server(name), "/readyz", value, "ready");
     draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
 }
 
@@ -197,7 +196,7 @@ fn check_last_control_plane(
     if others.is_empty() {
         if !own.is_empty() && nodes.complete {
             let message = format!("{target} is the only control-plane node: the API is unavailable while it is down");
-            let evidence = Evidence::new(format!("Node {target}"), field, "0", ">= 1");
+            let evidence = Evidence::new(Subject::node(target), field, "0", ">= 1");
             draft.push(
                 Problem::warn(Reason::APIServerNotReady, message, evidence)
                     .needs_more_nodes("more control-plane nodes to keep the API available"),
@@ -205,7 +204,7 @@ fn check_last_control_plane(
         }
     } else if !others.iter().any(working) {
         let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());
-        let evidence = Evidence::new(format!("Node {target}"), field, "0", ">= 1");
+        let evidence = Evidence::new(Subject::node(target), field, "0", ">= 1");
         draft.block(Reason::APIServerNotReady, message, evidence);
     }
 }

@@ -11,7 +11,7 @@ use jiff::SignedDuration;
 use super::support::dns;
 use super::support::listing::{Listing, read_built_in};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::{Deployment, Distribution, HorizontalPodAutoscaler, Lease, Node, TriState};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -93,8 +93,8 @@ fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
     active_autoscalers.iter().map(describe).collect::<Vec<_>>().join("; ")
 }
 
-fn object(autoscaler: &HorizontalPodAutoscaler) -> String {
-    format!("HorizontalPodAutoscaler {}", autoscaler.metadata.full_name())
+fn object(autoscaler: &HorizontalPodAutoscaler) -> Subject {
+    autoscaler.metadata.subject("HorizontalPodAutoscaler")
 }
 
 fn targets(autoscaler: &HorizontalPodAutoscaler, deployment: &Deployment) -> bool {
@@ -107,14 +107,14 @@ fn check_conflict(
     autoscalers: &[&HorizontalPodAutoscaler],
     all: &[&Deployment],
 ) {
-    let mut names: Vec<String> = autoscalers.iter().map(|each| object(each)).collect();
+    let mut names: Vec<String> = autoscalers.iter().map(|each| object(each).into()).collect();
     if names.is_empty() {
         return;
     }
     let proportional = all.iter().filter(|each| each.is_proportional_autoscaler() && each.replicas > 0);
     names.extend(proportional.map(|each| format!("Deployment {}", each.metadata.full_name())));
     if names.len() > 1 {
-        let target = format!("Deployment {}", deployment.metadata.full_name());
+        let target = deployment.metadata.subject("Deployment");
         draft.warn(
             Reason::HPAConflict,
             format!("{} autoscalers set the replicas of {target}: {}", names.len(), names.join(", ")),
@@ -205,7 +205,7 @@ fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bo
 /// the gate's policy there.
 fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
-    let object = format!("Lease {namespace}/{name}");
+    let object = Subject::new("Lease", &format!("{namespace}/{name}"));
     let is_it = |lease: &&&Lease| lease.metadata.namespace == namespace && lease.metadata.name == name;
     let Some(lease) = leases.items.iter().find(is_it) else {
         if is_lone_k3s_server(draft, input) {
@@ -249,7 +249,7 @@ fn without_autoscaler<'a>(
     let budgets = budgets.in_namespace(draft, "PodDisruptionBudget", namespace, |budget| &budget.metadata);
     let mut summary = Vec::new();
     for deployment in behind {
-        let object = format!("Deployment {}", deployment.metadata.full_name());
+        let object = deployment.metadata.subject("Deployment");
         // A budget that requires no healthy pod, or that matches no pod, protects nothing.
         let holds = budgets.items.iter().find(|budget| {
             budget.desired_healthy >= 1

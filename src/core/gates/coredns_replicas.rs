@@ -88,7 +88,7 @@ fn check_rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some((behind, _)) = dns::deployments(draft, input, &services) else { return };
     for deployment in behind {
         let Some((field, value, wanted)) = rollout_lag(deployment) else { continue };
-        let object = format!("Deployment {}", deployment.metadata.full_name());
+        let object = deployment.metadata.subject("Deployment");
         let message = format!("{object} is being rolled out: {field} is {value}, expected {wanted}");
         let evidence = vec![Evidence::new(object, field, value, wanted)];
         draft.push(Problem::block(Reason::CoreDNSRollingOut, message, evidence));

@@ -10,7 +10,7 @@
 
 use super::support::baseline::{evidence_of, is_same_field};
 use super::{Draft, GateInput, Read};
-use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::config::custom::CustomGate;
 use crate::facts::Observation;
 use crate::facts::custom::MAX_NODES;
@@ -43,7 +43,7 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(id, input);
     let condition = gate.check_for(input.target).map_or_default(|question| one_line(&question.to_string()));
     let node = if gate.is_per_node() { input.target } else { "" };
-    let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "a response");
+    let unread = |how: &str| Evidence::new(Subject::verbatim(id.as_str()), "read", how, "a response");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
         (Some(Observation::NotQueried), _) if input.run.is_none() => {
             return draft.not_applicable(Reason::NotAsked, format!("cannot check from a dump whether {condition}"));

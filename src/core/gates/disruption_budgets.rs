@@ -36,7 +36,7 @@ use super::support::listing::{read_built_in, report_missing_field};
 use super::support::other_pods::may_have_failing_replica;
 use super::support::reading::require_readable;
 use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, EvictionCheck, Leftover, Operator, PodEntry, Refusal, Surge,
     check_eviction, failing_sibling, rule_in_words,
@@ -92,7 +92,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             _ => continue,
         };
         let name = format!("{}/{}", pod.namespace, pod.name);
-        let evidence = Evidence::new(format!("Pod {name}"), field, value, expected);
+        let evidence = Evidence::new(Subject::new("Pod", &name), field, value, expected);
         draft.block(pod.reason, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
     }
     for budget in plan.budgets_with(BudgetVerdict::Permanent) {
@@ -178,7 +178,7 @@ fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &Drai
         let Some(other) = failing_sibling(view, entry, input.now) else { continue };
         let (name, cause) = (entry.pod.metadata.full_name(), other.not_ready_reason());
         let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);
-        let evidence = Evidence::new(format!("Pod {name}"), "Ready replicas on other nodes", "0", ">= 1");
+        let evidence = Evidence::new(Subject::new("Pod", &name), "Ready replicas on other nodes", "0", ">= 1");
         draft.block(Reason::LastReadyReplicaOnTarget, message, evidence);
     }
 }
@@ -189,7 +189,8 @@ fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVie
         if Leftover::classify(pod, &input.facts.replica_sets) == Some(Leftover::Keep) && !is_failing(pod, input.now) {
             let name = pod.metadata.full_name();
             let message = format!("{name} is left from a surge, and no other pod serves; {}", Leftover::KEEP_REMEDY);
-            let evidence = Evidence::new(format!("Pod {name}"), "available replicas of its Deployment", "0", ">= 1");
+            let evidence =
+                Evidence::new(Subject::new("Pod", &name), "available replicas of its Deployment", "0", ">= 1");
             let problem = Problem::block(Reason::LastReadyReplicaOnTarget, message, evidence);
             draft.push(problem.needs("an available pod of its Deployment"));
         }

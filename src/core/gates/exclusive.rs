@@ -24,7 +24,7 @@ use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
 use super::support::reading::{in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Part, Policy, Reason, SourceId, Subject};
 use crate::facts::{DaemonSet, MaintenanceSummary, Node};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
@@ -83,7 +83,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         wait_for_unsettled_runs(input, &mut draft, &runs);
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
-            let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+            let object = daemon_set.metadata.subject("DaemonSet");
             let message = format!("cannot locate kured's lock: {problem} ({object})");
             let evidence = Evidence::new(object, "--lock-annotation", "not known", "an annotation key");
             draft.unknown(Reason::KuredLockUnreadable, message, evidence);
@@ -128,7 +128,7 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     for (node, run) in
         runs.iter().filter(|(node, run)| **node != input.target && unsettled.contains(&run.outcome.as_str()))
     {
-        let maintenance = format!("Maintenance {}", run.metadata.name);
+        let maintenance = Subject::new("Maintenance", &run.metadata.name);
         let message = format!("the cluster has not recovered from the maintenance of {node} ({maintenance})");
         draft.block(
             Reason::TooManyUnavailable,
@@ -162,7 +162,7 @@ fn unavailable<'a>(
         if let Some((_, since, evidence)) = nodes::not_ready(node) {
             mark_unavailable(&mut found, name, is_server, "NotReady".to_owned(), since, evidence);
         }
-        let object = format!("Node {name}");
+        let object = Subject::node(name);
         let cordoned = node.is_cordoned();
         mutant!(CountsNoCordons => let cordoned = false);
         if cordoned {
@@ -183,7 +183,7 @@ fn unavailable<'a>(
         if name == input.target || node.is_some_and(|node| node.is_ignored(input.settings)) {
             continue;
         }
-        let maintenance = format!("Maintenance {}", run.metadata.name);
+        let maintenance = Subject::new("Maintenance", &run.metadata.name);
         let evidence = Evidence::new(&maintenance, "status.phase", run.phase.as_str(), "finished");
         let why = format!("under maintenance ({maintenance}, {})", run.phase);
         mark_unavailable(&mut found, name, is_server, why, None, evidence);
@@ -245,7 +245,7 @@ fn check_count(
     let since = unavailable.values().filter_map(|node| node.since).min();
     let mut evidence: Vec<Evidence> = unavailable.values().map(|node| node.evidence.clone()).collect();
     if evidence.is_empty() {
-        evidence.push(Evidence::new("Settings limits", "max_unavailable", limit.to_string(), "at least 1"));
+        evidence.push(Evidence::new(Part::Limits, "max_unavailable", limit.to_string(), "at least 1"));
     }
     draft.push(Problem::block(Reason::TooManyUnavailable, message, evidence).since(since));
 }
@@ -258,7 +258,7 @@ fn check_lock(
     runs: &BTreeMap<&str, &MaintenanceSummary>,
 ) {
     let Some(text) = daemon_set.metadata.annotations.get(key) else { return };
-    let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+    let object = daemon_set.metadata.subject("DaemonSet");
     let field = format!("metadata.annotations[{key}]");
     let lock = match Lock::parse(text) {
         Ok(lock) => lock,

@@ -105,7 +105,7 @@ fn read<'a, T>(
 
 /// `is_awaited` says whether any object waits for another.
 fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other: &FluxObject, is_awaited: bool) {
-    let (name, object) = (other.metadata.full_name(), format!("{kind} {}", other.metadata.full_name()));
+    let (name, object) = (other.metadata.full_name(), other.metadata.subject(kind));
     let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
     let (status, reason, message, since, evidence) = match other.state() {
         FluxState::Ready => return,

@@ -23,7 +23,7 @@ pub(super) mod tests;
 use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::host::{is_available, is_storage_unit};
 use crate::api::v1alpha1::{HostReport, HostStatus};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
 use crate::mutant;
@@ -65,10 +65,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     match (input.moment, &host.before, &host.after) {
         _ if !host.error.is_empty() => {
             let message = format!("cannot examine the host of node {node}: {}", host.error);
-            let evidence = Evidence::new(format!("Node {node}"), "examination", "failed", "a report");
+            let evidence = Evidence::new(Subject::node(node), "examination", "failed", "a report");
             let problem = Problem::new(Status::Unknown, Reason::HostNotExamined, message, evidence);
             draft.push(problem.lasting_if(host.failures >= LASTING_FAILURES));
-            draft.finish("")
+            draft.finish_early()
         }
         (Moment::Verify, Some(before), Some(after)) => {
             compare(&mut draft, node, host, before, after);
@@ -144,7 +144,7 @@ pub(crate) fn has_lost_storage(before: &HostReport, after: &HostReport) -> bool 
 
 /// The object is the process, mount or unit, because a run stores a finding again only if its objects change.
 fn state_of(kind: &str, name: &str, value: &str, expected: &str) -> Evidence {
-    Evidence::new(format!("{kind} {name}"), "state", value, expected)
+    Evidence::new(Subject::new(kind, name), "state", value, expected)
 }
 
 fn check_idle(draft: &mut Draft<'_>, node: &str, report: &HostReport) {
@@ -263,7 +263,7 @@ pub(crate) fn warnings(
     let HostReport { boot_id, kernel, newer_kernel, .. } = after;
     if *boot_id != before.boot_id && !newer_kernel.is_empty() && *newer_kernel != host.reported_kernel {
         let message = format!("node {node} runs kernel {kernel}, although {newer_kernel} is installed");
-        let evidence = Evidence::new(format!("Node {node}"), "kernel", kernel, newer_kernel);
+        let evidence = Evidence::new(Subject::node(node), "kernel", kernel, newer_kernel);
         found.push((Reason::NewerKernelInstalled, message, evidence));
     }
     found

@@ -24,7 +24,7 @@ use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::stored_text::path_field;
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::facts::{Facts, MaintenanceSummary, Node, Observation};
 use crate::matrix::classify::DialFailure;
 use crate::matrix::diagnosis::{Context, Shape, diagnose};
@@ -93,7 +93,7 @@ impl ExpectedPath<'_> {
     }
 
     fn evidence(&self) -> Evidence {
-        let object = format!("Node {}", self.node.metadata.name);
+        let object = Subject::node(&self.node.metadata.name);
         Evidence::new(object, path_field(&self.server.name), self.detail(), "green")
     }
 
@@ -131,7 +131,7 @@ fn check_paths(input: &GateInput<'_>) -> Finding {
     let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return draft.finish_early() };
     if servers.is_empty() {
-        let evidence = Evidence::new(SourceId::ApiServers.as_str(), "expected API servers", "none", "at least one");
+        let evidence = Evidence::new(SourceId::ApiServers, "expected API servers", "none", "at least one");
         draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be checked", evidence);
     }
     let mut paths = expected_paths(input, matrix, servers, &all);

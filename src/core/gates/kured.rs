@@ -23,7 +23,9 @@ use super::support::drain::expected_action;
 use super::support::reading::{document, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, Options, Problem};
 use crate::api::names::ANNOTATION_LAST_QUERY;
-use crate::api::{Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{
+    Action, Evidence, Finding, GateId, LastQuery, Moment, Part, Policy, Reason, SourceId, Status, Subject, Trigger,
+};
 use crate::facts::{DaemonSet, KuredPod, MaintenanceSummary, Observation};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock};
@@ -148,18 +150,18 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
     let staying = found.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none()).count();
     if found.is_empty() {
         let message = format!("no kured pod is running on {}, so kured cannot reboot it", input.target);
-        let evidence = Evidence::new(format!("Node {}", input.target), "pods of kured", "none", "one, Ready");
+        let evidence = Evidence::new(Subject::node(input.target), "pods of kured", "none", "one, Ready");
         draft.block(Reason::KuredPodNotReady, message, evidence);
     }
     if staying > 1 {
         let names: Vec<String> = found.iter().map(|pod| pod.metadata.full_name()).collect();
         let message = format!("{} kured pods are running on {}: {}", found.len(), input.target, names.join(", "));
-        let evidence = Evidence::new(format!("Node {}", input.target), "pods of kured", names.join(", "), "one");
+        let evidence = Evidence::new(Subject::node(input.target), "pods of kured", names.join(", "), "one");
         draft.block(Reason::KuredTwiceOnNode, message, evidence);
     }
     let mut summary = String::new();
     for pod in found {
-        let object = format!("Pod {}", pod.metadata.full_name());
+        let object = pod.metadata.subject("Pod");
         if !pod.is_ready() {
             let seen = if pod.metadata.deletion_timestamp.is_some() { "being deleted" } else { "not Ready" };
             let message = format!("{object} (kured on {}) is {seen}", input.target);
@@ -183,7 +185,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
     summary
 }
 
-fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice: ConfigIssue) {
+fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &Subject, advice: ConfigIssue) {
     let field = advice.field();
     let ConfigIssue { status, reason, description: does, value, expected: wanted, .. } = advice;
     let evidence = Evidence::new(object, field, value, wanted);
@@ -235,7 +237,7 @@ fn check_locks(
         LockLocations::Found(locations) => locations,
         LockLocations::NotInstalled => return,
         LockLocations::Unreadable(why) => {
-            let evidence = Evidence::new("kured's DaemonSets", "its lock", &why, "one location and one format");
+            let evidence = Evidence::new(Part::KuredDaemonSets, "its lock", &why, "one location and one format");
             let message = format!("cannot determine the location and format of kured's lock: {why}");
             return draft.unknown(Reason::KuredSettingUnreadable, message, evidence);
         }
@@ -321,20 +323,20 @@ fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&MaintenanceSummary)
 }
 
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
-fn describe_holder(object: &str, entry: &Entry, uid: &str, maintenances: Option<&[&MaintenanceSummary]>) -> String {
+fn describe_holder(object: &Subject, entry: &Entry, uid: &str, maintenances: Option<&[&MaintenanceSummary]>) -> String {
     maintenances.map_or_else(
         || describe_unknown_holder(object, entry),
         |maintenances| describe_other_maintenance(object, entry, uid, maintenances),
     )
 }
 
-fn describe_unknown_holder(object: &str, entry: &Entry) -> String {
+fn describe_unknown_holder(object: &Subject, entry: &Entry) -> String {
     format!("another Maintenance holds kured's lock on {object} ({})", entry.node_id)
 }
 
 /// Describes a lock entry that belongs to another Maintenance.
 pub(super) fn describe_other_maintenance(
-    object: &str,
+    object: &Subject,
     entry: &Entry,
     uid: &str,
     maintenances: &[&MaintenanceSummary],
@@ -363,7 +365,7 @@ fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenanc
     }
     let query = maintenance.and_then(|maintenance| {
         let text = maintenance.metadata.annotations.get(ANNOTATION_LAST_QUERY)?;
-        let object = format!("Maintenance {}", maintenance.metadata.name);
+        let object = Subject::new("Maintenance", &maintenance.metadata.name);
         document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_LAST_QUERY}]"), text)
     });
     let seen = match query {
@@ -375,14 +377,14 @@ fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenanc
         None => "no query from kured".to_owned(),
     };
     let message = format!("cannot confirm that kured requested a reboot of {}: {seen}", input.target);
-    let evidence = Evidence::new(format!("Node {}", input.target), ANNOTATION_LAST_QUERY, seen, "a query from kured");
+    let evidence = Evidence::new(Subject::node(input.target), ANNOTATION_LAST_QUERY, seen, "a query from kured");
     draft.block(Reason::KuredWishUnconfirmed, message, evidence);
 }
 
 fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a DaemonSet]) -> Finding {
     let (locks, hidden) = lock_annotations(daemon_sets);
     for (daemon_set, problem) in hidden {
-        let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+        let object = daemon_set.metadata.subject("DaemonSet");
         let message = format!("cannot locate kured's lock: {problem} ({object})");
         draft.unknown(
             Reason::KuredSettingUnreadable,
@@ -394,7 +396,7 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
         return draft.not_applicable(Reason::NotInstalled, "no kured lock exists");
     }
     for (daemon_set, key) in locks {
-        let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+        let object = daemon_set.metadata.subject("DaemonSet");
         let field = format!("metadata.annotations[{key}]");
         let text = daemon_set.metadata.annotations.get(&key).map_or_default(String::as_str);
         let lock = match Lock::parse(text) {
@@ -413,7 +415,13 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
     draft.finish(format!("kured's lock is not held by {} or by another Maintenance", input.target))
 }
 
-fn check_leftover_entry<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, object: &str, field: &str, entry: &Entry) {
+fn check_leftover_entry<'a>(
+    input: &'a GateInput<'a>,
+    draft: &mut Draft<'a>,
+    object: &Subject,
+    field: &str,
+    entry: &Entry,
+) {
     let evidence = Evidence::new(object, field, &entry.node_id, "free, or held by this run");
     let (reason, message) = match owner_of(entry) {
         Some(uid) if is_own(input, uid) || is_other_run(input, uid, MaintenanceSummary::in_flight) => return,

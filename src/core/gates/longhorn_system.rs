@@ -110,7 +110,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn nodes"),
         Read::Absent if input.facts.longhorn_volumes.known().is_some() => {
-            let evidence = Evidence::new("longhorn-nodes", "read", "absent", "a list, because volumes exist");
+            let evidence = Evidence::new(SourceId::LonghornNodes, "read", "absent", "a list, because volumes exist");
             draft.unknown(
                 Reason::ObservationFailed,
                 "Longhorn volumes exist, but the Longhorn Node kind does not",

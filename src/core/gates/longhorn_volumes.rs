@@ -112,7 +112,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         Read::Unreadable => return draft.finish_early(),
         Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
         Read::Absent if facts.longhorn_replicas.valid().next().is_some() => {
-            let evidence = Evidence::new("longhorn-volumes", "read", "absent", "a list, because replicas exist");
+            let evidence = Evidence::new(SourceId::LonghornVolumes, "read", "absent", "a list, because replicas exist");
             draft.unknown(
                 Reason::ObservationFailed,
                 "Longhorn replicas exist, but the Longhorn Volume kind does not",

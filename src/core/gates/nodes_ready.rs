@@ -17,7 +17,7 @@ use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::required;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::{Lease, Node, TriState};
 
 /// The registry entry of this gate.
@@ -132,14 +132,14 @@ fn condition(node: &Node, kind: &str, reason: Reason) -> Option<Problem> {
     };
     let since = found.last_transition;
     let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
-    let evidence = Evidence::new(format!("Node {name}"), field(kind), found.status.as_str(), "False");
+    let evidence = Evidence::new(Subject::node(name), field(kind), found.status.as_str(), "False");
     Some(Problem::new(status, reason, format!("{message}{since_text}"), evidence).since(since))
 }
 
 fn missing(node: &Node, kind: &str) -> Problem {
     let name = &node.metadata.name;
     let message = format!("node {name} is missing the required {kind} condition");
-    let evidence = Evidence::new(format!("Node {name}"), field(kind), "missing", "False");
+    let evidence = Evidence::new(Subject::node(name), field(kind), "missing", "False");
     Problem::unknown(Reason::ObservationMalformed, message, evidence)
 }
 

@@ -28,7 +28,7 @@ use super::support::listing::{Listing, read_built_in};
 use super::support::reading::mirror_pods;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::{Listed, Node, Pod, PodPhase};
 
 /// The registry entry of this gate.
@@ -113,7 +113,7 @@ fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node],
 
 fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, problem: &str) {
     let message = format!("static pod {pod} {problem}");
-    let evidence = Evidence::new(format!("Pod {pod}"), "status.conditions[Ready]", "not True", "True");
+    let evidence = Evidence::new(Subject::new("Pod", pod), "status.conditions[Ready]", "not True", "True");
     let exemption = match input.moment {
         Moment::Verify | Moment::Settle => {
             was_failing(input, GateId::StaticPods, &evidence).then_some("already the case before the run")

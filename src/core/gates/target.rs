@@ -15,7 +15,7 @@ use super::support::nodes;
 use super::support::reading::{document, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
-use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Owner, Part, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::facts::{Lease, Node};
 use crate::gates::cordon::Cordon;
 use crate::kured::NodeLocks;
@@ -101,7 +101,7 @@ fn not_found(draft: &mut Draft<'_>, name: &str, all: &[&Node]) {
     draft.block(
         Reason::TargetNotFound,
         format!("node {name} not found; known nodes: {}{more}", known.join(", ")),
-        Evidence::new(format!("Node {name}"), "metadata.name", "not found", "an existing node"),
+        Evidence::new(Subject::node(name), "metadata.name", "not found", "an existing node"),
     );
 }
 
@@ -115,7 +115,7 @@ fn check_ready(draft: &mut Draft<'_>, node: &Node) {
 /// Reads the owner annotation. An invalid one is an unknown, because it may belong to this run.
 fn owner(draft: &mut Draft<'_>, node: &Node) -> Option<Owner> {
     let text = node.metadata.annotations.get(ANNOTATION_OWNER)?;
-    document(draft, &format!("Node {}", node.metadata.name), &owner_field(), text)
+    document(draft, &Subject::node(&node.metadata.name), &owner_field(), text)
 }
 
 fn owner_field() -> String {
@@ -129,7 +129,7 @@ fn manager(node: &Node) -> String {
 fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let is_own = owner(draft, node).zip(input.run).is_some_and(|(owner, run)| run.maintenance_uid == owner.maintenance);
     let name = &node.metadata.name;
-    let object = format!("Node {name}");
+    let object = Subject::node(name);
     let (state, advice, evidence) = if let Some((why, field, value)) = node.departure() {
         let sign = if field == "spec.taints" { "taint" } else { "since" };
         (format!("{why} ({sign} {value})"), None, Evidence::new(&object, field, value, format!("not {why}")))
@@ -163,7 +163,7 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
         return;
     }
     let name = &node.metadata.name;
-    let object = format!("Node {name}");
+    let object = Subject::node(name);
     let (message, evidence) = if !node.unschedulable {
         let message = format!("node {name} was uncordoned during this run");
         (message, Evidence::new(&object, "spec.unschedulable", "false", "true"))
@@ -204,7 +204,7 @@ fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let Some(run) = require_run(input, draft) else { return };
     let name = &node.metadata.name;
     let evidence =
-        |value: &str, expected: &str| Evidence::new(format!("Node {name}"), "status.nodeInfo.bootID", value, expected);
+        |value: &str, expected: &str| Evidence::new(Subject::node(name), "status.nodeInfo.bootID", value, expected);
     let Some(before) = run.boot_id_before.as_deref().filter(|before| !before.is_empty()) else {
         draft.unknown(
             Reason::NodeDidNotReboot,
@@ -233,7 +233,7 @@ fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let (name, before) = (&node.metadata.name, run.addresses_before.join(", "));
     let now = if now.is_empty() { "none".to_owned() } else { now.join(", ") };
     let message = format!("the addresses of node {name} changed from {before} to {now}");
-    let evidence = Evidence::new(format!("Node {name}"), "status.addresses", now, before);
+    let evidence = Evidence::new(Subject::node(name), "status.addresses", now, before);
     draft.warn(Reason::NodeAddressChanged, message, evidence);
 }
 
@@ -243,7 +243,7 @@ fn require_run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a R
         draft.unknown(
             Reason::ObservationFailed,
             format!("cannot evaluate moment {} without a run", input.moment),
-            Evidence::new("Maintenance", "the run", "none", "the Maintenance of this run"),
+            Evidence::new(Part::Run, "the run", "none", "the Maintenance of this run"),
         );
     }
     input.run

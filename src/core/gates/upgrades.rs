@@ -32,7 +32,7 @@ use std::collections::BTreeSet;
 use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
 use crate::scheduling::upgrades::waiting_agents;
@@ -121,7 +121,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
     let (name, complete) = (plan.metadata.full_name(), plan.complete());
-    let object = format!("Plan {name}");
+    let object = Subject::new("Plan", &name);
     let since = complete.and_then(|complete| complete.last_transition);
     if !plan.applying.is_empty() {
         let nodes = plan.applying.join(", ");
@@ -188,7 +188,7 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
     if job.is_complete() && label(LABEL_NODE) == Some(input.target) && owner.is_some_and(|plan| plan.cordons) {
         let message =
             format!("system-upgrade-controller can uncordon {} until its completed Job {name} is gone", input.target);
-        let evidence = Evidence::new(format!("Job {name}"), "existence", "present", "deleted");
+        let evidence = Evidence::new(Subject::new("Job", &name), "existence", "present", "deleted");
         draft.push(Problem::block(Reason::UpgradeJobRemains, message, evidence).since(job.started));
     }
     if !job.is_in_progress() {

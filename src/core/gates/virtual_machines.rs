@@ -24,7 +24,7 @@ pub(super) mod tests;
 
 use super::support::storage::{NodeIndex, required};
 use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
 /// The registry entry of this gate.
@@ -104,8 +104,8 @@ fn is_migrating_to_target(input: &GateInput<'_>, instance: &Instance) -> bool {
     instance.migration.as_ref().is_some_and(|migration| !migration.finished && migration.target_node == input.target)
 }
 
-fn object(instance: &Instance) -> String {
-    format!("VirtualMachineInstance {}", instance.metadata.full_name())
+fn object(instance: &Instance) -> Subject {
+    instance.metadata.subject("VirtualMachineInstance")
 }
 
 fn report_remaining(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) {
@@ -171,7 +171,7 @@ impl<'a> EvictionChecker<'a> {
         let running = instance.migration.as_ref().filter(|state| !state.finished);
         let (object, field, value, since) = match (request, running) {
             (Some(request), _) => {
-                let object = format!("VirtualMachineInstanceMigration {}", request.metadata.full_name());
+                let object = request.metadata.subject("VirtualMachineInstanceMigration");
                 let phase = if request.phase.is_empty() { "new" } else { request.phase.as_str() };
                 (object, "status.phase", phase, request.metadata.created)
             }
@@ -280,7 +280,7 @@ fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Opti
             let found = all.len().to_string();
             let message =
                 format!("cannot determine the default eviction strategy: expected 1 KubeVirt object, found {found}");
-            let evidence = Evidence::new(SourceId::KubeVirts.as_str(), "objects", found, "1");
+            let evidence = Evidence::new(SourceId::KubeVirts, "objects", found, "1");
             draft.unknown(Reason::ObservationMalformed, message, evidence);
             None
         }

@@ -18,7 +18,7 @@ use super::support::batch::nodes_that;
 use super::support::clocks;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Part, Phase, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::MaintenanceSummary;
 use crate::mutant;
@@ -76,9 +76,6 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 /// How often a node is maintained in one window. One that asks again after every reboot would otherwise reboot all night.
 pub(crate) const MAX_RUNS_PER_NODE: usize = 3;
 
-/// The object that this gate's evidence refers to.
-const SETTINGS: &str = "the configuration";
-
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Window, input);
     if input.trigger == Trigger::Manual {
@@ -104,7 +101,7 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
     let observe_only = input.settings.mode == Mode::Observe && input.run.is_none();
     let status = if observe_only { Status::Warn } else { Status::Block };
     let message = "no window is configured, so no unattended run can start".to_owned();
-    let evidence = Evidence::new(SETTINGS, "[[windows]]", "missing", "at least one entry");
+    let evidence = Evidence::new(Part::Configuration, "[[windows]]", "missing", "at least one entry");
     draft.push(Problem::new(status, Reason::NoWindowConfigured, message, evidence));
     String::new()
 }
@@ -148,7 +145,7 @@ fn for_blackout(input: &GateInput<'_>, stop: Timestamp) -> String {
 fn blackout_problem(blackout: &BlackoutPeriod, consequence: &str) -> Problem {
     let BlackoutPeriod { name, starts_at, ends_at, zone } = blackout;
     let message = format!("blackout {name} lasts until {}{consequence}", local_and_utc(*ends_at, zone));
-    let evidence = Evidence::new(SETTINGS, "blackout", name.as_str(), "none");
+    let evidence = Evidence::new(Part::Configuration, "blackout", name.as_str(), "none");
     Problem::block(Reason::OutsideWindow, message, evidence).since(*starts_at)
 }
 
@@ -172,7 +169,7 @@ fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) 
         });
         let message = format!("no window is open{last}; {opens}");
         let since = closed.last.as_ref().map(|last| last.ends_at);
-        let evidence = Evidence::new(SETTINGS, "window", "closed", "open");
+        let evidence = Evidence::new(Part::Configuration, "window", "closed", "open");
         Problem::block(Reason::OutsideWindow, message, evidence).since(since)
     };
     draft.push(match &closed.next {
@@ -198,7 +195,7 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
         local_and_utc(open.latest_start, zone)
     );
     let evidence = Evidence::new(
-        SETTINGS,
+        Part::Configuration,
         "expected_duration_seconds",
         expected.to_string(),
         format!("at most {left} (the seconds left)"),
@@ -233,7 +230,8 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
     let started_text = crate::text::count(count, "node");
     let message =
         format!("{started_text}{of_pool} already started in window {id} (limit {limit}): {}", names.join(", "));
-    let evidence = Evidence::new(SETTINGS, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
+    let evidence =
+        Evidence::new(Part::Configuration, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
     draft.push(Problem::block(Reason::WindowFull, message, evidence));
 }
 
@@ -247,7 +245,7 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
         if !is_of_occurrence && stops_until.is_none() {
             continue;
         }
-        let object = format!("Maintenance {}", maintenance.metadata.name);
+        let object = Subject::new("Maintenance", &maintenance.metadata.name);
         let outcome =
             if maintenance.outcome.is_empty() { String::new() } else { format!(" ({})", maintenance.outcome) };
         if let Some(until) = stops_until {
@@ -281,7 +279,7 @@ fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, r
         let message =
             format!("{node} was already maintained {count} times in window {id}; the next run is in the next window");
         let expected = format!("fewer than {MAX_RUNS_PER_NODE}");
-        let evidence = Evidence::new(format!("Node {node}"), "runs in this window", count.to_string(), expected);
+        let evidence = Evidence::new(Subject::node(node), "runs in this window", count.to_string(), expected);
         draft.push(Problem::block(Reason::WindowTried, message, evidence));
     }
 }
@@ -301,13 +299,17 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
         }
         Some(at) => {
             let message = format!("window {occurrence} closed {}", local_and_utc(at, &zone));
-            let evidence = Evidence::new(occurrence, "hard stop", at.to_string(), "not passed");
+            let evidence = Evidence::new(Subject::verbatim(occurrence), "hard stop", at.to_string(), "not passed");
             draft.push(Problem::block(Reason::OutsideWindow, message, evidence).since(at));
             String::new()
         }
         None => {
             let message = format!("cannot read the end of window {occurrence} from the Maintenance status");
-            draft.block(Reason::OutsideWindow, message, Evidence::new(occurrence, "hard stop", "unreadable", "a time"));
+            draft.block(
+                Reason::OutsideWindow,
+                message,
+                Evidence::new(Subject::verbatim(occurrence), "hard stop", "unreadable", "a time"),
+            );
             String::new()
         }
     }

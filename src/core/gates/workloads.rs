@@ -70,7 +70,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::support::drain;
 use super::support::listing::read_built_in;
 use super::{Draft, GateInput, GateSpec, Options, Problem};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::drain::{DrainPlan, Warning, WarningKind, allow_eviction};
 use crate::facts::{Item, Listed, Pod};
 
@@ -211,7 +211,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         for entry in view.to_evict() {
             let name = entry.pod.metadata.full_name();
             let evidence =
-                Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");
+                Evidence::new(Subject::new("Pod", &name), "spec.nodeName", input.target, "another node, or deleted");
             draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
         }
         left_running::check_handover(&mut draft, input, &view);
@@ -229,7 +229,7 @@ fn check(input: &GateInput<'_>) -> Finding {
                 _ => ("drain behavior", "evicted"),
             };
             let value = if pod.reason == Reason::PodWithoutController { "none" } else { "skipped" };
-            let evidence = Evidence::new(format!("Pod {name}"), field, value, expected);
+            let evidence = Evidence::new(Subject::new("Pod", &name), field, value, expected);
             let fix = (pod.reason == Reason::PodWithoutController).then(|| allow_eviction(&pod.namespace, &pod.name));
             draft.push(
                 Problem::block(pod.reason, format!("pod {name} {}", pod.why), evidence).advising(&pod.remedy, fix),
@@ -271,7 +271,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
     draft.warn(
         reason,
         format!("{} {}", warning.object, warning.message),
-        Evidence::new(&warning.object, field, value, expected),
+        Evidence::new(Subject::verbatim(&warning.object), field, value, expected),
     );
 }
 
@@ -297,7 +297,7 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
             continue;
         }
         let message = format!("DaemonSet {name} had a Ready pod on {} at the start and has none now", input.target);
-        let evidence = Evidence::new(format!("DaemonSet {name}"), "Ready pods on the node", "0", "1");
+        let evidence = Evidence::new(Subject::new("DaemonSet", name), "Ready pods on the node", "0", "1");
         draft.block(Reason::DaemonSetPodNotReady, message, evidence);
     }
     if input.run.is_some_and(|run| run.was_unschedulable) {

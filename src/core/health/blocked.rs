@@ -95,7 +95,7 @@ impl Health {
 impl Problem {
     /// Whether it is a failed run, and the finding is about a pod that did not leave in its drain.
     fn has_failed_for(&self, finding: &Finding) -> bool {
-        finding.evidence.first().is_some_and(|evidence| self.undrained.contains(&evidence.object))
+        finding.evidence.first().is_some_and(|evidence| self.undrained.iter().any(|pod| *pod == evidence.object))
     }
 
     /// Replaces what the run has recorded with the present state of its cause. A retry would only fail again.

@@ -2,6 +2,7 @@
 
 use super::flags::Flags;
 use super::location::{container_of, kured_container};
+use crate::api::Subject;
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, KuredPod, Pod};
 
@@ -25,8 +26,8 @@ pub fn installations<'a>(daemon_sets: &[&'a DaemonSet]) -> Vec<Installation<'a>>
 
 impl Installation<'_> {
     /// `DaemonSet namespace/name`
-    pub fn object(&self) -> String {
-        format!("DaemonSet {}", self.daemon_set.metadata.full_name())
+    pub fn object(&self) -> Subject {
+        self.daemon_set.metadata.subject("DaemonSet")
     }
 }
 

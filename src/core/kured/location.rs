@@ -3,6 +3,7 @@
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags};
 use super::lock::{Format, Lock, LockError};
+use crate::api::Subject;
 use crate::api::names::ANNOTATION_KURED_LOCK;
 use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
 
@@ -41,8 +42,8 @@ impl LockLocation {
     }
 
     /// Formats the object as `DaemonSet namespace/name`.
-    pub fn object(&self) -> String {
-        format!("DaemonSet {}/{}", self.namespace, self.name)
+    pub fn object(&self) -> Subject {
+        Subject::new("DaemonSet", &format!("{}/{}", self.namespace, self.name))
     }
 
     /// Parses the lock. `None` if there is no annotation, which means that the lock is free.

@@ -2,7 +2,7 @@
 
 use crate::api::stored_text::{cause_and_advice, failed_server};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, Regression, ShortForm};
-use crate::api::{Circumstances, GateId, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
+use crate::api::{Circumstances, GateId, NamedObject, Outcome, Phase, Reason, accept_command, explain_run, next_steps};
 use crate::command;
 use crate::failures::Object;
 use crate::messages::{OtherProblem, SUBJECT_CHARACTERS};
@@ -13,8 +13,8 @@ use crate::text::{quoted, uppercase_first};
 pub(crate) fn subject(reason: Option<Reason>, object: &str, node: &str) -> String {
     use Reason as R;
 
-    let (kind, full_name) = object.split_once(' ').unwrap_or(("", object));
-    let name = full_name.rsplit('/').next().unwrap_or(full_name);
+    let object = NamedObject::parse(object).unwrap_or(NamedObject { kind: "", full_name: object });
+    let (kind, full_name, name) = (object.kind, object.full_name, object.name());
 
     match (reason, kind) {
         (Some(R::Halted), _) => "maint is halted".to_owned(),

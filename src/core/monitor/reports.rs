@@ -22,6 +22,7 @@ use crate::messages::alerts::{Alert, Repeat};
 const MAX_RETAINED: usize = 20;
 
 /// What a watcher finds now.
+#[expect(clippy::large_enum_variant, reason = "a poll has one for each kind of report")]
 pub(super) enum Condition {
     /// It cannot tell, or it is not its turn. Nothing opens, and nothing is resolved.
     Unknown,

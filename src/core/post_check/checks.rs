@@ -5,7 +5,7 @@ use super::containers::PodStatuses;
 use super::onset::{self, Onset};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_SHUTDOWN_KEY};
-use crate::api::{Evidence, Policy, Reason, SourceId, Status, VerifiedBoot};
+use crate::api::{Evidence, Policy, Reason, SourceId, Status, Subject, VerifiedBoot};
 use crate::code;
 use crate::facts::{DaemonSet, Facts, Lease, Node, Restriction};
 use crate::gates::reading::{document, require_readable, required};
@@ -32,7 +32,7 @@ pub(super) fn severity(input: &GateInput<'_>) -> Status {
 pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     // Dumps need not have maint's ConfigMaps.
     require_readable(draft, SourceId::ConfigMaps, &input.facts.config_maps);
-    let (object, field) = (format!("ConfigMap {CONTROL_CONFIG_MAP}"), format!("data.{CONTROL_SHUTDOWN_KEY}"));
+    let (object, field) = (Subject::new("ConfigMap", CONTROL_CONFIG_MAP), format!("data.{CONTROL_SHUTDOWN_KEY}"));
     let evidence = |value: &str| Evidence::new(&object, &field, value, "absent or ended");
     let start = code!("maint start");
 
@@ -56,11 +56,11 @@ pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     let names: Vec<&str> = all.iter().map(|node| node.metadata.name.as_str()).collect();
     for name in request.nodes.iter().filter(|name| !names.contains(&name.as_str())) {
         let message = format!("node {name} not found; existing nodes: {}", crate::text::list(&names, SHOWN));
-        let evidence = Evidence::new(format!("Node {name}"), "metadata.name", "not found", "an existing node");
+        let evidence = Evidence::new(Subject::node(name), "metadata.name", "not found", "an existing node");
         draft.block(Reason::TargetNotFound, message, evidence);
     }
     if names.is_empty() {
-        let evidence = Evidence::new("nodes", "count", "0", "at least one");
+        let evidence = Evidence::new(SourceId::Nodes, "count", "0", "at least one");
         draft.unknown(Reason::ObservationFailed, "the API lists no nodes, so nothing can be verified", evidence);
     }
     let checked = nodes_of::others(input, &all);
@@ -127,7 +127,7 @@ fn ready_pods(set: &DaemonSet, facts: &Facts, statuses: &PodStatuses<'_>) -> i64
 
 fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &str) {
     let name = format!("{}/{}", set.metadata.namespace, set.metadata.name);
-    let object = format!("DaemonSet {name}");
+    let object = Subject::new("DaemonSet", &name);
     if set.ready < set.desired {
         let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", set.ready, set.desired);
         let evidence = Evidence::new(object, "status.numberReady", set.ready.to_string(), set.desired.to_string());
@@ -157,7 +157,7 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<
         "the controller manager's Lease is stale (last renewed: {renewed_ago}), so DaemonSet and other statuses \
          may predate the power-on"
     );
-    let object = "Lease kube-system/kube-controller-manager";
+    let object = Subject::new("Lease", "kube-system/kube-controller-manager");
     let evidence = Evidence::new(object, "spec.renewTime", renewed_ago, format!("<= {CONTROLLER_SECONDS}s ago"));
     draft.unknown(Reason::ObservationStale, message, evidence);
 }
@@ -180,7 +180,7 @@ pub(super) fn boots<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
     let (mut boot_evidence, mut unverified) = (Vec::new(), Vec::new());
     for node in checked {
         let name = &node.metadata.name;
-        let object = format!("Node {name}");
+        let object = Subject::node(name);
         if node.boot_id.is_empty() {
             let evidence = Evidence::new(object, field, "empty", "a boot ID");
             draft.unknown(Reason::ObservationMalformed, format!("node {name} reports no boot ID"), evidence);

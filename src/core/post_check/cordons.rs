@@ -6,7 +6,7 @@
 use super::checks::{SHOWN, checked_nodes};
 use super::{PassResult, PostCheckInput};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_OWNER};
-use crate::api::{Evidence, Owner, Phase, Reason, SourceId};
+use crate::api::{Evidence, Owner, Phase, Reason, SourceId, Subject};
 use crate::facts::stop::Stop;
 use crate::facts::{MaintenanceSummary, Node, Observation};
 use crate::gates::cordon::{Cordon, CordonOwner};
@@ -49,7 +49,7 @@ pub(super) fn maintenances<'a>(
 fn check_node(draft: &mut Draft<'_>, request: &PostCheckInput<'_>, node: &Node, locks: &NodeLocks) {
     let Some(cordon) = Cordon::on_node(node, request.facts, locks, request.now) else { return };
     let (name, by) = (&node.metadata.name, cordon.owner.to_string());
-    let evidence = Evidence::new(format!("Node {name}"), "spec.unschedulable", &by, "not cordoned, or on hold");
+    let evidence = Evidence::new(Subject::node(name), "spec.unschedulable", &by, "not cordoned, or on hold");
     if let Some(text) = node.metadata.annotations.get(ANNOTATION_OWNER).filter(|_| node.is_cordoned_by_maint()) {
         // The draft reports an invalid annotation.
         document::<Owner>(draft, &evidence.object, &format!("metadata.annotations[{ANNOTATION_OWNER}]"), text);

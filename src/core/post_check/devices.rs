@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::boot::BootTimes;
 use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Constraints, MaintenanceSummary, Node, Pod, PodPhase, Taints};
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{check_devices, device_evidence};
@@ -76,7 +76,7 @@ fn check_unscheduled<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &'a 
         let offers = |node: &Node| node.devices.allocatable(device) > 0 && constraints.allow(node, Taints::Lasting);
         if !input.facts.nodes.valid().any(offers) && reported.insert(device.as_str()) {
             let message = format!("no node offers {device} to pod {name}; {}", onset::UNKNOWN);
-            let evidence = Evidence::new(format!("Pod {name}"), format!("nodes with {device}"), "0", ">= 1");
+            let evidence = Evidence::new(Subject::new("Pod", &name), format!("nodes with {device}"), "0", ">= 1");
             draft.warn(Reason::DeviceMissing, message, evidence);
         }
     }

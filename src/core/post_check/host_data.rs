@@ -46,7 +46,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {
         let NextStep { advice, command, .. } = away.remedy(input.facts, input.settings, input.now);
         let message = format!("{away}. What it has written since is on {}. {advice}: {}", away.node(), command.code());
 
-        let object = format!("Pod {}", away.pod.metadata.full_name());
+        let object = away.pod.metadata.subject("Pod");
         let evidence = Evidence::new(object, "spec.nodeName", away.node(), &away.data_node);
         draft.push(Problem::new(checks::severity(input), Reason::PodAwayFromData, message, evidence));
     }

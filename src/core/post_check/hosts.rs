@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
-use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId};
+use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId, Subject};
 use crate::facts::Node;
 use crate::gates::canary::has_run;
 use crate::gates::host::{GATE, compare, pods, why_disabled};
@@ -29,8 +29,9 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     }
     let mut required = Draft::new(GateId::Host, input);
     let summary = compare_all(&mut required, &nodes, request, input);
-    let finding = required.finish("");
-    if let Some(evidence) = finding.evidence.first().cloned() {
+    if let Some(finding) = required.into_problems()
+        && let Some(evidence) = finding.evidence.first().cloned()
+    {
         draft.warn(finding.reason, finding.message, evidence);
     }
     summary
@@ -88,6 +89,6 @@ fn report_missing(draft: &mut Draft<'_>, node: &str, record: &HostRecord) {
     draft.unknown(
         Reason::HostNotExamined,
         message,
-        Evidence::new(format!("Node {node}"), "examination", "none", "a report"),
+        Evidence::new(Subject::node(node), "examination", "none", "a report"),
     );
 }

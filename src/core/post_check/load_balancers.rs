@@ -2,7 +2,7 @@
 //! It only warns, because such a Service also stays without an address in a cluster that has no load balancer.
 
 use super::{PassResult, PostCheckInput, onset};
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Observation, Service};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::{Draft, GateInput};
@@ -14,14 +14,15 @@ pub(super) fn load_balancers<'a>(
 ) -> PassResult {
     let services = &input.facts.load_balancers;
     if let Observation::Failed { kind, detail, .. } = services {
-        let evidence = Evidence::new(SourceId::LoadBalancers.as_str(), "read", kind.as_str(), "a list");
+        let evidence = Evidence::new(SourceId::LoadBalancers, "read", kind.as_str(), "a list");
         draft.warn(Reason::ObservationFailed, format!("the Services were not checked ({kind}): {detail}"), evidence);
     }
 
     let lacks_address = |service: &&Service| service.awaits_address && service.metadata.deletion_timestamp.is_none();
     for name in services.valid().filter(lacks_address).map(|service| service.metadata.full_name()) {
         let message = format!("Service {name} of type LoadBalancer has no address; {}", onset::UNKNOWN);
-        let evidence = Evidence::new(format!("Service {name}"), "status.loadBalancer.ingress", "empty", "an address");
+        let evidence =
+            Evidence::new(Subject::new("Service", &name), "status.loadBalancer.ingress", "empty", "an address");
         draft.warn(Reason::LoadBalancerWithoutAddress, message, evidence);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{PassResult, PostCheckInput, SHOWN, checks};
-use crate::api::{Evidence, Reason, SelfResolving};
+use crate::api::{Evidence, Reason, SelfResolving, Subject};
 use crate::facts::{Facts, Node};
 use crate::gates::canary::records::{CanaryRecord, CanaryRecords, Network, why_not_between_runs};
 use crate::gates::canary::{Protocol, describe_denial, describe_fault, has_run};
@@ -74,7 +74,7 @@ fn with_peers<'a>(checked: Vec<&'a Node>, records: &CanaryRecords, facts: &'a Fa
 }
 
 fn evidence(node: &str, value: &str) -> Evidence {
-    Evidence::new(format!("Node {node}"), "canary", value, "passed")
+    Evidence::new(Subject::node(node), "canary", value, "passed")
 }
 
 fn fault(reason: Reason, node: &str, message: String) -> Problem {

@@ -10,7 +10,7 @@ use super::boot::BootTimes;
 use super::containers::PodStatuses;
 use super::onset::{self, Onset};
 use super::{PassResult, PostCheckInput, SHOWN, Sample, checks, host_data, record};
-use crate::api::{Evidence, Reason, SourceId, Status, WorkingPods};
+use crate::api::{Evidence, Reason, SourceId, Status, Subject, WorkingPods};
 use crate::facts::working::{is_in_crash_loop, is_known_to_work, is_working};
 use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
@@ -58,7 +58,7 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
     let before = Before::from_input(input);
     let mut excused = Vec::new();
     for (object, workload) in with_bare_pods(workloads, input.facts) {
-        if is_excused(draft, input, &before, &object, &workload) {
+        if is_excused(draft, input, &before, &Subject::verbatim(&object), &workload) {
             excused.push(object);
         }
     }
@@ -114,7 +114,7 @@ fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTre
     require_readable(draft, SourceId::ReplicaSets, replica_sets);
     require_readable(draft, SourceId::StatefulSets, stateful_sets);
     if pods.known().is_none() {
-        let evidence = Evidence::new(SourceId::WorkloadPods.as_str(), "read", "incomplete", "a list");
+        let evidence = Evidence::new(SourceId::WorkloadPods, "read", "incomplete", "a list");
         draft.warn(Reason::NotAsked, "pods were not checked, because the dump does not have all of them", evidence);
         return None;
     }
@@ -126,7 +126,7 @@ fn is_excused(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
     before: &Before<'_>,
-    object: &str,
+    object: &Subject,
     workload: &Workload<'_>,
 ) -> bool {
     let (facts, boots, statuses) = (input.facts, &before.boots, &before.statuses);

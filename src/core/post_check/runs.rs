@@ -4,7 +4,7 @@
 use super::checks::checked_nodes;
 use super::cordons::maintenances;
 use super::{PassResult, PostCheckInput};
-use crate::api::{Evidence, Outcome, Phase, Reason, Status};
+use crate::api::{Evidence, Outcome, Phase, Reason, Status, Subject};
 use crate::gates::{Draft, GateInput, Problem, earlier_runs};
 use crate::text::quoted;
 use crate::{code, command};
@@ -32,7 +32,7 @@ pub(super) fn runs<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
             format!("fix what {} reports, then run {}", code!("maint show {name}"), command!("maint resume {name}"))
         };
         let message = format!("run {name} on node {node} is held ({outcome}): {next}");
-        let evidence = Evidence::new(format!("Maintenance {name}"), "status.phase", run.phase.as_str(), "not Held");
+        let evidence = Evidence::new(Subject::new("Maintenance", name), "status.phase", run.phase.as_str(), "not Held");
         draft.push(Problem::block(Reason::RunHeld, message, evidence).since(run.held_at));
     }
     "no run is held".to_owned().into()

@@ -3,7 +3,7 @@
 
 use super::containers::PodStatuses;
 use super::{PassResult, PostCheckInput, checks};
-use crate::api::{Evidence, GateId, Policy, Reason};
+use crate::api::{Evidence, GateId, Part, Policy, Reason, Subject};
 use crate::config::Settings;
 use crate::facts::{Facts, Node, Pod, cnpg, longhorn};
 use crate::gates::{Draft, GateInput, is_instance_manager, spec_of};
@@ -16,10 +16,10 @@ pub(super) fn statuses<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input:
 
     // Gate `nodes-ready` reports the other nodes.
     let ready = nodes.into_iter().filter(|node| node.is_ready() && is_required(GateId::LonghornSystem));
-    let mut writers: Vec<String> =
-        ready.filter_map(|node| unready_longhorn(node, &statuses, facts, settings)).collect();
+    let mut writers: Vec<Subject> =
+        ready.filter_map(|node| unready_longhorn(node, &statuses, facts, settings)).map(Subject::verbatim).collect();
     if is_required(GateId::Databases) && is_operator_unready(&statuses, facts) {
-        writers.push("CloudNativePG's operator".to_owned());
+        writers.push(Part::DatabaseOperator.into());
     }
 
     for writer in writers {

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::boot::{BootTimes, exit_by_node};
 use super::{PassResult, PostCheckInput, SHOWN, checks, onset};
-use crate::api::{CheckStatus, Evidence, Reason, after};
+use crate::api::{CheckStatus, Evidence, Reason, Subject, after};
 use crate::config::Settings;
 use crate::facts::cnpg::Cluster;
 use crate::facts::longhorn::Volume;
@@ -124,13 +124,14 @@ pub(super) fn unclean_stop<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, in
     for volume in volumes {
         let message = format!("volume {volume} faulted after an unclean stop, so its last writes may be missing");
         let evidence =
-            Evidence::new(format!("Volume {volume}"), "status.remountRequestedAt", "after the boot", "before it");
+            Evidence::new(Subject::new("Volume", &volume), "status.remountRequestedAt", "after the boot", "before it");
         draft.warn(Reason::UncleanStop, message, evidence);
     }
     for database in databases {
         let message =
             format!("database {database} changed its primary near an unclean stop, so its last commits may be missing");
-        let evidence = Evidence::new(format!("Cluster {database}"), "status.currentPrimary", "changed", "unchanged");
+        let evidence =
+            Evidence::new(Subject::new("Cluster", &database), "status.currentPrimary", "changed", "unchanged");
         draft.warn(Reason::UncleanStop, message, evidence);
     }
     "no unclean stop is known to have faulted a volume or changed a primary".to_owned().into()

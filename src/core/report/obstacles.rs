@@ -73,7 +73,7 @@ impl BlockingObject {
     fn from_problem(part: &Problem) -> Self {
         let fix = part.fix.as_deref();
         Self {
-            object: part.subject().map_or_default(|evidence| evidence.object.clone()),
+            object: part.subject().map_or_default(|evidence| evidence.object.to_string()),
             message: part.message.clone(),
             command: fix.map(|fix| fix.command.clone()),
             at_source: fix.and_then(|fix| fix.at_source.clone()),

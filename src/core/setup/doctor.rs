@@ -247,7 +247,7 @@ pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
 fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckResult>) -> Option<Vec<&'a T>> {
     let failed = |why: String| {
         CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("cannot read {source}: {why}"))
-            .with(Evidence::new(source.as_str(), "read", "no response", "a list"))
+            .with(Evidence::new(source, "read", "no response", "a list"))
     };
     match listed {
         Observation::Known { value, .. } => {
@@ -258,7 +258,7 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
                     Item::Malformed(malformed) => results.push(
                         CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), malformed.to_string())
                             .with(Evidence::new(
-                                malformed.object.to_string(),
+                                &*malformed.object,
                                 &malformed.path,
                                 &malformed.problem,
                                 "a readable field",

@@ -66,7 +66,7 @@ impl FindingTimes {
             return;
         }
         for finding in findings.iter_mut().filter(|finding| finding.since.is_none() && is_cluster_wide(finding)) {
-            let Some(object) = finding.evidence.first().map(|evidence| evidence.object.clone()) else { continue };
+            let Some(object) = finding.evidence.first().map(|evidence| evidence.object.to_string()) else { continue };
             let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), object);
             finding.set_since(self.0.get(&key).copied());
         }
@@ -77,12 +77,12 @@ impl FindingTimes {
 pub fn fill_since_from_request(request: &MaintenanceSummary, findings: &mut [Finding]) {
     for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
         let Some(first) = finding.evidence.first() else { continue };
-        let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.clone());
+        let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.to_string());
         finding.set_since(request.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since));
     }
 }
 
 /// Returns the distinct evidence objects of a finding.
 pub(super) fn objects(finding: &Finding) -> BTreeSet<String> {
-    finding.evidence.iter().map(|evidence| evidence.object.clone()).collect()
+    finding.evidence.iter().map(|evidence| evidence.object.to_string()).collect()
 }

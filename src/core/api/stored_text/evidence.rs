@@ -1,11 +1,12 @@
 //! Reads evidence, whose observed and expected values a run's baseline stores as text.
 
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Evidence, Reason};
+use crate::api::{Evidence, NamedObject, Reason};
 
 const MISSING: &str = " replicas missing";
-const SERVER: &str = "API server ";
 const PATH: &str = "kubelet through API server ";
+/// The expected value in the evidence for a primary without a switchover candidate.
+pub(crate) const CANDIDATE: &str = "a Ready instance on another node";
 
 /// What a piece of evidence shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,21 +59,21 @@ pub(crate) fn add_missing(evidence: &mut Evidence, missing: usize) {
     }
 }
 
+/// Whether the evidence of a baseline is about a primary that no other instance can replace.
+pub(crate) fn lacks_candidate(evidence: &Evidence) -> bool {
+    evidence.wanted == CANDIDATE
+}
+
 /// The field of the evidence about the path from this API server to a kubelet.
 pub(crate) fn path_field(server: &str) -> String {
     format!("{PATH}{server}")
-}
-
-/// The object of the evidence about an API server itself.
-pub(crate) fn server_object(server: &str) -> String {
-    format!("{SERVER}{server}")
 }
 
 /// The API server that a finding is about. The evidence of one that is down names the kubelets that it cannot reach.
 pub(crate) fn failed_server(finding: &FindingStatus) -> Option<&str> {
     let evidence = finding.evidence.first()?;
     let of_path = evidence.field.strip_prefix(PATH).filter(|_| finding.reason == Reason::APIServerUnreachable);
-    of_path.or_else(|| evidence.object.strip_prefix(SERVER))
+    of_path.or_else(|| NamedObject::api_server(&evidence.object))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{EvidenceStatus, FindingStatus, MaintenanceStatus};
-use crate::api::{GateId, Lenient, Phase, Reason, Time};
+use crate::api::{GateId, Lenient, NamedObject, Phase, Reason, Time};
 use crate::text::list;
 
 /// The most objects that a message names.
@@ -54,10 +54,14 @@ impl FindingStatus {
         let is_about_pods =
             matches!(self.reason.get(), Ok(Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady));
         let is_count =
-            move |evidence: &&EvidenceStatus| is_about_pods && self.blocks() && evidence.object.contains('/');
+            move |evidence: &&EvidenceStatus| is_about_pods && self.blocks() && has_namespace(&evidence.object);
         let objects = self.evidence.iter().filter(is_count).map(|evidence| &evidence.object);
         objects.filter(|object| !self.warned.contains(object)).map(String::as_str)
     }
+}
+
+fn has_namespace(object: &str) -> bool {
+    NamedObject::parse(object).and_then(NamedObject::namespace).is_some()
 }
 
 impl MaintenanceStatus {
@@ -69,7 +73,9 @@ impl MaintenanceStatus {
         let waited = self.waited.iter().filter(|waited| waited.reason == REASON.as_str()).map(|waited| &waited.object);
 
         let objects = evidence.map(|evidence| &evidence.object).chain(waited).map(String::as_str);
-        objects.filter(|object| self.phase == Phase::Pending && object.starts_with("DaemonSet ")).collect()
+        objects
+            .filter(|object| self.phase == Phase::Pending && NamedObject::name_if("DaemonSet", object).is_some())
+            .collect()
     }
 
     /// Tells the user which workloads an acceptance of the run would name now, if any.

@@ -54,6 +54,11 @@ pub struct WorkloadStatus {
 }
 
 impl WorkloadStatus {
+    /// The workload as the subject of evidence.
+    pub(crate) fn subject(&self) -> crate::api::Subject {
+        crate::api::Subject::verbatim(self.to_string())
+    }
+
     /// Namespace, kind and name.
     pub fn key(&self) -> (&str, &str, &str) {
         (&self.namespace, &self.kind, &self.name)

@@ -181,7 +181,7 @@ impl EvictionHarm {
             Self::Address { address, .. } => ("address".to_owned(), address.to_string(), "one that follows the pod"),
             Self::PodSecurity { level, .. } => (format!("Pod Security level {level}"), "violated".to_owned(), "met"),
         };
-        Evidence::new(format!("Pod {}", pod.metadata.full_name()), field, value, wanted)
+        Evidence::new(pod.metadata.subject("Pod"), field, value, wanted)
     }
 
     /// Returns the corresponding gate reason.

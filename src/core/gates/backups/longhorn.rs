@@ -138,7 +138,7 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement:
         if !placement.involves_target(input, &engine.volume) {
             continue;
         }
-        let object = format!("Engine {}", engine.metadata.full_name());
+        let object = engine.metadata.subject("Engine");
         if let Some(backup) = engine.backing_up.first() {
             let message = format!("the Longhorn engine of volume {} is creating backup {backup}", engine.volume);
             let evidence = Evidence::new(&object, "status.backupStatus", backup, "complete");
@@ -195,7 +195,7 @@ fn check_tickets<'a>(
             };
             let claim = claim.map_or_default(|claim| format!(" (claim {claim})"));
             let message = format!("Longhorn {work} volume {} on {}{claim}", attachment.volume, input.target);
-            let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
+            let object = attachment.metadata.subject("VolumeAttachment");
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");
             let problem = Problem::block(Reason::LonghornWorkOnTarget, message, evidence);
             draft.push(match abandoned {

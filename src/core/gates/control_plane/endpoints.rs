@@ -5,8 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::stored_text::server_object;
-use crate::api::{Evidence, Reason, Status};
+use crate::api::{Evidence, Reason, Status, Subject};
 use crate::facts::{EndpointSlice, Node};
 use crate::gates::{Draft, GateInput, Problem};
 
@@ -38,7 +37,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: imp
             (Status::Block, "")
         };
         let message = format!("API server {name} is missing from the EndpointSlice of Service kubernetes{note}");
-        let evidence = Evidence::new(server_object(name), "endpoint", "missing", "listed and ready");
+        let evidence = Evidence::new(Subject::api_server(name), "endpoint", "missing", "listed and ready");
         draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
     }
 }

@@ -6,7 +6,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use crate::api::{Evidence, Moment, Reason, Status};
+use crate::api::{Evidence, Moment, Part, Reason, Status, Subject};
 use crate::facts::{Lease, Node, Pod, TriState};
 use crate::gates::support::listing::Listing;
 use crate::gates::support::{flight, nodes};
@@ -93,7 +93,7 @@ fn check_quorum<'a>(
     let told = format!("{healthy} of {voters} healthy without {}, quorum is {wanted}", input.target);
     // The draft already has an unknown for each member of unknown health.
     if healthy + uncertain < wanted {
-        let evidence = Evidence::new("etcd", REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
+        let evidence = Evidence::new(Part::Etcd, REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
         let problem = if input.settings.control_plane.allow_quorum_loss {
             let message = format!("{told}: the API is unavailable while it is down (allowed by allow_quorum_loss)");
             Problem::warn(Reason::EtcdQuorumAtRisk, message, evidence)
@@ -112,7 +112,7 @@ fn check_in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) 
     let found = away.contains(name);
     mutant!(StartsTwo => let found = false);
     if found {
-        let evidence = Evidence::new(format!("Node {name}"), "maintenance", "in flight", "none on an etcd member");
+        let evidence = Evidence::new(Subject::node(name), "maintenance", "in flight", "none on an etcd member");
         draft.block(
             Reason::EtcdQuorumAtRisk,
             format!("etcd member {name} is under maintenance by another run"),
@@ -130,7 +130,7 @@ fn check_member(
     leases: &Listing<'_, Lease>,
 ) -> Health {
     let name = &member.node.metadata.name;
-    let object = format!("Node {name}");
+    let object = Subject::node(name);
     if let Some((why, since, evidence)) = nodes::not_ready(member.node) {
         draft.push(Problem::block(Reason::EtcdQuorumAtRisk, format!("etcd member: {why}"), evidence).since(since));
         return Health::Unhealthy;
@@ -166,13 +166,13 @@ fn pod_health(draft: &mut Draft<'_>, node: &str, pod: Option<&Pod>) -> Health {
         None => ("its static pod is missing".to_owned(), "missing"),
     };
     let message = format!("etcd member {node} does not count toward quorum: {problem}");
-    draft.block(Reason::EtcdQuorumAtRisk, message, Evidence::new(format!("Node {node}"), "etcd pod", value, "Ready"));
+    draft.block(Reason::EtcdQuorumAtRisk, message, Evidence::new(Subject::node(node), "etcd pod", value, "Ready"));
     Health::Unhealthy
 }
 
 fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node) -> Health {
     let name = &member.metadata.name;
-    let object = format!("Node {name}");
+    let object = Subject::node(name);
     let Some(voter) = member.condition(Node::VOTER_CONDITION) else {
         draft.unknown(
             Reason::EtcdMemberNotVoter,
@@ -215,7 +215,7 @@ fn warn_if_target_not_voter(draft: &mut Draft<'_>, target: &Node) {
     };
     let (name, value) = (&target.metadata.name, format!("{} ({})", voter.status.as_str(), voter.reason));
     let message = format!("the target {name} is not an etcd voter: EtcdIsVoter is {value}");
-    draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(format!("Node {name}"), FIELD, value, "True"));
+    draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(Subject::node(name), FIELD, value, "True"));
 }
 
 fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
@@ -225,7 +225,7 @@ fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
         draft.warn(
             Reason::EtcdVotersEven,
             message,
-            Evidence::new("etcd", "voters", count.to_string(), "an odd number"),
+            Evidence::new(Part::Etcd, "voters", count.to_string(), "an odd number"),
         );
     }
 }
@@ -250,7 +250,7 @@ fn verify(
     }
     let message =
         format!("node {name} is Ready, but runs no API server through which its etcd member could be verified");
-    let evidence = Evidence::new(format!("Node {name}"), "etcd member", "not verified", "verified");
+    let evidence = Evidence::new(Subject::node(name), "etcd member", "not verified", "verified");
     draft.push(Problem::warn(Reason::EtcdMembersUnknown, message, evidence).needs("a custom gate that checks etcd"));
     String::new()
 }

@@ -1,7 +1,8 @@
 //! Checks one CloudNativePG cluster at one moment.
 
 use super::replication;
-use crate::api::{Evidence, Fix, GateId, Moment, Reason, Status, Strategy};
+use crate::api::stored_text::{CANDIDATE, lacks_candidate};
+use crate::api::{Evidence, Fix, GateId, Moment, NamedObject, Reason, Status, Strategy, Subject};
 use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Manager, Metadata, Pod, TriState};
@@ -10,10 +11,7 @@ use crate::gates::{Draft, GateInput, Problem};
 use crate::text::quoted;
 use crate::{code, command};
 
-/// The expected value in the evidence for a primary without a switchover candidate.
-const CANDIDATE: &str = "a Ready instance on another node";
-/// What precedes a cluster's name in the evidence.
-const KIND: &str = "Cluster ";
+const KIND: &str = "Cluster";
 /// The proposed `spec.smartShutdownTimeout` for a cluster that goes down with the node.
 const SHORT_SHUTDOWN_SECONDS: i64 = 15;
 
@@ -22,8 +20,8 @@ pub(crate) fn baseline(input: &GateInput<'_>) -> DatabaseBaseline {
     let mut found = DatabaseBaseline::default();
     for then in evidence_of(input, GateId::Databases).filter(|then| !replication::FIELDS.contains(&then.field.as_str()))
     {
-        let clusters = if then.wanted == CANDIDATE { &mut found.outages } else { &mut found.failing };
-        clusters.extend(then.object.strip_prefix(KIND).map(str::to_owned));
+        let clusters = if lacks_candidate(then) { &mut found.outages } else { &mut found.failing };
+        clusters.extend(NamedObject::name_if(KIND, &then.object).map(str::to_owned));
     }
     found
 }
@@ -35,7 +33,7 @@ pub(super) struct ClusterCheck<'a> {
     database: Database<'a>,
     /// Whether a Job is creating an instance on the target.
     creating_on_target: bool,
-    object: String,
+    object: Subject,
 }
 
 impl<'a> ClusterCheck<'a> {
@@ -43,7 +41,7 @@ impl<'a> ClusterCheck<'a> {
         let database = Database::new(cluster, pods.iter().copied());
         let creating_on_target =
             pods.iter().any(|pod| creates_instance(pod, cluster) && pod.node_name.as_deref() == Some(input.target));
-        Self { input, cluster, database, creating_on_target, object: format!("{KIND}{}", cluster.metadata.full_name()) }
+        Self { input, cluster, database, creating_on_target, object: cluster.metadata.subject(KIND) }
     }
 
     fn name(&self) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy, Subject};
 use crate::config::Database;
 use crate::facts::Pod;
 use crate::gates::support::baseline;
@@ -40,7 +40,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 }
 
 fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
-    let (object, all) = (database_group(database), database.instances);
+    let (object, all) = (Subject::verbatim(database_group(database)), database.instances);
     if pods.is_empty() && input.moment == Moment::Start {
         // A typo in the labels would otherwise silently protect nothing.
         let message = format!("{object} matches no pods; check its entry under [[databases]]");
@@ -71,9 +71,9 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
 }
 
 /// The count in the baseline, if it was already too low at the start.
-fn count_at_start(input: &GateInput<'_>, object: &str, field: &str) -> Option<usize> {
+fn count_at_start(input: &GateInput<'_>, object: &Subject, field: &str) -> Option<usize> {
     baseline::count(
-        baseline::evidence_of(input, GateId::Databases).find(|then| then.object == object && then.field == field)?,
+        baseline::evidence_of(input, GateId::Databases).find(|then| then.object == *object && then.field == field)?,
     )
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::api::names::LABEL_SERVICE_NAME;
-use crate::api::{Evidence, Reason, SourceId, Status, Strategy};
+use crate::api::{Evidence, Reason, SourceId, Status, Strategy, Subject};
 use crate::facts::cnpg::{self, Cluster};
 use crate::facts::{Pod, ReplicaSet, Source as _};
 use crate::gates::support::listing::read_built_in;
@@ -81,7 +81,12 @@ fn check_plugins<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, namespace:
         let is_ready = slices().flat_map(|slice| &slice.endpoints).any(|endpoint| endpoint.ready);
         if let Some(slice) = slices().next().filter(|_| !is_ready) {
             let service = slice.metadata.labels.get(LABEL_SERVICE_NAME).unwrap_or(&slice.metadata.name);
-            let evidence = Evidence::new(format!("Service {namespace}/{service}"), "ready endpoints", "0", ">= 1");
+            let evidence = Evidence::new(
+                Subject::new("Service", &format!("{namespace}/{service}")),
+                "ready endpoints",
+                "0",
+                ">= 1",
+            );
             report(draft, input, &format!("plugin {plugin}"), "the CloudNativePG operator", evidence);
         }
     }
@@ -97,9 +102,9 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, part: &str, operator: &s
     draft.push(Problem::new(status, Reason::DatabaseOperatorNotReady, message, evidence));
 }
 
-fn workload(set: &ReplicaSet) -> String {
+fn workload(set: &ReplicaSet) -> Subject {
     match &set.controller {
-        Some(owner) => format!("{} {}/{}", owner.kind, set.metadata.namespace, owner.name),
-        None => format!("ReplicaSet {}", set.metadata.full_name()),
+        Some(owner) => Subject::new(&owner.kind, &format!("{}/{}", set.metadata.namespace, owner.name)),
+        None => set.metadata.subject("ReplicaSet"),
     }
 }

@@ -1,7 +1,7 @@
 //! Checks what a CloudNativePG cluster that calls itself healthy can still lack: the standbys that its commits wait
 //! for, a working WAL archive, and standbys that follow the primary.
 
-use crate::api::{Evidence, Moment, Reason, Status, Strategy, after};
+use crate::api::{Evidence, Moment, Reason, Status, Strategy, Subject, after};
 use crate::code;
 use crate::drain::{DownUntil, commits_wait_until, has_successor};
 use crate::facts::cnpg::Database;
@@ -24,7 +24,7 @@ pub(super) fn check(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
     database: &Database<'_>,
-    object: &str,
+    object: &Subject,
     has_primary: bool,
 ) {
     let is_start = input.moment == Moment::Start;
@@ -44,7 +44,7 @@ pub(super) fn check(
 }
 
 /// A former primary rejoins only after it has archived its WAL (`ArchiveAllReadyWALs` before `pg_rewind`).
-fn failing_archive(database: &Database<'_>, object: &str, switches_over: bool) -> Option<Problem> {
+fn failing_archive(database: &Database<'_>, object: &Subject, switches_over: bool) -> Option<Problem> {
     let (cluster, failure) = (database.cluster, database.cluster.archiving_failure()?);
     let (status, effect) = if switches_over {
         (Status::Block, format!("{} could not rejoin after the switchover", cluster.current_primary))
@@ -61,7 +61,7 @@ fn failing_archive(database: &Database<'_>, object: &str, switches_over: bool) -
     Some(Problem::new(status, Reason::DatabaseArchivingFails, message, evidence).since(failure.last_transition))
 }
 
-fn waiting_commits(input: &GateInput<'_>, database: &Database<'_>, object: &str) -> Option<Problem> {
+fn waiting_commits(input: &GateInput<'_>, database: &Database<'_>, object: &Subject) -> Option<Problem> {
     let (cluster, target) = (database.cluster, input.target);
     let evicts = input.strategy == Strategy::Drain;
     let time = match commits_wait_until(database, target, input.facts, evicts, input.scope.reboots)? {
@@ -84,7 +84,7 @@ fn waiting_commits(input: &GateInput<'_>, database: &Database<'_>, object: &str)
 }
 
 /// The operator does not switch over to a standby without a WAL receiver, which the API does not show.
-fn earlier_timeline(input: &GateInput<'_>, database: &Database<'_>, object: &str) -> Option<Problem> {
+fn earlier_timeline(input: &GateInput<'_>, database: &Database<'_>, object: &Subject) -> Option<Problem> {
     let cluster = database.cluster;
     let is_recent = cluster.current_since.is_some_and(|since| input.now < after(since, RESTARTPOINT_SECONDS));
     let names = database.standbys().filter(|pod| pod.is_ready()).map(|pod| &pod.metadata.name);

@@ -1,6 +1,6 @@
 //! Finds pods that are stuck terminating, which a drain would wait for until its deadline.
 
-use crate::api::{Evidence, Reason, Status};
+use crate::api::{Evidence, Reason, Status, Subject};
 use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
 use crate::facts::{DaemonSet, Pod};
 use crate::gates::{Draft, GateInput, Problem, drain_input};
@@ -28,7 +28,8 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
         };
         let name = entry.pod.metadata.full_name();
         let message = format!("pod {name} has been terminating for {} ({cause}); {effect}", duration(overdue));
-        let evidence = Evidence::new(format!("Pod {name}"), "metadata.deletionTimestamp", due.to_string(), "deleted");
+        let evidence =
+            Evidence::new(Subject::new("Pod", &name), "metadata.deletionTimestamp", due.to_string(), "deleted");
         draft.push(Problem::new(status, Reason::PodStuckTerminating, message, evidence).since(due));
     }
 }

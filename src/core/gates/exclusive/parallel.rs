@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{Action, Evidence, GateId, Moment, Phase, Reason, SourceId};
+use crate::api::{Action, Evidence, Finding, GateId, Moment, Phase, Reason, SourceId, Subject};
 use crate::facts::MaintenanceSummary;
 use crate::gates::support::batch::nodes_that;
 use crate::gates::support::reading::{installed, required};
@@ -38,8 +38,7 @@ pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option
     let active = other_runs(input, &fleet, fleet::is_active);
     check_overlap(input, &mut draft, &fleet, &active, members);
     check_hooks(input, &mut draft, &fleet, &active);
-    let finding = draft.finish("");
-    finding.blocks().then_some(finding.message)
+    Some(draft.into_problems().filter(Finding::blocks)?.message)
 }
 
 /// The runs of the other existing nodes that are in a state.
@@ -101,7 +100,7 @@ fn members_of<'a>(runs: &[&'a MaintenanceSummary]) -> Vec<(&'a str, &'a Members)
 }
 
 fn report(draft: &mut Draft<'_>, node: &str, why: &str) {
-    let evidence = Evidence::new(format!("Node {node}"), "maintenance", "in flight", "finished");
+    let evidence = Evidence::new(Subject::node(node), "maintenance", "in flight", "finished");
     draft.block(Reason::ParallelRunConflict, format!("{node} is under maintenance, and {why}"), evidence);
 }
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{Evidence, Moment, Reason, SourceId};
+use crate::api::{Evidence, Moment, Reason, SourceId, Subject};
 use crate::facts::{Alert, Observation};
 use crate::gates::alerts::{is_ignored, is_of_other_run};
 use crate::gates::support::parallel::OtherRuns;
@@ -35,7 +35,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
             if is_drained && namespace.is_some_and(|namespace| lost_pods(input, namespace)) =>
         {
             let message = format!("{detail}; this does not block, because the drain evicted pods of its namespace");
-            let evidence = Evidence::new(SourceId::KuredAlerts.as_str(), "read", "failed", "a response");
+            let evidence = Evidence::new(SourceId::KuredAlerts, "read", "failed", "a response");
             draft.warn(Reason::KuredAlertActive, message, evidence);
             return None;
         }
@@ -55,7 +55,8 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
     let names: BTreeSet<&str> = alerts.into_iter().filter(counts).map(Alert::name).collect();
     if !names.is_empty() {
         let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
-        let evidence = names.iter().map(|name| Evidence::new(format!("Alert {name}"), "state", "active", "inactive"));
+        let evidence =
+            names.iter().map(|name| Evidence::new(Subject::new("Alert", name), "state", "active", "inactive"));
         draft.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect::<Vec<_>>()));
     }
     None

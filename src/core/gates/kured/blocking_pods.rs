@@ -4,7 +4,7 @@
 //! The check applies to every action, and continues during the drain. A user who requests a run has seen the pods
 //! that existed then, so a manual run only warns of those. kured itself still refuses while one of them remains.
 
-use crate::api::{Action, Evidence, Moment, Reason, SourceId, Status, Strategy, Trigger};
+use crate::api::{Action, Evidence, Moment, Part, Reason, SourceId, Status, Strategy, Subject, Trigger};
 use crate::facts::Pod;
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput, Problem};
@@ -38,7 +38,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>) {
             (Status::Block, "the node waits until it has finished")
         };
         let message = format!("pod {name} matches kured's --{FLAG} {selector}; {consequence}");
-        let evidence = Evidence::new(format!("Pod {name}"), "metadata.labels", selector.to_string(), "no match");
+        let evidence = Evidence::new(Subject::new("Pod", &name), "metadata.labels", selector.to_string(), "no match");
         draft.push(Problem::new(status, Reason::KuredBlockingPod, message, evidence));
     }
 }
@@ -46,7 +46,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>) {
 /// A selector that is set but unusable blocks. If it is unknown whether there is one, as behind a wrapper script, a run
 /// with another action than kured only warns, because it would never start.
 fn unreadable(flags: &Flags, problem: &FlagProblem) -> Problem {
-    let evidence = Evidence::new("kured", format!("--{FLAG}"), flags.format_value(FLAG), "valid selectors");
+    let evidence = Evidence::new(Part::Kured, format!("--{FLAG}"), flags.format_value(FLAG), "valid selectors");
     let message = format!("kured's blocking pods were not checked: {problem}");
     if flags.is_set(FLAG) {
         Problem::new(Status::Unknown, Reason::KuredSettingUnreadable, message, evidence)

@@ -2,7 +2,7 @@
 //!
 //! kured removes only its own cordon, so nothing would uncordon the node if maint's replacement could not start on it.
 
-use crate::api::{Evidence, Moment, Reason};
+use crate::api::{Evidence, Moment, Reason, Subject};
 use crate::drain::{Disposition, StayReason, budget_conflict, is_only_node};
 use crate::gates::support::drain;
 use crate::gates::{Draft, GateInput};
@@ -18,7 +18,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let left = view.entries.iter().filter(|entry| entry.is_left_running() && !entry.is_kept());
     for entry in left.filter(|entry| drain_selects(input.facts, input.target, entry.pod)) {
         let name = entry.pod.metadata.full_name();
-        let object = format!("Pod {name}");
+        let object = Subject::new("Pod", &name);
         let is_own = entry.disposition == Disposition::Stays(StayReason::Own);
         if is_own && !entry.pod.placement.tolerates_cordon() {
             let message = format!(

@@ -5,7 +5,7 @@
 
 use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Selection, System};
-use crate::api::{Evidence, Moment, Reason, Strategy};
+use crate::api::{Evidence, Moment, Reason, Strategy, Subject};
 use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
 use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::{DrainPolicy, Setting};
@@ -37,7 +37,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         Err(why) if drains => {
             let message =
                 format!("cannot determine whether Longhorn will allow the drain of {}: {why}", system.input.target);
-            let evidence = Evidence::new("Setting node-drain-policy", "value", why, "a known policy");
+            let evidence = Evidence::new(Subject::new("Setting", "node-drain-policy"), "value", why, "a known policy");
             return problems.push(Problem::unknown(Reason::LonghornDrainRefused, message, evidence));
         }
         Err(_) => return,
@@ -75,7 +75,8 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
             "volume {label} is manually attached to {target}, and a drain does not detach it; detach it or \
              enable {setting}"
         );
-        let object = format!("VolumeAttachment {}/{volume}", system.input.settings.longhorn.namespace);
+        let object =
+            Subject::new("VolumeAttachment", &format!("{}/{volume}", system.input.settings.longhorn.namespace));
         let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
         Problem::block(Reason::LonghornManuallyAttached, message, evidence)
     };
@@ -117,7 +118,7 @@ fn check_protected_peer(
          manager with a PodDisruptionBudget on {}), and node-drain-policy is {policy_name}",
         nodes.join(", ")
     );
-    let object = format!("Replica {}", replica.metadata.full_name());
+    let object = replica.metadata.subject("Replica");
     let evidence = Evidence::new(object, "protected replicas on other nodes", "none", "at least one");
     Some(Problem::block(Reason::LonghornDrainRefused, message, evidence))
 }
@@ -151,7 +152,7 @@ fn check_evictions(
         let message = format!(
             "Longhorn would block the drain of {target}: replica {name} {why}, and node-drain-policy is {policy_name}"
         );
-        let object = format!("Replica {}", replica.metadata.full_name());
+        let object = replica.metadata.subject("Replica");
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
         let problem = Problem::block(Reason::LonghornDrainRefused, message, evidence);
         problems.push(problem.lasting_if(system.nodes.are_all_available()));
@@ -165,13 +166,13 @@ fn check_evictions(
             "Longhorn would block the drain of {target} until the failed replica {name} is deleted, because \
              node-drain-policy is {policy_name}"
         );
-        let object = format!("Replica {}", replica.metadata.full_name());
+        let object = replica.metadata.subject("Replica");
         let evidence = Evidence::new(object, "spec.failedAt", "set", "not set");
         problems.push(Problem::block(Reason::LonghornDrainRefused, message, evidence));
     }
     let count = crate::text::count(moving.len(), "replica");
     let message = format!("cordoning {target} makes Longhorn evict {count} (node-drain-policy is {policy_name})");
-    let object = format!("Replica {}", first.metadata.full_name());
+    let object = first.metadata.subject("Replica");
     let evidence = Evidence::new(object, "spec.nodeID", target, "unchanged, with a different policy");
     problems.push(Problem::warn(Reason::LonghornCordonMovesReplicas, message, evidence));
 }

@@ -28,7 +28,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
             "Longhorn would block the drain of {target}: volume {} stays attached, because pod {name} {why}",
             label(volume)
         );
-        let object = format!("Volume {}", volume.metadata.full_name());
+        let object = volume.metadata.subject("Volume");
         let evidence = Evidence::new(object, "used by", format!("Pod {name}"), "a pod that the drain evicts");
         problems.push(Problem::block(Reason::LonghornEngineStays, message, evidence));
     }

@@ -1,7 +1,7 @@
 //! Checks that instance managers are running where required, and that none would keep its budget indefinitely.
 
 use super::system::{Selection, System};
-use crate::api::{Evidence, Moment, Reason, Status, Strategy};
+use crate::api::{Evidence, Moment, Reason, Status, Strategy, Subject};
 use crate::facts::longhorn::{AttachState, InstanceManager, InstanceManagerUpgrade, ProcessState};
 use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::Setting;
@@ -22,7 +22,7 @@ pub(super) fn upgrading(upgrade: &InstanceManagerUpgrade) -> Option<Problem> {
     if upgrade.has_ended() {
         return None;
     }
-    let object = format!("InstanceManagerUpgrade {}", upgrade.metadata.full_name());
+    let object = upgrade.metadata.subject("InstanceManagerUpgrade");
     let state = if upgrade.state.is_empty() { "missing" } else { upgrade.state.as_str() };
     let evidence = Evidence::new(object, "status.state", state, "completed or failed");
     let verb = if upgrade.has_started() { "is upgrading" } else { "is waiting to upgrade" };
@@ -35,8 +35,8 @@ fn is_required_on(system: &System<'_>, node: &str) -> bool {
     system.is_checked(node) && (!system.is_target(node) || system.input.moment == Moment::Settle)
 }
 
-fn object(manager: &InstanceManager) -> String {
-    format!("InstanceManager {}", manager.metadata.full_name())
+fn object(manager: &InstanceManager) -> Subject {
+    manager.metadata.subject("InstanceManager")
 }
 
 fn is_running(manager: &InstanceManager) -> bool {
@@ -96,7 +96,7 @@ fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
         return None;
     }
     let message = format!("no instance manager is running on {node}, so no volume can use its replicas");
-    let evidence = Evidence::new(format!("Node {node}"), "running instance managers", "none", "at least one");
+    let evidence = Evidence::new(Subject::node(node), "running instance managers", "none", "at least one");
     Some(Problem::block(Reason::LonghornInstanceManagerNotRunning, message, evidence))
 }
 

@@ -2,7 +2,7 @@
 
 use super::scheduler::Scheduler;
 use super::system::{Selection, System, label, not_true};
-use crate::api::{Evidence, Moment, Reason, Status};
+use crate::api::{Evidence, Moment, Reason, Status, Subject};
 use crate::facts::longhorn::{Disk, Node, Replica, Volume};
 use crate::gates::Problem;
 
@@ -34,8 +34,8 @@ fn check_node(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
     problems.extend(evicting(system, member));
 }
 
-fn object(member: &Node) -> String {
-    format!("Node {}", member.metadata.full_name())
+fn object(member: &Node) -> Subject {
+    member.metadata.subject("Node")
 }
 
 fn not_ready(system: &System<'_>, member: &Node) -> Option<Problem> {
@@ -65,7 +65,7 @@ fn check_missing_nodes(system: &System<'_>, selection: &Selection<'_>, problems:
             continue;
         }
         let message = format!("{holder} is on {node}, which is not a Longhorn node");
-        let evidence = Evidence::new(format!("Node {node}"), "nodes.longhorn.io", "missing", "a Longhorn node");
+        let evidence = Evidence::new(Subject::node(node), "nodes.longhorn.io", "missing", "a Longhorn node");
         problems.push(Problem::block(Reason::LonghornNodeNotReady, message, evidence));
     }
 }

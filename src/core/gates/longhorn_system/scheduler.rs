@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::system::System;
-use crate::api::{Evidence, Status};
+use crate::api::{Evidence, Status, Subject};
 use crate::facts::longhorn::{Disk, DiskSpace, Node, ProcessState, Replica, Volume};
 use crate::gates::support::longhorn_settings::Setting;
 use crate::gates::support::storage::runs_engine_image;
@@ -33,7 +33,7 @@ impl std::fmt::Display for LimitingField {
 pub(super) type Location<'a> = (&'a str, &'a str);
 
 fn obstacle(
-    object: impl Into<String>,
+    object: impl Into<Subject>,
     field: impl Into<String>,
     value: impl Into<String>,
     wanted: &str,
@@ -42,11 +42,11 @@ fn obstacle(
 }
 
 fn on_node(node: &Node, field: impl Into<String>, value: impl Into<String>, wanted: &str) -> LimitingField {
-    obstacle(format!("Node {}", node.metadata.full_name()), field, value, wanted)
+    obstacle(node.metadata.subject("Node"), field, value, wanted)
 }
 
 fn on_setting(name: &str, value: impl Into<String>, wanted: &str) -> LimitingField {
-    obstacle(format!("Setting {name}"), "value", value, wanted)
+    obstacle(Subject::new("Setting", name), "value", value, wanted)
 }
 
 fn unreadable(name: &str, why: &str) -> LimitingField {
@@ -99,7 +99,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             Ok(Some(name)) => return Err(on_setting(name, "false", "true for data engine v2")),
             Err(why) => return Err(unreadable("fast-replica-rebuild-enabled", &why)),
         }
-        let object = || format!("Replica {}", replica.metadata.full_name());
+        let object = || replica.metadata.subject("Replica");
         if replica.rebuild_retries >= Replica::MAX_REBUILD_RETRIES {
             let wanted = format!("less than {}", Replica::MAX_REBUILD_RETRIES);
             return Err(obstacle(object(), "spec.rebuildRetryCount", replica.rebuild_retries.to_string(), &wanted));
@@ -190,7 +190,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Err(on_node(node, format!("status.conditions[{kind}]"), "not True", "True"));
         }
         if !self.system.nodes.is_schedulable(name) {
-            return Err(obstacle(format!("Node {name}"), "spec.unschedulable", "true", "false"));
+            return Err(obstacle(Subject::node(name), "spec.unschedulable", "true", "false"));
         }
         let mut running = self.system.managers_on(name).iter().filter(|manager| manager.state == ProcessState::Running);
         if !running
@@ -226,7 +226,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         let Some((set, _)) = images.find(|(set, ready)| runs_engine_image(volume, set) && !ready.contains(node)) else {
             return Ok(());
         };
-        let object = format!("DaemonSet {}", set.metadata.full_name());
+        let object = set.metadata.subject("DaemonSet");
         Err(obstacle(object, format!("the engine image on {node}"), "not Ready", "Ready"))
     }
 
@@ -242,7 +242,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Ok(());
         }
         let state = if state.is_empty() { "missing" } else { state };
-        Err(obstacle(format!("EngineImage {object}"), "status.state", state, "deployed"))
+        Err(obstacle(Subject::new("EngineImage", &object), "status.state", state, "deployed"))
     }
 
     /// A new instance manager pod gets the current node selector, even if the running pod has an older one.
@@ -348,7 +348,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         for (_, own, level, setting, default) in rules.into_iter().filter(|rule| rule.0) {
             if own == "disabled" {
                 let field = format!("spec.replica{level}SoftAntiAffinity");
-                return Err(obstacle(format!("Volume {}", volume.metadata.full_name()), field, own, "enabled"));
+                return Err(obstacle(volume.metadata.subject("Volume"), field, own, "enabled"));
             }
             if own != "enabled" && !self.flag(setting, volume, default)? {
                 return Err(on_setting(setting, "false", "true"));

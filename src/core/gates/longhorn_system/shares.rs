@@ -20,7 +20,7 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
 }
 
 fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence {
-    Evidence::new(format!("Volume {}", volume.metadata.full_name()), field, value, wanted)
+    Evidence::new(volume.metadata.subject("Volume"), field, value, wanted)
 }
 
 /// Without the share manager, clients hang or become read-only (longhorn#9022). A share manager without clients is

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Moment, Reason, SourceId, Strategy, Subject};
 use crate::facts::longhorn::{
     Attachment, BackingImage, Engine, EngineImage, InstanceManager, InstanceManagerUpgrade, Node, Replica, Volume,
 };
@@ -155,7 +155,8 @@ impl<'a> System<'a> {
             if let Setting::Unreadable(why) = system.settings.get("default-engine-image", "v1")
                 && !draft.is_blocking()
             {
-                let evidence = Evidence::new("Setting default-engine-image", "value", "malformed", "an image");
+                let evidence =
+                    Evidence::new(Subject::new("Setting", "default-engine-image"), "value", "malformed", "an image");
                 draft.unknown(Reason::ObservationMalformed, why, evidence);
             }
         }
@@ -320,7 +321,7 @@ fn optional<'a, T: Source>(
         Read::Unreadable | Read::Absent => {}
         Read::NotQueried => {
             let message = format!("{what} were not evaluated: the input contains no {}s", T::SPEC.kind);
-            draft.warn(Reason::NotAsked, message, Evidence::new(source.as_str(), "read", "not queried", "a list"));
+            draft.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
         }
     }
     None

@@ -6,7 +6,7 @@ use super::view::{ReplicaState, VolumeState, format_locations};
 use super::volume::on_deleted_nodes;
 use super::{detached, local};
 use crate::api::stored_text::add_missing;
-use crate::api::{Evidence, Fix, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy};
+use crate::api::{Evidence, Fix, Lenient, Moment, Reason, Remediation, SelfResolving, Status, Strategy, Subject};
 use crate::command;
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, ProcessState, Replica, Robustness};
@@ -104,7 +104,7 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
     let mut found = Vec::new();
     let name = engine.metadata.full_name();
     let unknown = |field: &str, what: &str| {
-        let evidence = vec![Evidence::new(format!("Engine {name}"), field, "not set", "a value")];
+        let evidence = vec![Evidence::new(Subject::new("Engine", &name), field, "not set", "a value")];
         view.problem(Status::Unknown, Reason::ObservationMalformed, what, evidence)
     };
     match &engine.current_state {
@@ -435,7 +435,8 @@ pub(super) fn check_drain_policy(
         Ok(_) => None,
         Err(why) => {
             let what = format!("may block the drain of {target}: {location}; {why}");
-            let evidence = vec![Evidence::new("Setting node-drain-policy", "value", why, "a known policy")];
+            let evidence =
+                vec![Evidence::new(Subject::new("Setting", "node-drain-policy"), "value", why, "a known policy")];
             Some(view.problem(Status::Unknown, reason, &what, evidence))
         }
     }

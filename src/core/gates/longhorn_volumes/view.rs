@@ -199,7 +199,7 @@ impl<'a, 'c> VolumeState<'a, 'c> {
 
     /// Creates evidence about the volume.
     pub fn evidence(&self, field: impl Into<String>, value: impl Into<String>, expected: &str) -> Evidence {
-        Evidence::new(format!("Volume {}", self.volume.metadata.full_name()), field, value, expected)
+        Evidence::new(self.volume.metadata.subject("Volume"), field, value, expected)
     }
 
     /// Creates a blocking problem with one piece of evidence.

@@ -2,7 +2,7 @@
 
 use super::view::{ReplicaState, VolumeState, format_locations};
 use super::{attached, detached, transition};
-use crate::api::{Lenient, Moment, Reason, Status};
+use crate::api::{Evidence, Lenient, Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::{AttachState, ProcessState, Robustness, Volume};
 use crate::gates::Problem;
@@ -133,10 +133,10 @@ pub(super) fn on_deleted_nodes(
     let first = gone.first()?;
     let what =
         format!("has a replica on a node that no longer exists: {}", format_locations(view, gone.iter().copied()));
-    let name = format!("Replica {}", first.object.metadata.full_name());
+    let name = first.object.metadata.subject("Replica");
     let evidence = vec![
         view.evidence("replicas on gone nodes", gone.len().to_string(), "0"),
-        crate::api::Evidence::new(name, "spec.nodeID", &first.object.node, "a Node that exists"),
+        Evidence::new(name, "spec.nodeID", &first.object.node, "a Node that exists"),
     ];
     // Longhorn deletes a stale replica only if it has failed.
     let stays = view.volume.state == AttachState::Detached && gone.iter().any(|state| state.object.failed_at.is_none());

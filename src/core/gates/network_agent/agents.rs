@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::{Evidence, GateId, Moment, Reason, Status};
+use crate::api::{Evidence, GateId, Moment, Reason, Status, Subject};
 use crate::facts::network::{Plugin, is_cilium};
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
@@ -99,7 +99,7 @@ impl<'a> AgentChecker<'a> {
         };
         let Some(pod) = pods.iter().find(|pod| pod.is_ready()) else {
             let pod = pods.first()?;
-            let (object, condition) = (format!("Pod {}", pod.metadata.full_name()), ready(pod));
+            let (object, condition) = (pod.metadata.subject("Pod"), ready(pod));
             let value = match &condition {
                 _ if pod.is_terminating() => "being deleted",
                 Some(condition) => condition.status.as_str(),
@@ -113,7 +113,7 @@ impl<'a> AgentChecker<'a> {
         if self.input.moment != Moment::Verify || node != self.input.target {
             return None;
         }
-        let object = format!("Pod {}", pod.metadata.full_name());
+        let object = pod.metadata.subject("Pod");
         let returned = self.input.run.and_then(|run| run.returned_at);
         let since = ready(pod).and_then(|condition: Condition| condition.last_transition);
         // A Ready time before the node returned belongs to the previous boot, so count from the return.
@@ -142,7 +142,7 @@ impl<'a> AgentChecker<'a> {
     fn warn_if_pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
         let Some(target) = self.target else { return };
         let (facts, name) = (self.input.facts, self.input.target);
-        let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+        let object = daemon_set.metadata.subject("DaemonSet");
 
         // An agent answers ARP for an address only while it renews a Lease (`pkg/l2announcer` in Cilium).
         let mut configs =
@@ -185,7 +185,7 @@ impl<'a> AgentChecker<'a> {
         for (&name, &node) in &self.checked {
             for taint in node.taints.iter().filter(|taint| TAINTS.contains(&taint.key.as_str())) {
                 let message = format!("node {name} has taint {}: its network is not ready", taint.key);
-                let evidence = Evidence::new(format!("Node {name}"), "spec.taints", &taint.key, "removed");
+                let evidence = Evidence::new(Subject::node(name), "spec.taints", &taint.key, "removed");
                 let (status, reason) = (Status::Block, Reason::NetworkAgentTaint);
                 problems.push(NodeProblem { node: name, problem: Problem::new(status, reason, message, evidence) });
             }
@@ -208,7 +208,7 @@ impl<'a> AgentChecker<'a> {
             }
             let (assigned, used) = (format_cidrs(&assigned), format_cidrs(&used));
             let message = format!("the agent on node {name} uses pod CIDRs {used}, but the Node has {assigned}");
-            let evidence = Evidence::new(format!("CiliumNode {name}"), "spec.ipam.podCIDRs", used, assigned);
+            let evidence = Evidence::new(Subject::new("CiliumNode", name), "spec.ipam.podCIDRs", used, assigned);
             let (status, reason) = (Status::Block, Reason::NetworkPodCIDRMismatch);
             problems.push(NodeProblem { node: name, problem: Problem::new(status, reason, message, evidence) });
         }
@@ -258,9 +258,9 @@ impl<'a> AgentChecker<'a> {
 }
 
 fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> NodeProblem<'a> {
-    let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+    let object = daemon_set.metadata.subject("DaemonSet");
     let message = format!("node {node} has no {} agent ({object})", plugin.name);
-    let evidence = Evidence::new(format!("Node {node}"), format!("pods of {object}"), "none", "1 Ready pod");
+    let evidence = Evidence::new(Subject::node(node), format!("pods of {object}"), "none", "1 Ready pod");
     let reason = Reason::NetworkAgentNotReady;
     NodeProblem { node, problem: Problem::block(reason, message, evidence) }
 }
@@ -273,7 +273,7 @@ fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet, 
     if !unobserved && !behind {
         return;
     }
-    let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
+    let object = daemon_set.metadata.subject("DaemonSet");
     let (name, updated, desired) = (plugin.name, daemon_set.updated, daemon_set.desired);
     let (message, evidence) = if unobserved {
         let observed = daemon_set.observed_generation;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Pods;
 use crate::api::meta::selector::Labels;
-use crate::api::{Action, Evidence, Reason, SourceId};
+use crate::api::{Action, Evidence, Reason, SourceId, Subject};
 use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, Namespace, Pod, Webhook};
 use crate::gates::support::reading::required;
@@ -20,7 +20,7 @@ pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&
 
 /// A Service and the webhooks that it serves.
 struct Backend<'a> {
-    object: String,
+    object: Subject,
     webhooks: Vec<&'a Webhook>,
     ready: Vec<&'a Endpoint>,
 }
@@ -43,7 +43,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, webhook
     }
     for name in matcher.not_evaluated {
         let message = format!("webhook {name} was not evaluated: its namespaceSelector needs the Namespaces");
-        let evidence = Evidence::new(SourceId::Namespaces.as_str(), "read", "not queried", "a list");
+        let evidence = Evidence::new(SourceId::Namespaces, "read", "not queried", "a list");
         draft.warn(Reason::NotAsked, message, evidence);
     }
 }
@@ -56,7 +56,7 @@ fn backends<'a>(webhooks: &[&'a Webhook], slices: &[&'a EndpointSlice]) -> Vec<B
     let mut backends = Vec::new();
     for ((namespace, name), webhooks) in services {
         let ready = webhooks.first().map_or_default(|webhook| webhook.ready_endpoints(slices.iter().copied()));
-        backends.push(Backend { object: format!("Service {namespace}/{name}"), webhooks, ready });
+        backends.push(Backend { object: Subject::new("Service", &format!("{namespace}/{name}")), webhooks, ready });
     }
     backends
 }

@@ -15,7 +15,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {
     let target = input.target;
     for set in down_to_one(input.facts) {
         if set.pods_by_node(input.facts.target_pods.valid()).get(target).is_some_and(|pod| pod.is_ready()) {
-            let object = format!("DaemonSet {}", set.metadata.full_name());
+            let object = set.metadata.subject("DaemonSet");
             let message = format!(
                 "{object} is Ready only on {target}, so the addresses that it announces are unreachable during the reboot"
             );

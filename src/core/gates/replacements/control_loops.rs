@@ -2,7 +2,7 @@
 //!
 //! A missing Lease is not a failure: some managed control planes hide it, and k3s on SQLite elects no leader.
 
-use crate::api::{Evidence, Reason, SourceId, after};
+use crate::api::{Evidence, Reason, SourceId, Subject, after};
 use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Draft, GateInput};
@@ -38,7 +38,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         }
         let message = format!("no {name} is running (its Lease was {state}), so {effect}");
         let expected = format!("renewed within {}", duration(limit));
-        let evidence = Evidence::new(format!("Lease kube-system/{name}"), "spec.renewTime", state, expected);
+        let evidence =
+            Evidence::new(Subject::new("Lease", &format!("kube-system/{name}")), "spec.renewTime", state, expected);
         super::block(draft, input, Reason::ControlLoopDown, message, evidence);
     }
 }
@@ -71,7 +72,7 @@ pub(super) fn check_scheduling(draft: &mut Draft<'_>, input: &GateInput<'_>) {
         "the scheduler has not examined {} for {age} or more, such as {name}, so new pods stay Pending",
         count(unseen.len(), "pod")
     );
-    let evidence = Evidence::new(format!("Pod {name}"), "status.conditions[PodScheduled]", "missing", "present");
+    let evidence = Evidence::new(Subject::new("Pod", &name), "status.conditions[PodScheduled]", "missing", "present");
     super::block(draft, input, Reason::ControlLoopDown, message, evidence);
 }
 

@@ -1,7 +1,7 @@
 //! Checks the controllers that serve only some pods: a pod's own ReplicaSet, and Longhorn's CSI attacher.
 
 use super::node_services::LONGHORN_DRIVER;
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::drain::PodEntry;
 use crate::facts::{Pod, ReplicaSet};
 use crate::gates::support::reading::{require_readable, required};
@@ -59,7 +59,7 @@ impl<'a> Failing<'a> {
             attacher.not_ready_reason(),
             pod.metadata.full_name()
         );
-        let object = format!("Deployment {}/{ATTACHER}", attacher.metadata.namespace);
+        let object = Subject::new("Deployment", &format!("{}/{ATTACHER}", attacher.metadata.namespace));
         draft.block(Reason::ControlLoopDown, message, Evidence::new(object, "Ready pods", "0", ">= 1"));
     }
 }
@@ -84,6 +84,6 @@ fn check_replica_set(draft: &mut Draft<'_>, set: &ReplicaSet, evicted: &[&PodEnt
         set.metadata.name,
         excerpt(failure)
     );
-    let evidence = Evidence::new(format!("Pod {name}"), "ReplicaFailure of its ReplicaSet", "True", "not set");
+    let evidence = Evidence::new(Subject::new("Pod", &name), "ReplicaFailure of its ReplicaSet", "True", "not set");
     draft.block(Reason::PodCreationRejected, message, evidence);
 }

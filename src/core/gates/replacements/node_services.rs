@@ -99,7 +99,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
         let broken = broken_nodes(set, &daemons, &checked);
         let is_tolerated = u32::try_from(broken.len()).unwrap_or(u32::MAX) < limit;
         for (node, why) in &broken {
-            let (object, name) = (format!("DaemonSet {}", set.metadata.full_name()), &node.metadata.name);
+            let (object, name) = (set.metadata.subject("DaemonSet"), &node.metadata.name);
             let message = format!("{object} is not Ready on node {name} ({why})");
             let evidence = Evidence::new(object, format!("Ready pods on {name}"), "none", "1");
             let is_healthy =

@@ -24,7 +24,7 @@ pub(crate) const MAX_NAMED: usize = 100;
 impl AcceptedFault {
     /// `node` is the node whose host was examined, if any.
     pub(crate) fn new(reason: Reason, evidence: &Evidence, node: &str) -> Self {
-        let mut fault = Self { reason: reason.into(), object: evidence.object.clone(), ..Self::default() };
+        let mut fault = Self { reason: reason.into(), object: evidence.object.to_string(), ..Self::default() };
         match reason {
             Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady => {
                 fault.ready = baseline::count(evidence).unwrap_or(0);

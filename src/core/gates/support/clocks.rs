@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use super::reading::required;
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Part, Reason, SourceId, Subject};
 use crate::facts::Lease;
 use crate::facts::working::MAX_SKEW_SECONDS;
 use crate::gates::{Draft, GateInput};
@@ -44,8 +44,7 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
         .collect();
     ages.sort_by_key(|(age, lease)| (*age, lease.metadata.name.as_str()));
     let Some((newest, lease)) = ages.first().copied() else {
-        let evidence =
-            Evidence::new("Leases of Ready nodes", "spec.renewTime", "none", "a renewal time to compare with");
+        let evidence = Evidence::new(Part::NodeLeases, "spec.renewTime", "none", "a renewal time to compare with");
         let message = "cannot check maint's clock: no Ready node is renewing its Lease";
         return draft.unknown(Reason::ClockSkew, message, evidence);
     };
@@ -63,7 +62,7 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     } else {
         return;
     };
-    let object = format!("Lease {}/{}", Lease::NODE_NAMESPACE, lease.metadata.name);
+    let object = Subject::new("Lease", &format!("{}/{}", Lease::NODE_NAMESPACE, lease.metadata.name));
     let offset = crate::text::duration(newest.abs());
     let seen = if newest < 0 { format!("{offset} in the future") } else { format!("{offset} ago") };
     let wanted = format!("within {} of maint's clock", crate::text::duration(MAX_SKEW_SECONDS));

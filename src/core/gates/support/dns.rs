@@ -15,7 +15,7 @@ use super::listing::{Listing, read_built_in};
 use super::nodes;
 use crate::api::meta::selector::Labels;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Subject};
 use crate::facts::{Deployment, EndpointSlice, Facts, Lease, Metadata, Node, Pod, Service, TriState};
 use crate::gates::{Draft, GateInput, Problem};
 use crate::mutant;
@@ -44,7 +44,7 @@ pub(crate) enum EndpointState {
 #[derive(Debug)]
 pub(crate) struct Dns<'a> {
     /// The name for messages: `Service kube-system/kube-dns`, or a description of the pods if there is no Service.
-    pub backend: String,
+    pub backend: Subject,
     /// All endpoints, including those that do not count.
     pub endpoints: Vec<DnsEndpoint>,
     /// No Service, slice or pod was malformed, so there are no other endpoints.
@@ -72,14 +72,13 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     let services = services?;
     let (found, complete, backend, two_families) = if services.items.is_empty() {
         let pods = pods(draft, input)?;
-        let backend =
-            format!("the pods labelled {}={} in {}", LABEL_DNS.0, LABEL_DNS.1, input.settings.coredns.namespace);
+        let backend = Subject::labeled_pods(LABEL_DNS, &input.settings.coredns.namespace);
         (pods.items.iter().map(|pod| pod_endpoint(pod)).collect(), pods.complete, backend, false)
     } else {
         let slices = slices(draft, input, &services)?;
         let families: BTreeSet<&str> = slices.items.iter().map(|slice| slice.address_type.as_str()).collect();
         let names: Vec<String> = services.items.iter().map(|service| service.metadata.full_name()).collect();
-        let backend = format!("Service {}", names.join(" and "));
+        let backend = Subject::new("Service", &names.join(" and "));
         (
             slices.items.iter().flat_map(|slice| slice_endpoints(slice)).collect(),
             slices.complete,
@@ -175,7 +174,7 @@ pub(crate) fn deployments<'a>(
     for deployment in &all.items {
         // apps/v1 requires labels that match spec.selector, so a template without labels is incomplete.
         if deployment.pod_labels.is_empty() {
-            let object = format!("Deployment {}", deployment.metadata.full_name());
+            let object = deployment.metadata.subject("Deployment");
             draft.unknown(
                 Reason::ObservationMalformed,
                 format!("{object}: spec.template.metadata.labels is missing"),

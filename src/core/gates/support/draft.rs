@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use super::accepted;
 use crate::api::{
     Evidence, Extent, Finding, GateId, Moment, Problem, Property, Reason, Remediation, SelfResolving, SourceId, Status,
+    Subject,
 };
 use crate::drain::{is_only_node, is_small_cluster};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
@@ -76,7 +77,7 @@ impl<'a> Draft<'a> {
                             Reason::ObservationMalformed,
                             format!("{malformed}"),
                             Evidence::new(
-                                malformed.object.to_string(),
+                                &*malformed.object,
                                 &malformed.path,
                                 malformed.problem.strip_prefix("is ").unwrap_or(&malformed.problem),
                                 "a valid value",
@@ -103,7 +104,7 @@ impl<'a> Draft<'a> {
                 self.unknown(
                     Reason::ObservationStale,
                     format!("data for {source} is stale: {age} old (limit {limit})"),
-                    Evidence::new(source.as_str(), "age", age, format!("<= {limit}")),
+                    Evidence::new(source, "age", age, format!("<= {limit}")),
                 );
                 self.unreadable.push(source);
                 return Read::Unreadable;
@@ -123,7 +124,7 @@ impl<'a> Draft<'a> {
 
     fn report_failure(&mut self, source: SourceId, kind: FailureKind, detail: &str) {
         let message = format!("cannot read {source} ({kind}): {detail}");
-        let evidence = Evidence::new(source.as_str(), "read", kind.as_str(), "a response");
+        let evidence = Evidence::new(source, "read", kind.as_str(), "a response");
         self.push(
             Problem::unknown(Reason::ObservationFailed, message, evidence).lasting_if(kind == FailureKind::Forbidden),
         );
@@ -208,13 +209,19 @@ impl<'a> Draft<'a> {
         self.build(Status::Pass, Reason::Passed, pass.into())
     }
 
-    /// Ends a gate that cannot go on, such as after a failed read. That is never a pass, even if nothing has recorded why.
+    /// Ends a gate that has found a problem or cannot go on, such as after a failed read. That is never a pass, even if nothing has recorded why.
     pub fn finish_early(mut self) -> Finding {
         if self.problems.is_empty() {
-            let evidence = Evidence::new(format!("gate {}", self.gate), "evaluation", "incomplete", "complete");
+            let evidence =
+                Evidence::new(Subject::new("gate", self.gate.as_str()), "evaluation", "incomplete", "complete");
             self.unknown(Reason::ObservationFailed, "the gate lacks facts that it needs", evidence);
         }
         self.build(Status::Unknown, Reason::ObservationFailed, String::new())
+    }
+
+    /// The worst problem with the evidence of all, or `None` if there is none. For a part of a gate, which has no pass to word.
+    pub(crate) fn into_problems(self) -> Option<Finding> {
+        if self.problems.is_empty() { None } else { Some(self.finish_early()) }
     }
 
     /// Returns a not-applicable finding, unless the draft contains a problem.
@@ -392,12 +399,12 @@ mod tests {
                 let mut draft = Draft::new(GateId::Workloads, &input);
                 draft.block(other, "a block", evidence());
                 draft.warn(effect, "data", evidence());
-                assert_eq!(effects(&draft.finish("")), ["data"], "{effect} beside {other}");
+                assert_eq!(effects(&draft.finish("fine")), ["data"], "{effect} beside {other}");
             }
 
             let mut draft = Draft::new(GateId::Workloads, &input);
             draft.block(effect, "data", evidence());
-            assert_eq!(effects(&Finding { status: Status::Warn, ..draft.finish("") }), ["data"], "{effect}");
+            assert_eq!(effects(&Finding { status: Status::Warn, ..draft.finish("fine") }), ["data"], "{effect}");
         }
     }
 
@@ -451,7 +458,7 @@ mod tests {
             let input = case.input();
             let mut draft = Draft::new(GateId::Control, &input);
             draft.warn(reason, "", Evidence::new("Node a", "f", "v", "w"));
-            assert_eq!(draft.finish("").outlook.map(|outlook| outlook.heals), Some(expected), "{nodes} {reason}");
+            assert_eq!(draft.finish("fine").outlook.map(|outlook| outlook.heals), Some(expected), "{nodes} {reason}");
         }
     }
 

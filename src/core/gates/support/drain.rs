@@ -29,7 +29,7 @@ pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>)
         Ok(view) => Some(view),
         Err(why) => {
             if !draft.is_blocking() {
-                let evidence = Evidence::new(SourceId::TargetPods.as_str(), "read", "malformed", "a list");
+                let evidence = Evidence::new(SourceId::TargetPods, "read", "malformed", "a list");
                 draft.unknown(Reason::ObservationMalformed, why, evidence);
             }
             None

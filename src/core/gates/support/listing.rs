@@ -1,7 +1,7 @@
 //! Reads lists of built-in kinds that a gate requires. A list that is absent, incomplete or not queried is never
 //! treated as empty.
 
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Listed, Metadata};
 use crate::gates::{Draft, Read};
 
@@ -31,7 +31,7 @@ pub(crate) fn read_built_in<'a, T>(
             draft.unknown(
                 Reason::ObservationFailed,
                 format!("the API server reports that {source} do not exist, although the kind is built in"),
-                Evidence::new(source.as_str(), "read", "absent", "a list"),
+                Evidence::new(source, "read", "absent", "a list"),
             );
             None
         }
@@ -41,7 +41,7 @@ pub(crate) fn read_built_in<'a, T>(
 
 /// Adds an unknown for a source that was not queried or is missing from a dump.
 pub(crate) fn not_queried<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
-    let evidence = Evidence::new(source.as_str(), "read", "not queried", "a response");
+    let evidence = Evidence::new(source, "read", "not queried", "a response");
     draft.unknown(Reason::NotAsked, format!("no data for {source}: not queried"), evidence);
     None
 }
@@ -49,7 +49,7 @@ pub(crate) fn not_queried<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<
 /// Adds an unknown for an object that lacks a field used for matching. It would otherwise match nothing and appear
 /// harmless.
 pub(crate) fn report_missing_field(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
-    let object = format!("{kind} {}", of.full_name());
+    let object = Subject::new(kind, &of.full_name());
     let message = format!("{object}: {field} is missing");
     draft.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::Item;
 use crate::gates::{Draft, GateInput, Read};
 
@@ -51,7 +51,7 @@ impl<'a> LonghornSettings<'a> {
             Read::Known(items) => items,
             Read::Unreadable => return Self::unread(),
             Read::Absent | Read::NotQueried => {
-                let evidence = Evidence::new("longhorn-settings", "read", "no response", "a list");
+                let evidence = Evidence::new(SourceId::LonghornSettings, "read", "no response", "a list");
                 let message = "no data for longhorn-settings, although Longhorn is installed";
                 draft.unknown(Reason::ObservationFailed, message, evidence);
                 return Self::unread();
@@ -67,7 +67,7 @@ impl<'a> LonghornSettings<'a> {
                     "Longhorn's CRDs exist, but namespace {namespace} contains no Longhorn settings; set \
                      [longhorn] namespace to where it runs, or remove the leftover CRDs"
                 ),
-                Evidence::new(format!("Namespace {namespace}"), "settings.longhorn.io", "0", "Longhorn's settings"),
+                Evidence::new(Subject::new("Namespace", namespace), "settings.longhorn.io", "0", "Longhorn's settings"),
             );
         }
         let values = items.iter().filter_map(|item| match item {

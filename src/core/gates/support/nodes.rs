@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Reason, Status};
+use crate::api::{Evidence, Reason, Status, Subject};
 use crate::facts::{Lease, Node};
 use crate::gates::{GateInput, Problem};
 use crate::text::duration;
@@ -19,7 +19,7 @@ pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evide
         Some(ready) => (format!("{} ({})", ready.status.as_str(), ready.reason), ready.last_transition),
         None => ("missing".to_owned(), None),
     };
-    let evidence = Evidence::new(format!("Node {name}"), "status.conditions[Ready]", &value, "True");
+    let evidence = Evidence::new(Subject::node(name), "status.conditions[Ready]", &value, "True");
     Some((format!("node {name} is not Ready: {value}"), since, evidence))
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn lease_problem(input: &GateInput<'_>, node: &Node, lease: Option<&L
             (Status::Block, Reason::NodeLeaseStale, "never".to_owned(), message)
         }
     };
-    let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
+    let object = Subject::new("Lease", &format!("{}/{name}", Lease::NODE_NAMESPACE));
     let evidence = Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"));
     Some(Problem::new(status, reason, message, evidence))
 }

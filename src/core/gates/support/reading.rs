@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::listing::{Listing, not_queried, read_built_in};
-use crate::api::{Document, Evidence, Moment, Reason, SourceId, UnreadableDocument};
+use crate::api::{Document, Evidence, Moment, Reason, SourceId, Subject, UnreadableDocument};
 use crate::facts::{FailureKind, Listed, MaintenanceSummary, MirrorPod, Observation, Pod, Restriction};
 use crate::gates::{Draft, GateInput, Read};
 
@@ -67,12 +67,17 @@ pub(crate) const fn may_be_a_dump(input: &GateInput<'_>) -> bool {
 }
 
 /// Parses a document from an annotation or a ConfigMap. A parse error becomes an unknown in the draft.
-pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: &str, text: &str) -> Option<T> {
+pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &Subject, field: &str, text: &str) -> Option<T> {
     T::parse(text).inspect_err(|error| unreadable(draft, object, field, text, error)).ok()
 }
 
 /// The halt or hold, if it is active. An unreadable one becomes an unknown in the draft.
-pub(crate) fn active<T>(draft: &mut Draft<'_>, object: &str, field: &str, restriction: Restriction<T>) -> Option<T> {
+pub(crate) fn active<T>(
+    draft: &mut Draft<'_>,
+    object: &Subject,
+    field: &str,
+    restriction: Restriction<T>,
+) -> Option<T> {
     match restriction {
         Restriction::Active(document) => return Some(document),
         Restriction::Unreadable { text, error } => unreadable(draft, object, field, &text, &error),
@@ -81,7 +86,7 @@ pub(crate) fn active<T>(draft: &mut Draft<'_>, object: &str, field: &str, restri
     None
 }
 
-fn unreadable(draft: &mut Draft<'_>, object: &str, field: &str, text: &str, error: &UnreadableDocument) {
+fn unreadable(draft: &mut Draft<'_>, object: &Subject, field: &str, text: &str, error: &UnreadableDocument) {
     let wanted = format!("a valid {} document", error.kind);
     let evidence = Evidence::new(object, field, crate::text::shorten(text, 80), wanted);
     draft.unknown(Reason::ObservationMalformed, format!("{object}: {field} {error}"), evidence);

@@ -76,7 +76,7 @@ mod tests {
             let evidence = vec![Evidence::new(name, "healthy copies", healthy.to_string(), "3")];
             draft.push(Problem::warn(reason, name.clone(), evidence).since(crate::api::after(now(), -age)));
         }
-        draft.finish("")
+        draft.finish("fine")
     }
 
     fn found(gate: GateId, reason: Reason, before: &[Volume], after: &[Volume]) -> Vec<String> {
@@ -129,7 +129,7 @@ mod tests {
             for evidence in problems {
                 draft.warn(Reason::LonghornDetachedIncomplete, "", evidence.clone());
             }
-            draft.finish("")
+            draft.finish("fine")
         };
         let (baseline, findings) = ([finding(Moment::Start, before)], [finding(Moment::Settle, after)]);
         regressions(settings, &baseline, Some(now()), &findings).len()

@@ -24,7 +24,7 @@ pub(crate) fn required<'a, T>(
             draft.unknown(
                 Reason::ObservationFailed,
                 format!("no data for {source}, although {because}"),
-                Evidence::new(source.as_str(), "read", "no response", "a list"),
+                Evidence::new(source, "read", "no response", "a list"),
             );
             None
         }

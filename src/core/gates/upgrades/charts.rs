@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId};
+use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Subject};
 use crate::command;
 use crate::config::Settings;
 use crate::facts::{Distribution, Job, Observation};
@@ -52,7 +52,7 @@ pub(super) fn name_of(job: &Job) -> &str {
 /// The evidence that a Job is in progress.
 pub(super) fn unfinished(job: &Job) -> Evidence {
     let value = format!("neither Complete nor Failed, {} active", job.active);
-    Evidence::new(format!("Job {}", job.metadata.full_name()), "status.conditions", value, "Complete or Failed")
+    Evidence::new(job.metadata.subject("Job"), "status.conditions", value, "Complete or Failed")
 }
 
 /// A clause on why a Job of k3s may fail. It fetches a bundled chart from any server, and only those of the same release
@@ -112,7 +112,7 @@ fn problem_after_boot(input: &GateInput<'_>, job: &Job) -> Option<Problem> {
     let started = input.run.map(|run| run.started_at);
     let (message, evidence) = (
         format!("Job {name} has failed to install chart {chart}"),
-        Evidence::new(format!("Job {name}"), "status.conditions", "Failed", "Complete"),
+        Evidence::new(Subject::new("Job", &name), "status.conditions", "Failed", "Complete"),
     );
     let problem = match started {
         Some(started) if job.started >= started => Problem::block(Reason::HelmJobRunning, message, evidence),

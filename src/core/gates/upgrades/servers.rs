@@ -1,6 +1,6 @@
 //! Keeps an agent from starting a newer k3s than a server runs. See [`crate::scheduling::upgrades`].
 
-use crate::api::{Evidence, Reason};
+use crate::api::{Evidence, Reason, Subject};
 use crate::code;
 use crate::facts::Node;
 use crate::gates::{GateInput, Problem};
@@ -24,7 +24,7 @@ pub(super) fn problem(input: &GateInput<'_>) -> Option<Problem> {
         list(running, MAX_NAMES)
     );
     let evidence = |server: &&Node| {
-        let object = format!("Node {}", server.metadata.name);
+        let object = Subject::node(&server.metadata.name);
         Evidence::new(object, "status.nodeInfo.kubeletVersion", server.kubelet_version.as_str(), version)
     };
     let problem = Problem::block(Reason::ServerNotUpgraded, message, servers.iter().map(evidence).collect::<Vec<_>>());

@@ -1,7 +1,7 @@
 //! The recent runs whose Maintenance a user has deleted. They count like the others.
 
 use crate::api::names::STATE_CONFIG_MAP;
-use crate::api::{Evidence, Reason};
+use crate::api::{Evidence, Reason, Subject};
 use crate::code;
 use crate::facts::MaintenanceSummary;
 use crate::gates::{Draft, GateInput, Problem};
@@ -27,7 +27,7 @@ pub(super) fn check_backoff(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     let runs = input.facts.runs_with_deleted(input.settings).filter(is_own);
     if let Some(Backoff { until, last }) = Backoff::for_node(node, runs, input.now) {
         let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
-        let evidence = Evidence::new(format!("Node {}", input.target), "backoff", "active", "ended");
+        let evidence = Evidence::new(Subject::node(input.target), "backoff", "active", "ended");
         draft.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));
     }
 }
@@ -37,6 +37,11 @@ fn unreadable(input: &GateInput<'_>, key: &str) -> Problem {
     let patch = quoted(&serde_json::json!({"data": {key: null}}).to_string());
     let remove = code!("kubectl -n {} patch configmap {STATE_CONFIG_MAP} -p {patch}", quoted(namespace));
     let message = format!("cannot read {key}, a deleted run that may limit this window; to forget it, run {remove}");
-    let evidence = Evidence::new(format!("ConfigMap {namespace}/{STATE_CONFIG_MAP}"), key, "invalid", "a finished run");
+    let evidence = Evidence::new(
+        Subject::new("ConfigMap", &format!("{namespace}/{STATE_CONFIG_MAP}")),
+        key,
+        "invalid",
+        "a finished run",
+    );
     Problem::new(crate::api::Status::Unknown, Reason::WindowStopped, message, evidence).lasting()
 }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Reason};
+use crate::api::{Evidence, Reason, Subject};
 use crate::config::Pool;
 use crate::gates::{Draft, GateInput, Problem};
 use crate::scheduling::fleet::{CanaryNode, Fleet};
@@ -20,7 +20,7 @@ pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<
     // Other gates report the state of the target itself.
     if node != input.target {
         let message = format!("{node}, the canary node of pool {}, {state}", pool.name);
-        let evidence = Evidence::new(format!("Node {node}"), "canary", state, "verified, soaked and Ready");
+        let evidence = Evidence::new(Subject::node(node), "canary", state, "verified, soaked and Ready");
         block(draft, Reason::PoolCanaryPending, message, evidence, until);
     }
 }
@@ -37,7 +37,7 @@ fn check_soak(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, p
         count(soaking.len(), "node"),
         list(soaking.keys(), 3)
     );
-    let evidence = Evidence::new(format!("pool {}", pool.name), "soak_seconds", "soaking", "a free slot");
+    let evidence = Evidence::new(Subject::new("pool", &pool.name), "soak_seconds", "soaking", "a free slot");
     block(draft, Reason::PoolSoaking, message, evidence, Some(until));
 }
 

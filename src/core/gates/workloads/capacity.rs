@@ -4,7 +4,7 @@
 mod tests;
 
 use super::impact::read_or_warn;
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::drain::{DrainView, FreeCapacity, memory_in_use};
 use crate::facts::Pod;
 use crate::gates::support::other_pods::needs_capacity;
@@ -39,7 +39,7 @@ pub(super) fn check<'a>(
         } else {
             format!("no other Ready, schedulable node has the labels and taints that pod {name} accepts")
         };
-        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough capacity", "0", ">= 1");
+        let evidence = Evidence::new(Subject::new("Pod", &name), "other nodes with enough capacity", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
         moving.retain(|other| !std::ptr::eq(*other, pod));
     }
@@ -63,7 +63,7 @@ fn check_memory(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'
         };
         let message =
             format!("the other nodes may run out of memory with pod {name}: {amount}, more than any would have left");
-        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with enough free memory", "0", ">= 1");
+        let evidence = Evidence::new(Subject::new("Pod", &name), "other nodes with enough free memory", "0", ">= 1");
         draft.warn(Reason::NoRoomElsewhere, message, evidence);
     }
 }

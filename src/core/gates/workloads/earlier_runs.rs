@@ -5,7 +5,7 @@ use jiff::Timestamp;
 
 use crate::api::host::newer_kernel;
 use crate::api::v1alpha1::SuspectedKernel;
-use crate::api::{Evidence, Moment, Reason, SourceId, Status, Time, accept_command, after};
+use crate::api::{Evidence, Moment, Reason, SourceId, Status, Subject, Time, accept_command, after};
 use crate::facts::{MaintenanceSummary, Node, Unrecovered};
 use crate::gates::support::reading::installed;
 use crate::gates::{Draft, GateInput, Problem};
@@ -77,7 +77,7 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
     };
     let state = if origin.is_down() { "is down".to_owned() } else { format!("now runs {}", origin.software().kernel) };
     let message = format!("{event}, and {node} {state}");
-    let evidence = Evidence::new(format!("Node {node}"), "kernel", origin.software().kernel, kernel);
+    let evidence = Evidence::new(Subject::node(node), "kernel", origin.software().kernel, kernel);
     let accept = accept_command(&run.metadata.name).code();
     let needs = format!("{node} or another node to be verified on {kernel} or a newer kernel, or {accept}");
     Some(Problem::block(Reason::KernelSuspected, message, evidence).since(run.ended()).needs(needs))
@@ -92,7 +92,7 @@ fn check_suspects(draft: &mut Draft<'_>, input: &GateInput<'_>, run: &Maintenanc
 
     for workload in &record.workloads {
         let Some(since) = workload.down_since.as_ref().and_then(Time::instant) else { continue };
-        let object = workload.to_string();
+        let object = workload.subject();
         let is_decided = run.unrecovered.iter().any(|entry| entry.object == object);
         if !is_decided && counts(input, Some(since)) && input.now < after(since, MAX_UNDECIDED_SECONDS) {
             let message = format!("since the run of {}, {object} has no working pod on newer software", run.node_name);
@@ -113,6 +113,6 @@ pub(crate) fn problem(status: Status, run: &MaintenanceSummary, entry: &Unrecove
     };
 
     let message = format!("since the run of {}, {}", run.node_name, entry.message);
-    let evidence = Evidence::new(&entry.object, "recovered", "false", "true");
+    let evidence = Evidence::new(Subject::verbatim(&entry.object), "recovered", "false", "true");
     Problem::new(status, reason, message, evidence).since(run.ended()).needs(needs)
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::capacity;
 use super::obstacles::pods_elsewhere;
-use crate::api::{Evidence, GateId, Reason, SourceId};
+use crate::api::{Evidence, GateId, Reason, SourceId, Subject};
 use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};
@@ -53,7 +53,7 @@ pub(super) fn read_or_warn<'a, T>(
     if !scratch.is_blocking() {
         return items;
     }
-    let unknown = scratch.finish("");
+    let unknown = scratch.finish_early();
     draft.push(Problem::warn(unknown.reason, unknown.message, unknown.evidence));
     None
 }
@@ -79,7 +79,7 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainVie
             None if webhook.on_cordon => "it rejects changes to Nodes".to_owned(),
             None => continue,
         };
-        let object = format!("Service {}/{}", webhook.namespace, webhook.service);
+        let object = Subject::new("Service", &format!("{}/{}", webhook.namespace, webhook.service));
         if reported.insert(object.clone()) {
             let message = format!(
                 "webhook {} fails closed, and all ready endpoints of its {object} are on {target}: until one runs \
@@ -110,7 +110,7 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
                          during the maintenance"
                 );
                 let evidence =
-                    Evidence::new(format!("Pod {name}"), format!("Ready replicas outside {target}"), "0", ">= 1");
+                    Evidence::new(Subject::new("Pod", &name), format!("Ready replicas outside {target}"), "0", ">= 1");
                 draft.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
             }
         }
@@ -133,12 +133,7 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
                 "Job {}/{} is running on {} and would be interrupted{unless}",
                 pod.metadata.namespace, job.name, input.target
             );
-            let evidence = Evidence::new(
-                format!("Pod {}", pod.metadata.full_name()),
-                "status.phase",
-                pod.phase.as_str(),
-                "Succeeded",
-            );
+            let evidence = Evidence::new(pod.metadata.subject("Pod"), "status.phase", pod.phase.as_str(), "Succeeded");
             draft.warn(Reason::JobRunningOnTarget, message, evidence);
         }
     }
@@ -162,7 +157,7 @@ fn stalled_shares(draft: &mut Draft<'_>, input: &GateInput<'_>, moving: &[&Pod])
                 "pod {name} may not start again: it shares claim {namespace}/{claim} with pod {other}, whose \
                  containers do not start"
             );
-            let evidence = Evidence::new(format!("Pod {other}"), "containers", "not started", "started");
+            let evidence = Evidence::new(Subject::new("Pod", &other), "containers", "not started", "started");
             draft.push(Problem::warn(Reason::ClaimShared, message, evidence).needs("a volume that can be mounted"));
         }
     }
@@ -194,7 +189,7 @@ fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &m
             let name = pod.metadata.full_name();
             let message = format!("{name} uses local volume {claim} and will be unavailable until the node returns");
             let evidence = Evidence::new(
-                format!("PersistentVolume {}", volume.name),
+                Subject::new("PersistentVolume", &volume.name),
                 "spec.nodeAffinity",
                 target,
                 "at least one other node",

@@ -12,7 +12,7 @@ use crate::text::quoted;
 
 pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     for set in at_stake(input) {
-        let (object, node) = (format!("DaemonSet {}", set.metadata.full_name()), input.target);
+        let (object, node) = (set.metadata.subject("DaemonSet"), input.target);
         let message = format!("{object} works only on {node}, and a reboot may break that pod like the others");
         let evidence = Evidence::new(object, "working pods on other nodes", "0", ">= 1");
 

@@ -1,6 +1,6 @@
 //! Checks the pods that still run on the node when it goes down, although `kubectl drain` would evict them.
 
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::drain::{Disposition, DrainPlan, DrainView, ReturnCause, StayReason, budget_conflict};
 use crate::facts::Observation;
 use crate::gates::support::drain::drain_input;
@@ -21,14 +21,14 @@ pub(super) fn check_start<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, v
                 "maint's pod {name} stays, because no other node admits it; if the reboot ends it, its replacement \
                  cannot start on the cordoned node"
             );
-            let evidence = Evidence::new(format!("Pod {name}"), "tolerates the cordon", "no", "yes");
+            let evidence = Evidence::new(Subject::new("Pod", &name), "tolerates the cordon", "no", "yes");
             draft.warn(Reason::OwnPodCannotRestart, message, evidence);
         }
         let Some(cause) = entry.returns else { continue };
         let evidence = if cause == ReturnCause::NodeName {
-            Evidence::new(format!("Pod {name}"), "nodeName in its template", input.target, "none")
+            Evidence::new(Subject::new("Pod", &name), "nodeName in its template", input.target, "none")
         } else {
-            Evidence::new(format!("Pod {name}"), "tolerates the cordon", "yes", "no")
+            Evidence::new(Subject::new("Pod", &name), "tolerates the cordon", "yes", "no")
         };
         let harmful = plan.never.iter().find(|pod| {
             pod.reason == Reason::PodReturnsToNode && pod.namespace == metadata.namespace && pod.name == metadata.name
@@ -62,7 +62,8 @@ pub(super) fn check_handover<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>
     let drain = drain_input(input);
     for entry in view.kept().filter(|entry| drain.is_evicted_by_kured(entry.pod, input.facts)) {
         let name = entry.pod.metadata.full_name();
-        let evidence = Evidence::new(format!("Pod {name}"), "kured's --drain-pod-selector", "may match", "no match");
+        let evidence =
+            Evidence::new(Subject::new("Pod", &name), "kured's --drain-pod-selector", "may match", "no match");
         let message = format!("pod {name} stays for the reboot, but kured on {} may evict it", input.target);
         draft.block(Reason::PodSkippedWithKured, message, evidence);
     }
@@ -77,13 +78,14 @@ pub(super) fn check_handover<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>
     for entry in view.kept() {
         let Some(conflict) = budget_conflict(view, entry) else { continue };
         let name = entry.pod.metadata.full_name();
-        let evidence = Evidence::new(format!("Pod {name}"), "disruption", "refused by its budget", "allowed");
+        let evidence = Evidence::new(Subject::new("Pod", &name), "disruption", "refused by its budget", "allowed");
         draft.block(Reason::PodsRemaining, format!("pod {name} stays for the reboot, and {}", conflict.why), evidence);
     }
 
     for entry in view.returned() {
         let name = entry.pod.metadata.full_name();
-        let evidence = Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or deleted");
+        let evidence =
+            Evidence::new(Subject::new("Pod", &name), "spec.nodeName", input.target, "another node, or deleted");
         let message = format!("pod {name} started on {} after the drain began", input.target);
         match budget_conflict(view, entry) {
             Some(conflict) => draft.block(Reason::PodsRemaining, format!("{message}, and {}", conflict.why), evidence),

@@ -23,7 +23,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &
         let Some(member) = found else { continue };
         // The drain evicts the pods of a StatefulSet one at a time.
         let (ready, replicas, left) = (set.ready_replicas, set.replicas, set.ready_replicas.saturating_sub(1).max(0));
-        let object = format!("StatefulSet {}", set.metadata.full_name());
+        let object = set.metadata.subject("StatefulSet");
         let message = format!(
             "{object} has only {ready} of {replicas} pods Ready, and {} {} leaves {left}",
             if member.is_kept() { "stopping" } else { "evicting" },

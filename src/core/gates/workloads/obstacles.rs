@@ -3,7 +3,7 @@
 #[cfg(test)]
 pub(super) mod tests;
 
-use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Trigger, reboot_command};
+use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Subject, Trigger, reboot_command};
 use crate::drain::{
     CannotStay, Disposition, DrainView, EvictionHarm, EvictionQueue, PodEntry, ReplacementCheck, missing_for_start,
     own_state, protection, rule_in_words,
@@ -59,7 +59,7 @@ fn cannot_start_again(input: &GateInput<'_>, view: &DrainView<'_>, entry: &PodEn
 
     let name = entry.pod.metadata.full_name();
     let message = format!("pod {name} could not start again, because no node has {missing}");
-    let evidence = Evidence::new(format!("Pod {name}"), "nodes that admit it", "0", "at least 1");
+    let evidence = Evidence::new(Subject::new("Pod", &name), "nodes that admit it", "0", "at least 1");
     Some(Problem::new(status, Reason::PodMatchesNoNode, message, evidence).needs(format!("a node with {missing}")))
 }
 
@@ -169,7 +169,7 @@ fn require_claims<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let (source, claims) = (SourceId::PersistentVolumeClaims, &input.facts.persistent_volume_claims);
     if matches!(claims, Observation::NotQueried) && input.run.is_none() {
         let message = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
-        draft.warn(Reason::NotAsked, message, Evidence::new(source.as_str(), "read", "not queried", "a list"));
+        draft.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
     } else {
         read_built_in(draft, source, claims);
     }

@@ -2,7 +2,7 @@
 
 use super::GATE;
 use crate::api::v1alpha1::PullStatus;
-use crate::api::{Evidence, Finding, GateId, Reason, Strategy};
+use crate::api::{Evidence, Finding, GateId, Reason, Strategy, Subject};
 use crate::drain::{NeededPull, images_without_space, needed_pulls};
 use crate::facts::Node;
 use crate::gates::support::drain::classify_pods;
@@ -39,7 +39,7 @@ pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], sto
                 pull.image, pull.node, input.target, failed.error
             );
             let evidence =
-                Evidence::new(format!("Pod {pod}"), format!("pull of {}", pull.image), "failed", "succeeded");
+                Evidence::new(Subject::new("Pod", &pod), format!("pull of {}", pull.image), "failed", "succeeded");
             draft.block(Reason::ImagePullFailed, message, evidence);
             reported.push(pod);
         }

@@ -10,7 +10,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use crate::api::v1alpha1::{Regression, Software, WorkloadStatus};
-use crate::api::{Evidence, GateId, Policy, Reason, Remediation, SourceId, after};
+use crate::api::{Evidence, GateId, Policy, Reason, Remediation, SourceId, Subject, after};
 use crate::facts::working::{
     self, Crash, STABLE_SECONDS, has_worked, is_failing, is_stable, is_working, readiness_changed,
 };
@@ -140,7 +140,7 @@ pub(crate) fn read_rollbacks<'a>(draft: &mut Draft<'a>, facts: &'a Facts) -> boo
 /// Why [`read`] fails, if it does.
 pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
     let mut draft = Draft::new(GateId::Workloads, input);
-    read(&mut draft, input).is_none().then(|| draft.finish("").message)
+    if read(&mut draft, input).is_some() { None } else { Some(draft.finish_early().message) }
 }
 
 /// The workloads, if their pods and controllers were read.
@@ -184,7 +184,7 @@ pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, Str
         _ => None,
     };
     if draft.is_blocking() {
-        return Err(draft.finish("").message);
+        return Err(draft.finish_early().message);
     }
     let other_runs = OtherRuns::from_input(input);
     let is_starting = |pod: &Pod| pod.is_live() && !pod.is_ready() && !is_failing(pod, input.now);
@@ -244,7 +244,7 @@ pub(crate) fn check_devices<'b>(draft: &mut Draft<'_>, node: &Node, before: &'b 
 
 /// The evidence that a node offers too few of a device.
 pub(crate) fn device_evidence(node: &Node, device: &str, expected: i64) -> Evidence {
-    let (object, field) = (format!("Node {}", node.metadata.name), format!("status.allocatable[{device}]"));
+    let (object, field) = (Subject::node(&node.metadata.name), format!("status.allocatable[{device}]"));
     Evidence::new(object, field, node.devices.allocatable(device).to_string(), format!(">= {expected}"))
 }
 
@@ -263,7 +263,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let ready = workload.count(|pod| has_recovered(input, pod));
         let Some(expected) = unmet_count(input, &other_runs, recorded, &workload, ready) else { continue };
         let message = describe(input, recorded, &workload, ready, expected);
-        let evidence = Evidence::new(recorded.to_string(), "Ready pods", ready.to_string(), format!(">= {expected}"));
+        let evidence = Evidence::new(recorded.subject(), "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
         if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {
             draft.warn(Reason::WorkloadNotRecovered, message, evidence);
@@ -331,10 +331,10 @@ pub(crate) struct Shortfall {
 
 impl Shortfall {
     fn new(input: &GateInput<'_>, recorded: &WorkloadStatus, message: String, is_known: bool) -> Self {
-        let (object, mut draft) = (recorded.to_string(), Draft::new(GateId::Workloads, input));
+        let (object, mut draft) = (recorded.subject(), Draft::new(GateId::Workloads, input));
         draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
         let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
-        Self { object, message, is_known, is_required, ..Self::default() }
+        Self { object: object.into(), message, is_known, is_required, ..Self::default() }
     }
 
     /// One that keeps its entry in `status.unrecovered` as it is.

@@ -5,7 +5,7 @@ pub(super) mod tests;
 
 use super::impact::read_or_warn;
 use super::obstacles::{is_evicted, pods_elsewhere};
-use crate::api::{Evidence, Reason, SourceId, Strategy};
+use crate::api::{Evidence, Reason, SourceId, Strategy, Subject};
 use crate::drain::{DrainView, Operator, clients_of_node, remote_clients};
 use crate::facts::{FailureKind, Listed, Observation, Pod};
 use crate::gates::{Draft, GateInput, Problem};
@@ -35,7 +35,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
             if !clients.is_empty() {
                 let name = server.pod.metadata.full_name();
                 let message = format!("pod {name} serves a volume to {clients} on {}; {outcome}", input.target);
-                let evidence = Evidence::new(format!("Pod {name}"), "volume clients on its node", clients, "none");
+                let evidence = Evidence::new(Subject::new("Pod", &name), "volume clients on its node", clients, "none");
                 draft.warn(Reason::VolumeServerOnTarget, message, evidence);
             }
         }
@@ -48,7 +48,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
                 "pod {name} serves a volume to {clients} on other nodes, and does not move; they hang until it runs on {} again",
                 input.target
             );
-            let evidence = Evidence::new(format!("Pod {name}"), "volume clients on other nodes", clients, "none");
+            let evidence = Evidence::new(Subject::new("Pod", &name), "volume clients on other nodes", clients, "none");
             draft.warn(Reason::VolumeServerOnTarget, message, evidence);
         }
     }
@@ -68,7 +68,7 @@ fn report_exports(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView
 
     let target = input.target;
     let message = format!("{target} itself serves a volume to {clients}; its clients hang until the node is back");
-    let evidence = Evidence::new(format!("Node {target}"), "volume clients", clients, "none");
+    let evidence = Evidence::new(Subject::node(target), "volume clients", clients, "none");
     draft.push(
         Problem::warn(Reason::VolumeServerOnTarget, message, evidence).needs("a server outside the cluster's nodes"),
     );

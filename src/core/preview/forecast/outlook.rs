@@ -7,7 +7,8 @@ use jiff::Timestamp;
 
 use super::blocker::{Blocker, wait_ends};
 use crate::api::{
-    Action, Evidence, Finding, GateId, Moment, Policy, Reason, RequestCause, SelfResolving, Status, Trigger,
+    Action, Evidence, Finding, GateId, Moment, Part, Policy, Reason, RequestCause, SelfResolving, Status, Subject,
+    Trigger,
 };
 use crate::code;
 use crate::config::{Mode, Scope, Zone};
@@ -182,7 +183,8 @@ impl Outlook {
         if gates::spec_of(gate).is_some_and(|gate| gate.policy(query.settings) == Policy::Require) {
             let message =
                 format!("this prevented the reboot in the last window, and may again; see {}", code!("maint report"));
-            let evidence = Evidence::new(&wait.object, "last window", wait.reason.as_str(), "no obstacle");
+            let evidence =
+                Evidence::new(Subject::verbatim(&wait.object), "last window", wait.reason.as_str(), "no obstacle");
             let mut finding = finding(query, gate, |draft| draft.block(wait.reason, message, evidence));
             finding.outlook = finding.outlook.map(|outlook| outlook.with_resolution(SelfResolving::Perhaps, None));
             if finding.blocks() {
@@ -278,7 +280,7 @@ fn may_follow_from_run(finding: &Finding, started: Timestamp) -> bool {
 fn finding(query: &GateInput<'_>, gate: GateId, add: impl FnOnce(&mut Draft<'_>)) -> Finding {
     let mut draft = Draft::new(gate, query);
     add(&mut draft);
-    draft.finish("")
+    draft.finish_early()
 }
 
 /// A drain that cannot finish. It keeps the node from rebooting even if the gates that report it are off.
@@ -289,13 +291,13 @@ fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
             None => plan.unknown.first()?,
             Some(pod) => {
                 let name = format!("{}/{}", pod.namespace, pod.name);
-                let evidence = Evidence::new(format!("Pod {name}"), "eviction", "never possible", "possible");
+                let evidence = Evidence::new(Subject::new("Pod", &name), "eviction", "never possible", "possible");
                 let message = format!("pod {name} {}; {}", pod.why, pod.remedy);
                 return Some(finding(query, GateId::Workloads, |draft| draft.block(pod.reason, message, evidence)));
             }
         },
     };
-    let evidence = Evidence::new(format!("Node {}", query.target), "drain", "unknown", "known");
+    let evidence = Evidence::new(Subject::node(query.target), "drain", "unknown", "known");
     Some(finding(query, GateId::Workloads, |draft| draft.unknown(Reason::ObservationFailed, unknown, evidence)))
 }
 
@@ -316,7 +318,7 @@ fn problem_finding(query: &GateInput<'_>, problem: SetupFault) -> Finding {
         SetupFault::NoImage(why) => (why, "usable image", "an image that the node can get"),
     };
     finding(query, GateId::Control, |draft| {
-        let evidence = Evidence::new("the configuration", field, "none", "one");
+        let evidence = Evidence::new(Part::Configuration, field, "none", "one");
         draft.push(gates::Problem::block(Reason::NotInstalled, message, evidence).needs(needs));
     })
 }
@@ -342,7 +344,7 @@ fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding
     let (name, reason) = recorded_reason(query, need, gate.reasons)?;
     let message =
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
-    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
+    let evidence = Evidence::new(Subject::new("Maintenance", name), "status.findings", reason.as_str(), "none");
     Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
 }
 
@@ -355,7 +357,7 @@ fn last_wait<'a>(query: &GateInput<'a>, need: &Need) -> Option<&'a LastWait> {
 fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
     let (name, reason) = recorded_reason(query, need, gates::host::GATE.reasons)?;
     let message = format!("the examination of the host blocks the request; see {}", code!("maint show {name}"));
-    let evidence = Evidence::new(format!("Maintenance {name}"), "status.findings", reason.as_str(), "none");
+    let evidence = Evidence::new(Subject::new("Maintenance", name), "status.findings", reason.as_str(), "none");
     Some(finding(query, GateId::Host, |draft| draft.block(reason, message, evidence)))
 }
 

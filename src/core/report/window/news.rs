@@ -13,7 +13,7 @@ use super::{NodeResult, Results, WindowInput, belongs_to, night};
 use crate::api::host::REBOOT_REQUIRED;
 use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
-use crate::api::{Phase, Reason, ReportKind};
+use crate::api::{NamedObject, Phase, Reason, ReportKind};
 use crate::config::{Severity, Zone};
 use crate::failures::Failures;
 use crate::messages::window_results::Skipped;
@@ -113,12 +113,12 @@ fn of_wait(request: &Skipped, input: &WindowInput<'_>, earlier: &[MaintenanceRep
     let reason = request.reported.reason.as_str();
     let mut held = input.maintenances.iter().filter(|run| run.phase() == Phase::Held);
 
-    let of_cause = match request.object.split_once(' ') {
-        Some(("Maintenance", name)) => held.find(|run| run.name() == name).map(of_run),
-        Some(("Node", name)) if reason == Reason::TooManyUnavailable.as_str() => {
+    let of_cause = match NamedObject::parse(&request.object) {
+        Some(NamedObject { kind: "Maintenance", full_name: name }) => held.find(|run| run.name() == name).map(of_run),
+        Some(NamedObject { kind: "Node", full_name: name }) if reason == Reason::TooManyUnavailable.as_str() => {
             held.find(|run| run.spec.node_name == name).map(of_run)
         }
-        Some(("MaintenanceReport", name)) => {
+        Some(NamedObject { kind: "MaintenanceReport", full_name: name }) => {
             let check = earlier.iter().find(|report| report.metadata.name.as_deref() == Some(name));
             check.and_then(|check| ProblemKey::of_outbox(&check.status.as_ref()?.outbox))
         }

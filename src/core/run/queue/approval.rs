@@ -191,9 +191,9 @@ fn plan<'a>(run: &Run<'_>, findings: &'a [Finding]) -> ApprovalPlan<'a> {
         // A gate reports a long grace period too, unless it has a worse problem.
         let long_grace = findings.iter().find(|finding| finding.reason == Reason::GraceTooLong);
         let reported = long_grace.and_then(|finding| finding.evidence.first()).map(|evidence| &evidence.object);
-        let own = drain
-            .other_warnings()
-            .filter(|warning| warning.kind != WarningKind::LongGrace || Some(&warning.object) != reported);
+        let own = drain.other_warnings().filter(|warning| {
+            warning.kind != WarningKind::LongGrace || reported.is_none_or(|object| *object != warning.object)
+        });
         warnings.extend(own.map(|warning| format!("{} {}", warning.object, warning.message)));
     }
     ApprovalPlan { strategy, drain, findings: found, warnings }

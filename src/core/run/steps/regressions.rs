@@ -67,7 +67,7 @@ fn compare(run: &Run<'_>, findings: &[Finding], least: SelfResolving) -> Vec<Reg
         .map(|(gate, part)| Regression {
             gate: gate.as_str().to_owned(),
             reason: part.reason.as_str().to_owned(),
-            object: part.subject().map_or_default(|evidence| evidence.object.clone()),
+            object: part.subject().map_or_default(|evidence| evidence.object.to_string()),
             message: part.message.clone(),
             needs: part.outlook.needs.clone(),
             ..Regression::default()

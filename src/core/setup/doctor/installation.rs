@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES};
-use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::api::{Evidence, Part, Reason, SourceId, Status, Subject};
 use crate::command;
 use crate::facts::{KuredPod, Node};
 use crate::kured::{Installation, container_of, installations, lags_only_away, pods_of};
@@ -85,7 +85,7 @@ fn running<'a>(pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
 
 fn check_readiness(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
     for pod in running(pods).filter(|pod| !pod.is_ready()) {
-        let object = format!("Pod {}", pod.metadata.full_name());
+        let object = pod.metadata.subject("Pod");
         let node = pod.node_name.as_deref().unwrap_or("no node");
         let message = format!("{object} on {node} is not Ready, so kured cannot reboot that node");
         let is_away = input.facts.is_away(node, input.settings);
@@ -116,7 +116,7 @@ fn check_coverage(pods: &[&KuredPod], nodes: &[&Node], results: &mut Vec<CheckRe
         );
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredPodNotReady), message)
-                .with(Evidence::new("Nodes", "kured pods", without.join(", "), "one on each node"))
+                .with(Evidence::new(Part::Nodes, "kured pods", without.join(", "), "one on each node"))
                 .help(
                     "if kured should run there, check its tolerations and nodeSelector (chart: tolerations, \
                      nodeSelector)",
@@ -127,7 +127,7 @@ fn check_coverage(pods: &[&KuredPod], nodes: &[&Node], results: &mut Vec<CheckRe
         let message = format!("{} kured pods run on {node}: {}", pods.len(), pods.join(", "));
         results.push(
             CheckResult::new(Status::Block, Some(Reason::KuredTwiceOnNode), message)
-                .with(Evidence::new(format!("Node {node}"), "kured pods", pods.join(", "), "one"))
+                .with(Evidence::new(Subject::node(node), "kured pods", pods.join(", "), "one"))
                 .help("remove the extra kured, or give the DaemonSets disjoint nodeSelectors"),
         );
     }

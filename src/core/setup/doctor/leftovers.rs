@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances, read};
 use crate::api::names::{ANNOTATION_KURED_IN_PROGRESS, FIELD_MANAGER, KURED_FIELD_MANAGER};
-use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::api::{Evidence, Reason, SourceId, Status, Subject};
 use crate::command;
 use crate::drain::Leftover;
 use crate::facts::{KuredPod, MaintenanceSummary, Node, Observation, TaintEffect};
@@ -115,7 +115,7 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
     let value = format!("true, set by {manager}");
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::TargetCordonedByOther), message)
-            .with(Evidence::new(format!("Node {name}"), "spec.unschedulable", value, "not cordoned"))
+            .with(Evidence::new(Subject::node(name), "spec.unschedulable", value, "not cordoned"))
             .help(format!("first check the cause: {}", command!("kubectl describe node {name}")))
             .help(remedy.command(name)),
     );
@@ -142,7 +142,7 @@ fn check_annotation(node: &Node, results: &mut Vec<CheckResult>) {
         let message = format!("{name} has restarted since kured annotated it for a reboot, but the annotation remains");
         results.push(
             CheckResult::new(Status::Warn, Some(Reason::KuredWishUnconfirmed), message)
-                .with(Evidence::new(format!("Node {name}"), ANNOTATION_KURED_IN_PROGRESS, text, "absent"))
+                .with(Evidence::new(Subject::node(name), ANNOTATION_KURED_IN_PROGRESS, text, "absent"))
                 .help(command!("kubectl annotate node {name} {ANNOTATION_KURED_IN_PROGRESS}-")),
         );
     }
@@ -174,7 +174,7 @@ fn check_taint(input: &Input<'_>, node: &Node, kured: Option<&KuredPod>, results
     let message = format!("{name} still has kured's taint {key}, and {why}");
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
-            .with(Evidence::new(format!("Node {name}"), "spec.taints", &key, "absent"))
+            .with(Evidence::new(Subject::node(name), "spec.taints", &key, "absent"))
             .help(command!("kubectl taint node {name} {key}:{}-", TaintEffect::PreferNoSchedule)),
     );
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
-use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::api::{Evidence, Part, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, MaintenanceSummary};
 use crate::health::holder_level;
 use crate::kured::lock::MANUAL;
@@ -65,7 +65,7 @@ fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
     let status = if hidden { Status::Unknown } else { Status::Block };
     let message = format!("cannot determine the location and concurrency of kured's lock: {why}");
     CheckResult::new(status, Some(Reason::KuredSettingUnreadable), message)
-        .with(Evidence::new("kured's DaemonSets", "lock", "unknown", "one location and one --concurrency"))
+        .with(Evidence::new(Part::KuredDaemonSets, "lock", "unknown", "one location and one --concurrency"))
         .help(format!(
             "set {namespace}, {name} and {concurrency} to the same literal values in all kured pods that share a lock"
         ))
@@ -84,7 +84,7 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], locations: &[LockLocation], res
     if kureds < 2 {
         return;
     }
-    let objects: Vec<String> = locations.iter().map(LockLocation::object).collect();
+    let objects: Vec<String> = locations.iter().map(|location| location.object().into()).collect();
     if let [only] = objects.as_slice() {
         results.push(CheckResult::pass(format!("{kureds} kured installations share the lock on {only}")));
         return;
@@ -97,7 +97,7 @@ fn check_shared_lock(daemon_sets: &[&DaemonSet], locations: &[LockLocation], res
     );
     results.push(
         CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
-            .with(Evidence::new("kured's DaemonSets", "locks", objects.join(", "), "one"))
+            .with(Evidence::new(Part::KuredDaemonSets, "locks", objects.join(", "), "one"))
             .help(format!(
                 "set the same {} and {} in all installations",
                 places(daemon_sets, Flag::DsNamespace),

@@ -36,7 +36,7 @@ fn check_forbidden<T>(source: SourceId, observation: &Observation<T>, results: &
             Some(Reason::ObservationFailed),
             format!("missing permission to list {resource}: {detail}"),
         )
-        .with(Evidence::new(source.as_str(), "list", "forbidden", "a list"))
+        .with(Evidence::new(source, "list", "forbidden", "a list"))
         .help(command!("kubectl auth can-i list {resource} -A"))
         .help("ClusterRole maint-checker grants this permission"),
     );

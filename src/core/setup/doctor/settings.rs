@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{CheckResult, Family, FamilyId, Input, KuredObjects, MAX_NAMES, Stage};
-use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::api::{Evidence, Part, Reason, SourceId, Status, Subject};
 use crate::code;
 use crate::facts::{DaemonSet, KuredPod};
 use crate::kured::{
@@ -160,7 +160,12 @@ fn successor<'a>(
 fn sentinel_result(found: UnwrittenSentinel) -> CheckResult {
     let UnwrittenSentinel { nodes, systems, message, remedy } = found;
     CheckResult::new(Status::Warn, Some(Reason::KuredSentinelNotWritten), message)
-        .with(Evidence::new(nodes, "status.nodeInfo.osImage", systems, "a system that writes the file"))
+        .with(Evidence::new(
+            Subject::verbatim(nodes),
+            "status.nodeInfo.osImage",
+            systems,
+            "a system that writes the file",
+        ))
         .help(remedy)
         .help(UnwrittenSentinel::ALTERNATIVE)
 }
@@ -182,7 +187,7 @@ fn command_result(input: &Input<'_>, command: &str, nodes: &[&str]) -> CheckResu
         Some(Reason::KuredSettingRisky),
         format!("{uses}, so {reboot} cannot trigger it"),
     )
-    .with(Evidence::new("kured", "--reboot-sentinel-command", command, "action pod beside it"))
+    .with(Evidence::new(Part::Kured, "--reboot-sentinel-command", command, "action pod beside it"))
     .help(format!(
         "keep the command; for {reboot}, set the chart's actions.enabled, or apply deploy/actions and set [action.pod] \
          enabled = true"
@@ -193,6 +198,10 @@ fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
     let field = advice.field();
     let ConfigIssue { status, reason, description: does, value, expected, .. } = advice;
     let object = format!("kured on {}", list(nodes.iter(), MAX_NAMES));
-    CheckResult::new(status, Some(reason), format!("{object} {does}"))
-        .with(Evidence::new(object, field, value, expected))
+    CheckResult::new(status, Some(reason), format!("{object} {does}")).with(Evidence::new(
+        Subject::verbatim(object),
+        field,
+        value,
+        expected,
+    ))
 }

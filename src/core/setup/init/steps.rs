@@ -13,7 +13,6 @@ use crate::{command, text};
 
 /// The maximum number of nodes that a step names.
 const MAX_NODES: usize = 5;
-const FIRST_REBOOT: &str = "Reboot a node.";
 
 /// One thing to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -25,12 +24,15 @@ pub struct Step {
     /// The same in fewer commands, for a person. A script reads `lines`.
     #[serde(skip)]
     pub shown: Vec<Command>,
+    /// Whether it is the reboot, which every repair must precede.
+    #[serde(skip)]
+    pub(super) is_first_reboot: bool,
 }
 
 impl Step {
     pub(super) fn new(words: &str, lines: impl IntoIterator<Item = Command>) -> Self {
         let lines: Vec<Command> = lines.into_iter().collect();
-        Self { text: text::sanitize(words), shown: lines.clone(), lines }
+        Self { text: text::sanitize(words), shown: lines.clone(), lines, is_first_reboot: false }
     }
 }
 
@@ -55,7 +57,7 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
     }
 
     if input.installed.is_none() || facts.maintenances.valid().all(|run| run.phase != Phase::Succeeded) {
-        steps.push(Step::new(FIRST_REBOOT, [command!("maint reboot NODE")]));
+        steps.push(Step { is_first_reboot: true, ..Step::new("Reboot a node.", [command!("maint reboot NODE")]) });
     }
     steps.extend(kured_flags::steps(facts, input.installed.unwrap_or(&file.config.settings)));
 
@@ -75,7 +77,7 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
 
 /// Adds the step for the problems that would block the first reboot.
 pub(super) fn add_repair(steps: &mut Vec<Step>) {
-    let at = steps.iter().position(|step| step.text == FIRST_REBOOT).unwrap_or(steps.len().saturating_sub(1));
+    let at = steps.iter().position(|step| step.is_first_reboot).unwrap_or(steps.len().saturating_sub(1));
     steps
         .insert(at, Step::new("Fix the problems above, until no node is blocked.", [command!("maint check --manual")]));
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod, Warning};
-use crate::api::{Evidence, Reason};
+use crate::api::{Evidence, Reason, Subject};
 use crate::text::{count, duration};
 
 impl DrainPlan {
@@ -47,10 +47,10 @@ impl DrainPlan {
     /// budgets that merely let pods go in turns, and each pod of a budget that blocks. The pods and budgets that
     /// `reported` names are left out.
     pub fn obstacles(&self, in_full: bool, reported: &[&Evidence]) -> Vec<String> {
-        let is_new = |object: String| reported.iter().all(|evidence| evidence.object != object);
+        let is_new = |object: Subject| reported.iter().all(|evidence| evidence.object != object);
         let never = self.never.iter().filter(|pod| in_full || pod.reason != Reason::DisruptionBudgetPermanent);
         let never = never
-            .filter(|pod| is_new(format!("Pod {}/{}", pod.namespace, pod.name)))
+            .filter(|pod| is_new(Subject::new("Pod", &format!("{}/{}", pod.namespace, pod.name))))
             .map(|pod| with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy));
         let unknown = self.unknown.iter().map(|why| format!("unknown: {why}"));
         let is_shown = |summary: &&BudgetSummary| match summary.verdict {
@@ -77,8 +77,8 @@ impl DrainPlan {
 
 impl BudgetSummary {
     /// Its name in evidence.
-    pub(crate) fn object(&self) -> String {
-        format!("PodDisruptionBudget {}/{}", self.namespace, self.name)
+    pub(crate) fn object(&self) -> Subject {
+        Subject::new("PodDisruptionBudget", &format!("{}/{}", self.namespace, self.name))
     }
 }
 

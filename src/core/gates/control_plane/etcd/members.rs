@@ -1,6 +1,6 @@
 //! Discovers the nodes that run an etcd member.
 
-use crate::api::{Evidence, Reason, SourceId};
+use crate::api::{Evidence, Part, Reason, SourceId};
 use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::listing::Listing;
 use crate::gates::support::reading::{mirror_pods, node_exists};
@@ -34,7 +34,7 @@ pub(super) fn find<'a>(
     let declared = &input.settings.control_plane.etcd_members;
     if let Some(name) = declared.iter().find(|name| !node_exists(input, name)) {
         let message = format!("[control_plane] etcd_members names {name}, which is not a node of this cluster");
-        let evidence = Evidence::new("the configuration", "control_plane.etcd_members", name, "node names");
+        let evidence = Evidence::new(Part::Configuration, "control_plane.etcd_members", name, "node names");
         draft.unknown(Reason::EtcdMembersUnknown, message, evidence);
         return None;
     }
@@ -90,7 +90,7 @@ pub(super) fn explain_absence(
             draft.warn(
                 Reason::EtcdMembersUnknown,
                 message,
-                Evidence::new("etcd", "members", "not found", "found or declared"),
+                Evidence::new(Part::Etcd, "members", "not found", "found or declared"),
             );
             Some(String::new())
         }

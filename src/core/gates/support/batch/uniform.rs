@@ -64,9 +64,9 @@ fn retarget(finding: &Finding, from: &str, to: &str) -> Finding {
         evidence.extend(&mut problem.evidence);
         messages.push(&mut problem.message);
     }
-    let texts = evidence
-        .into_iter()
-        .flat_map(|evidence| [&mut evidence.object, &mut evidence.field, &mut evidence.value, &mut evidence.wanted]);
+    let texts = evidence.into_iter().flat_map(|evidence| {
+        [evidence.object.text_mut(), &mut evidence.field, &mut evidence.value, &mut evidence.wanted]
+    });
     let own = finding.explanation.iter_mut().flat_map(|own| {
         let crate::api::Explanation { headline, cause, remedy, evidence, .. } = &mut **own;
         [headline, cause, remedy].into_iter().chain(evidence)

@@ -10,7 +10,7 @@ use std::ops::ControlFlow::Continue;
 
 use super::{ended, is_checked, skip, skip_denied};
 use crate::api::v1alpha1::{CanaryResult, CanaryStatus, FindingStatus};
-use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Time, after, names};
+use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Subject, Time, after, names};
 use crate::facts::{CanaryPod, Cause, Metadata, Node};
 use crate::gates::canary::records::CanaryRecords;
 use crate::gates::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
@@ -214,7 +214,7 @@ fn wait<T>(run: &mut Run<'_>, node: &Node, failed: &CanaryStatus) -> Flow<T> {
     }
 
     let since = run.status.step_started_at.clone();
-    let evidence = Evidence::new(format!("Node {}", node.metadata.name), "canary", "failed", "passed");
+    let evidence = Evidence::new(Subject::node(&node.metadata.name), "canary", "failed", "passed");
     let problem = Problem::block(Reason::CanaryFailed, &failed.message, evidence)
         .since(since.as_ref().and_then(Time::instant))
         .needs(format!("a working pod network, or `--override {GATE}=WHY` if the reboot is the repair"));
@@ -222,7 +222,7 @@ fn wait<T>(run: &mut Run<'_>, node: &Node, failed: &CanaryStatus) -> Flow<T> {
     let finding = run.with_gate_input(Moment::Cordoned, |input| {
         let mut draft = Draft::new(GATE, input);
         draft.push(problem.with_outlook(outlook));
-        draft.finish("")
+        draft.finish_early()
     });
 
     run.status.findings.insert(0, FindingStatus::from(&finding));
