@@ -164,10 +164,10 @@ crate::api::names! {
     }
 }
 
-/// One thing that is wrong.
+/// One thing that is wrong, as `maint status` prints it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Problem {
+pub struct HealthEntry {
     /// What is wrong.
     pub kind: ProblemKind,
     /// How serious it is. Never [`Level::Ok`].
@@ -200,7 +200,7 @@ pub struct Problem {
     pub is_down: bool,
 }
 
-impl Problem {
+impl HealthEntry {
     pub(crate) fn new(kind: ProblemKind, level: Level, summary: impl Into<String>, next: NextStep) -> Self {
         Self {
             kind,
@@ -256,17 +256,17 @@ pub struct Health {
     /// The level of the worst problem.
     pub level: Level,
     /// The problems, worst first.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<HealthEntry>,
 }
 
 impl Health {
     /// The verdict for problems that are sorted, worst first.
-    fn from_problems(problems: Vec<Problem>) -> Self {
+    fn from_problems(problems: Vec<HealthEntry>) -> Self {
         Self { level: problems.first().map_or(Level::Ok, |problem| problem.level), problems }
     }
 
     /// The first problem of a kind.
-    pub fn find(&self, kind: ProblemKind) -> Option<&Problem> {
+    pub fn find(&self, kind: ProblemKind) -> Option<&HealthEntry> {
         self.problems.iter().find(|problem| problem.kind == kind)
     }
 }
@@ -312,7 +312,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     let found = failures::find(input);
     let mut problems = runs::problems(input, &found);
     let FailureProblems { down, others, accepted } = failures::problems(input, &found);
-    let down = down.into_iter().map(|problem| Problem { is_down: true, ..problem });
+    let down = down.into_iter().map(|problem| HealthEntry { is_down: true, ..problem });
     let (failures, known): (Vec<_>, Vec<_>) = down.chain(others).partition(|problem| problem.level > Level::Warning);
     let names_broken = failures.iter().any(|problem| problem.kind == ProblemKind::CheckFailed);
     problems.extend(failures);
@@ -338,7 +338,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     }
 
     // A cause is as serious as its effects, and only the applications that are down come before it.
-    let may_be_effect = |problem: &&Problem| {
+    let may_be_effect = |problem: &&HealthEntry| {
         matches!(problem.kind, ProblemKind::RunHeld | ProblemKind::RunLeftProblem | ProblemKind::CheckFailed)
     };
     let of_effects = problems.iter().filter(may_be_effect).map(|problem| problem.level).max();
@@ -351,7 +351,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     Health::from_problems(problems)
 }
 
-fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
+fn unreadable(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let facts = input.facts;
     let mut details: Vec<String> = service::halt_error(input).into_iter().collect();
     details.extend(read_error("leader", input.lease));
@@ -378,12 +378,13 @@ fn unreadable(input: &HealthInput<'_>) -> Option<Problem> {
     if let Some(first) = failed.first().filter(|_| details.len() <= failed.len()) {
         let next = NextStep::required("Try again. If it lasts, see", Command::explain(Reason::ObservationFailed));
         let summary = format!("UNKNOWN: the cluster cannot be read just now: {first}");
-        return Some(Problem::new(ProblemKind::Unreadable, Level::Unknown, summary, next));
+        return Some(HealthEntry::new(ProblemKind::Unreadable, Level::Unknown, summary, next));
     }
 
     let next = NextStep::required("Check your access and the API server; see", Command::explain("ObservationFailed"));
-    let problem = Problem::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
-    (!details.is_empty()).then_some(Problem { details, ..problem })
+    let problem =
+        HealthEntry::new(ProblemKind::Unreadable, Level::Unknown, "UNKNOWN: some data could not be read", next);
+    (!details.is_empty()).then_some(HealthEntry { details, ..problem })
 }
 
 /// Describes why a source could not be read. Returns `None` if it was read or is absent.

@@ -30,7 +30,7 @@ use crate::mutant;
 use crate::text::command::{Command, plain};
 use crate::text::{duration, lowercase_first, sanitize, shorten};
 
-pub(crate) use calls::{Calls, ProblemKey};
+pub(crate) use calls::{EarlierNotifications, ProblemKey};
 pub(crate) use short::{OtherProblem, SUBJECT_CHARACTERS};
 
 /// Maximum number of entries in an outbox.
@@ -65,7 +65,7 @@ impl Notification {
     pub(crate) fn from_entry(entry: &OutboxEntry) -> Option<Self> {
         let mut restored = Self::new(entry.kind.parse().ok()?, entry.severity.parse().ok()?, "");
         let content = entry.content.clone()?;
-        restored.content = Content { resolves: Vec::new(), reminder: false, known_to: Vec::new(), ..content };
+        restored.content = Content { resolves: Vec::new(), reminder: false, already_notified: Vec::new(), ..content };
         if is_reminder(entry) {
             let Content { headline, lines, .. } = &mut restored.content;
             headline.truncate(stored_text::without_reminder(headline).len());
@@ -176,7 +176,9 @@ impl Notification {
             .map(|explanation| explanation.map(sanitize).bounded().map(|part| plain(part).into_owned()));
 
         let mut text = vec![content.headline.clone()];
-        text.extend(content.needs_action.then(|| ACTION_NEEDED.to_owned()));
+        if content.needs_action {
+            text.push(ACTION_NEEDED.to_owned());
+        }
         text.extend(content.lines.iter().map(|line| format!("- {line}")));
         text.extend(Some(content.command.clone()).filter(|command| !command.is_empty()));
         OutboxEntry {

@@ -166,7 +166,9 @@ impl MonitorState {
         required.extend(self.incidents.sources(reports));
         if open(reports, ReportKind::Shutdown).is_some() {
             required.extend(crate::shutdown::release::SOURCES);
-            required.extend(Start::SOURCES.into_iter().filter(|_| self.shutdown.is_starting()));
+            if self.shutdown.is_starting() {
+                required.extend(Start::SOURCES);
+            }
             return required;
         }
 

@@ -52,7 +52,7 @@ use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
 use crate::gates::{
-    Draft, GATES, GateInput, GateSpec, NO_NODE, Problem, custom, dns_replicas, replenishment_ends, spec_of,
+    Check, GATES, GateInput, GateSpec, NO_NODE, Problem, custom, dns_replicas, replenishment_ends, spec_of,
 };
 use crate::text::command::Command;
 
@@ -213,7 +213,7 @@ impl PostCheck {
 struct ExtraCheck {
     id: &'static str,
     reads: &'static [SourceId],
-    evaluate: for<'a> fn(&mut Draft<'a>, &PostCheckInput<'a>, &'a GateInput<'a>) -> PassResult,
+    evaluate: for<'a> fn(&mut Check<'a>, &PostCheckInput<'a>, &'a GateInput<'a>) -> PassResult,
 }
 
 /// The message and evidence to report if the check passes.
@@ -426,7 +426,7 @@ pub(crate) struct Sample {
 pub(crate) fn sample_workloads(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Sample> {
     let (request, scope) = (PostCheckInput { facts, settings, nodes: &[], is_dump: false, now }, power_off());
     let input = gate_input(&request, settings, &scope);
-    pods::sample(&mut Draft::new(GateId::Workloads, &input), &input)
+    pods::sample(&mut Check::new(GateId::Workloads, &input), &input)
 }
 
 /// Evaluates one gate at moment `settle`. Returns `None` if the gate is off.
@@ -486,14 +486,14 @@ fn warn_of_single_dns_replica(lines: &mut [CheckEntry], request: &PostCheckInput
 
     let scope = power_off();
     let input = gate_input(request, request.settings, &scope);
-    let mut draft = Draft::new(GateId::CorednsReplicas, &input);
+    let mut check = Check::new(GateId::CorednsReplicas, &input);
 
     let object = dns.metadata.subject("Deployment");
     let message = format!("DNS works, but {object} has only one replica; maint reboots a node only with {wanted}");
     let evidence = Evidence::new(object, "spec.replicas", "1", format!(">= {wanted}"));
     let problem = Problem::warn(Reason::CoreDNSReplicasInsufficient, message, evidence);
-    draft.push(problem.lasting().needs("another replica, or `min_replicas = 1` and `min_nodes = 1` under [coredns]"));
-    *passed = line(id, draft.finish_early());
+    check.push(problem.lasting().needs("another replica, or `min_replicas = 1` and `min_nodes = 1` under [coredns]"));
+    *passed = line(id, check.finish_early());
 }
 
 fn worst(lines: &[CheckEntry]) -> Verdict {
@@ -526,12 +526,12 @@ fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<
     Some(CheckEntry { until, ..line(gate.id.as_str(), finding) })
 }
 
-fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> CheckEntry {
-    // The draft needs a gate ID, but the result does not use it.
-    let mut draft = Draft::new(GateId::NodesReady, input);
-    let PassResult { pass, evidence, is_skipped } = (check.evaluate)(&mut draft, request, input);
-    let finding = if is_skipped { draft.not_applicable(Reason::NotAsked, pass) } else { draft.finish(pass) };
-    let mut found = line(check.id, finding);
+fn extra_check_result(extra: &ExtraCheck, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> CheckEntry {
+    // The check needs a gate ID, but the result does not use it.
+    let mut check = Check::new(GateId::NodesReady, input);
+    let PassResult { pass, evidence, is_skipped } = (extra.evaluate)(&mut check, request, input);
+    let finding = if is_skipped { check.not_applicable(Reason::NotAsked, pass) } else { check.finish(pass) };
+    let mut found = line(extra.id, finding);
     if found.status == Status::Pass {
         found.evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         found.evidence = evidence.into_iter().take(Finding::MAX_EVIDENCE).collect();

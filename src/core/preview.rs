@@ -9,6 +9,7 @@ mod forecast;
 mod hooks;
 mod need;
 mod night;
+pub mod obstacles;
 mod order;
 mod period;
 mod readiness;
@@ -86,7 +87,9 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
         SourceId::ReplicaSets,
     ]);
     sources.extend(drain::DATABASE_READS);
-    sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
+    if settings.drain.steer {
+        sources.extend(crate::scheduling::steering::ORDER_SOURCES);
+    }
     sources
 }
 

@@ -10,7 +10,6 @@ mod follow;
 pub mod history;
 pub mod kured;
 pub mod metrics;
-pub mod obstacles;
 pub mod silences;
 #[cfg(test)]
 mod testing;

@@ -45,9 +45,13 @@ impl Doctor {
         let settings = &installation.settings;
         let stage = if self.pre { Stage::BeforeInstall } else { Stage::Installed };
         let mut sources = doctor::sources();
-        sources.extend(init::sources_with(settings).into_iter().filter(|_| !self.pre));
+        if !self.pre {
+            sources.extend(init::sources_with(settings).into_iter());
+        }
         let tries_replacements = self.input.is_live() && !self.pre;
-        sources.extend(shutdown::SOURCES.into_iter().filter(|_| tries_replacements));
+        if tries_replacements {
+            sources.extend(shutdown::SOURCES.into_iter());
+        }
         let mut gathered = self.input.gather(common, settings, sources, None).await?;
 
         let replacements = if tries_replacements {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Finding, Reason, Status};
-use maint_core::report::obstacles::{DNS_SHORTAGES, Obstacle};
+use maint_core::preview::obstacles::{DNS_SHORTAGES, Obstacle};
 use maint_core::text::command::Command;
 use maint_core::text::list;
 
@@ -49,15 +49,17 @@ fn findings(nodes: &[NodeReport]) -> impl Iterator<Item = (&str, &Finding)> {
 }
 
 fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
-    let mut faults = Vec::new();
     let stopping = findings(nodes).filter(|(_, one)| one.status >= status && closed_window::opens_at(one).is_none());
     let mut stopping: Vec<(&str, &Finding)> = stopping.collect();
     stopping.sort_by_key(|(_, finding)| finding.standing().precedence());
+
+    let mut problems = Vec::new();
     for (node, finding) in stopping {
         for problem in finding.problems_where(|problem| problem.status == status) {
-            Obstacle::add(&mut faults, node, &problem);
+            problems.push((node, problem));
         }
     }
+    let mut faults = Obstacle::group(Vec::new(), problems);
     Obstacle::generalize(&mut faults, nodes.len());
     faults
 }

@@ -217,7 +217,7 @@ mod tests {
     fn finding(gate: GateId, status: Status, reason: Reason, message: &str) -> Finding {
         let evidence = match status {
             Status::Pass | Status::NotApplicable => Vec::new(),
-            _ => vec![Evidence::new("Node a", "status.x", "1", "2")],
+            _ => vec![Evidence::new(maint_core::api::Subject::node("a"), "status.x", "1", "2")],
         };
         Finding {
             gate,

@@ -7,7 +7,7 @@ use maint_core::api::v1alpha1::MaintenanceReport;
 use maint_core::api::{Finding, GateId, NextStep, Phase, Reason, Status};
 use maint_core::command;
 use maint_core::config::{Mode, Settings, Zone};
-use maint_core::health::{Level, Problem, ProblemKind};
+use maint_core::health::{HealthEntry, Level, ProblemKind};
 use maint_core::matrix::PathVerdict;
 use maint_core::scheduling::windows::{local, local_time};
 use maint_core::state::{Grid, VERSION};
@@ -177,7 +177,7 @@ fn is_complete(status: &StatusReport) -> bool {
 }
 
 fn verdict(status: &StatusReport, explained: &Explained) -> (Item, Listing<Item>) {
-    let problem = |problem: &Problem| {
+    let problem = |problem: &HealthEntry| {
         let lines = problem.details.iter().cloned().chain(problem.accept.iter().map(ToString::to_string));
         Item::new(problem.level.status(), &problem.summary, lines)
             .aside(lasting(problem.since, status.header.generated_at))

@@ -249,7 +249,9 @@ impl Subject<'_> {
             (None, Some(_)) if by_user => {
                 let mut steps =
                     vec![NextStep::required("If nobody has acted, uncordon the node and end the run", abort)];
-                steps.extend((!status.reboots).then(|| NextStep::optional("If you have acted", done)));
+                if !status.reboots {
+                    steps.push(NextStep::optional("If you have acted", done));
+                }
                 steps
             }
             _ if by_user && status.outcome == Outcome::NodeDidNotReboot => {

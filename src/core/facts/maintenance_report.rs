@@ -91,10 +91,10 @@ impl Source for MaintenanceReport {
             routine: check.routine,
             unrecovered,
             away_from_data,
-            has_broken_workload: check.told.iter().any(|entry| entry == CheckStatus::TOLD_BROKEN),
+            has_broken_workload: check.notified.iter().any(|entry| entry == CheckStatus::NOTIFIED_BROKEN),
             lost_disk: missing_disk.or(read_only_disk),
             lossy_network,
-            has_confirmed_fault: check.told.iter().any(|entry| entry.starts_with(CheckStatus::TOLD_CONFIRMED)),
+            has_confirmed_fault: check.notified.iter().any(|entry| entry.starts_with(CheckStatus::NOTIFIED_CONFIRMED)),
         })
     }
 }

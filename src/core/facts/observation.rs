@@ -87,7 +87,7 @@ impl<T> Observation<T> {
 impl<T> Observation<Vec<Item<T>>> {
     /// Returns the items that were decoded, or nothing if the list is unknown.
     ///
-    /// Use this only to enrich messages. Gates decide through `Draft::read`, which reports malformed items.
+    /// Use this only to enrich messages. Gates decide through `Check::read`, which reports malformed items.
     pub fn valid(&self) -> impl Iterator<Item = &T> {
         self.known().into_iter().flatten().filter_map(|item| match item {
             Item::Valid(value) => Some(value),

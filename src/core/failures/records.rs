@@ -79,7 +79,7 @@ fn of_post_check(report: &MaintenanceReport) -> Vec<Suspect<'_>> {
         return Vec::new();
     };
     let has_called = match status.verdict.as_str() {
-        "" => check.told.iter().any(|told| told == CheckStatus::TOLD_BROKEN),
+        "" => check.notified.iter().any(|notified| notified == CheckStatus::NOTIFIED_BROKEN),
         verdict => verdict != Verdict::Clear.as_str(),
     };
     if report.spec.kind != ReportKind::PostCheck.as_str() || !has_called || report.acceptance().is_some() {

@@ -154,7 +154,7 @@ fn a_halt_means_that_patches_do_not_go_on() {
     assert_eq!((failures.iter().count(), is_fine), (0, false));
 }
 
-fn told(change: fn(&mut World), others: &[(&str, &str)]) -> Vec<String> {
+fn notified(change: fn(&mut World), others: &[(&str, &str)]) -> Vec<String> {
     let mut alert = Notification::new(MessageKind::Held, Severity::Critical, "worker2 is held");
     let other =
         |(object, subject): &(&str, &str)| OtherProblem { object: (*object).into(), subject: (*subject).into() };
@@ -174,7 +174,7 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
         "See why: kubectl -n shop logs deploy/web --previous",
         "Go on without it: maint resume run --accept",
     ];
-    assert_eq!(told(|_| {}, &[]), expected);
+    assert_eq!(notified(|_| {}, &[]), expected);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn a_new_failure_leads_its_alert_and_hides_nothing() {
         ("Deployment shop/worker3", "worker3 has not recovered"),
         ("", "web has crashed"),
     ];
-    let lines = told(|world| world.switch_off_worker("worker3"), &others);
+    let lines = notified(|world| world.switch_off_worker("worker3"), &others);
 
     assert_eq!(lines[0], "web has crashed, and worker3 is down");
     assert_eq!(lines[2], "Also: volume data may lack its last writes, worker3 has not recovered.");
@@ -195,7 +195,7 @@ fn a_new_failure_leads_its_alert_and_hides_nothing() {
 
 #[test]
 fn the_node_that_explains_a_failure_follows_it_and_has_the_remedy() {
-    let lines = told(|world| world.switch_off_worker("worker2"), &[]);
+    let lines = notified(|world| world.switch_off_worker("worker2"), &[]);
     assert_eq!(lines[0], "web has crashed, and worker2 is down, so reboots wait");
     assert_eq!(lines[2], "See more: kubectl describe node worker2");
 }
@@ -246,7 +246,7 @@ fn an_alert_begins_with_the_applications_that_wait_for_a_held_run() {
         ),
     ];
     for (change, expected) in rows {
-        let lines = told(change, &[]);
+        let lines = notified(change, &[]);
         assert!(lines.iter().zip(expected).all(|(line, start)| line.starts_with(start)), "{lines:#?}");
         assert!(lines.iter().all(|line| !line.starts_with("Also")), "{lines:#?}");
     }
@@ -274,7 +274,7 @@ fn only_an_application_that_the_run_has_stopped_and_that_is_still_down_is_listed
 
 #[test]
 fn an_alert_leaves_out_what_a_user_has_accepted() {
-    let lines = told(
+    let lines = notified(
         |world| {
             accept(world);
             world.switch_off_worker("worker3");

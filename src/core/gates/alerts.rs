@@ -25,7 +25,7 @@ use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::parallel::OtherRuns;
 use super::support::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::Alert;
 
@@ -46,28 +46,28 @@ const ALWAYS_IGNORED: [&str; 3] = ["Watchdog", "InfoInhibitor", "RebootRequired"
 const IGNORED_ON_TARGET: &str = "KubeNodeUnschedulable";
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Alerts, input);
+    let mut check = Check::new(GateId::Alerts, input);
     let settings = &input.settings.alerts;
     let Some((backend, _)) = settings.endpoint() else {
         let message = "neither Alertmanager nor Prometheus is configured ([alerts])";
-        return draft.not_applicable(Reason::NotInstalled, message);
+        return check.not_applicable(Reason::NotInstalled, message);
     };
-    let alerts = match draft.read(SourceId::Alerts, &input.facts.alerts) {
+    let alerts = match check.read(SourceId::Alerts, &input.facts.alerts) {
         Read::Known(alerts) => alerts,
-        Read::Unreadable => return draft.finish_early(),
+        Read::Unreadable => return check.finish_early(),
         Read::NotQueried if may_be_a_dump(input) => {
-            return draft
+            return check
                 .not_applicable(Reason::NotAsked, format!("checking alerts requires a live query to {backend}"));
         }
         // A backend is configured, so missing data is an unknown.
-        Read::Absent | Read::NotQueried => not_queried(&mut draft, SourceId::Alerts).unwrap_or_default(),
+        Read::Absent | Read::NotQueried => not_queried(&mut check, SourceId::Alerts).unwrap_or_default(),
     };
     let count = alerts.len();
     let other_runs = OtherRuns::from_input(input);
     for alert in alerts.into_iter().filter(|alert| is_relevant(input, alert) && !is_of_other_run(&other_runs, alert)) {
-        report_alert(input, &mut draft, alert);
+        report_alert(input, &mut check, alert);
     }
-    draft.finish(format!("no blocking alerts in {backend} ({count} firing)"))
+    check.finish(format!("no blocking alerts in {backend} ({count} firing)"))
 }
 
 /// Whether an alert never blocks, whatever its severity.
@@ -93,7 +93,7 @@ fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
     !is_ignored(input, alert) && severe
 }
 
-fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
+fn report_alert(input: &GateInput<'_>, check: &mut Check<'_>, alert: &Alert) {
     let location_labels = ["namespace", "node", "instance", "pod"];
     let location: Vec<String> =
         location_labels.iter().filter_map(|key| Some(format!("{key} {}", alert.labels.get(*key)?))).collect();
@@ -105,8 +105,8 @@ fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if after && was_failing(input, GateId::Alerts, &evidence) {
         let message = format!("{message}; already failing before the run");
-        draft.push(Problem::warn(Reason::AlertFiring, message, evidence).since(alert.since));
+        check.push(Problem::warn(Reason::AlertFiring, message, evidence).since(alert.since));
     } else {
-        draft.push(Problem::block(Reason::AlertFiring, message, evidence).since(alert.since));
+        check.push(Problem::block(Reason::AlertFiring, message, evidence).since(alert.since));
     }
 }

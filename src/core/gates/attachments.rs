@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::support::baseline::is_in_baseline;
 use super::support::drain;
 use super::support::storage::{NodeIndex, claims_of};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Subject};
 use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
@@ -60,23 +60,23 @@ pub(super) const GATE: GateSpec = GateSpec {
 const AT_HANDOVER_ONLY: &[SourceId] = &[SourceId::TargetPods, SourceId::PersistentVolumes];
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Attachments, input);
-    let attachments = match draft.read(SourceId::VolumeAttachments, &input.facts.volume_attachments) {
+    let mut check = Check::new(GateId::Attachments, input);
+    let attachments = match check.read(SourceId::VolumeAttachments, &input.facts.volume_attachments) {
         Read::Known(attachments) => attachments,
-        Read::Unreadable => return draft.finish_early(),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no VolumeAttachments"),
+        Read::Unreadable => return check.finish_early(),
+        Read::NotQueried => return check.not_applicable(Reason::NotAsked, "the input contains no VolumeAttachments"),
         Read::Absent => {
             // The kind is built in, so its absence is an invalid response.
             let evidence = Evidence::new(SourceId::VolumeAttachments, "read", "absent", "a list");
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 "the API server reports that the VolumeAttachment kind does not exist",
                 evidence,
             );
-            return draft.finish_early();
+            return check.finish_early();
         }
     };
-    let nodes = NodeIndex::read(&mut draft, input);
+    let nodes = NodeIndex::read(&mut check, input);
     let volumes = Volumes::new(input);
     let retained = if target_must_be_detached(input) {
         volumes_of_remaining_pods(input).unwrap_or_default()
@@ -86,22 +86,22 @@ fn check(input: &GateInput<'_>) -> Finding {
     // Report only the first problem of each attachment.
     for attachment in &attachments {
         if let Some(problem) = check_attachment(input, nodes.as_ref(), &volumes, &retained, attachment) {
-            add_problem(&mut draft, input, problem);
+            add_problem(&mut check, input, problem);
         }
     }
     for problem in multi_attached(&attachments, &volumes) {
-        add_problem(&mut draft, input, problem);
+        add_problem(&mut check, input, problem);
     }
     let all = attachments.len();
-    draft.finish(match target_must_be_detached(input) {
+    check.finish(match target_must_be_detached(input) {
         true => format!("no VolumeAttachment is stale or left on {} ({all} checked)", input.target),
         false => format!("no VolumeAttachment is stale ({all} checked)"),
     })
 }
 
-fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
+fn add_problem(check: &mut Check<'_>, input: &GateInput<'_>, problem: Problem) {
     let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::Attachments, first));
-    draft.push(problem.accepted_if(known));
+    check.push(problem.accepted_if(known));
 }
 
 fn target_must_be_detached(input: &GateInput<'_>) -> bool {
@@ -111,7 +111,7 @@ fn target_must_be_detached(input: &GateInput<'_>) -> bool {
 /// The PersistentVolumes of pods that keep running during a drain. Unreadable data exempts no attachment, so it is not
 /// reported as an unknown.
 fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
-    let mut scratch = Draft::new(GateId::Attachments, input);
+    let mut scratch = Check::new(GateId::Attachments, input);
     let Read::Known(volumes) = scratch.read(SourceId::PersistentVolumes, &input.facts.persistent_volumes) else {
         return None;
     };

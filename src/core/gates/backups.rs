@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::support::reading::required;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod, PodPhase};
@@ -70,18 +70,18 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Backups, input);
-    let pods = required(&mut draft, SourceId::TargetPods, &input.facts.target_pods);
-    let known = [check_velero(&mut draft, input), longhorn::check(&mut draft, input), check_cnpg(&mut draft, input)];
+    let mut check = Check::new(GateId::Backups, input);
+    let pods = required(&mut check, SourceId::TargetPods, &input.facts.target_pods);
+    let known = [check_velero(&mut check, input), longhorn::check(&mut check, input), check_cnpg(&mut check, input)];
     for pod in pods.unwrap_or_default() {
-        check_mover(&mut draft, input, pod);
+        check_mover(&mut check, input, pod);
     }
     let target = input.target;
     if known == [false; 3] {
         let message = format!("no backup tool is installed, and no backup pod is running on {target}");
-        return draft.not_applicable(Reason::NotInstalled, message);
+        return check.not_applicable(Reason::NotInstalled, message);
     }
-    draft.finish(format!("no running backup or restore involves {target}"))
+    check.finish(format!("no running backup or restore involves {target}"))
 }
 
 /// The nodes whose finding at start can differ from the others: those involved in an operation in progress.
@@ -95,8 +95,8 @@ fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
 }
 
 /// Lists a kind that may not be installed. Returns `None` if it is not installed or was not queried.
-fn optional<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
-    match draft.read(source, listed) {
+fn optional<'a, T>(check: &mut Check<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
+    match check.read(source, listed) {
         Read::Known(items) => Some(items),
         Read::Unreadable => Some(Vec::new()),
         Read::Absent | Read::NotQueried => None,
@@ -129,7 +129,7 @@ impl Job<'_> {
         abandoned::why(self.started(), self.last_success, now)
     }
 
-    fn report(&self, draft: &mut Draft<'_>, now: Timestamp) {
+    fn report(&self, check: &mut Check<'_>, now: Timestamp) {
         let Self { kind, tool, metadata, progress, field, about, reason, .. } = self;
         let started = self.started();
         let phase = phase_or_new(&progress.phase);
@@ -139,14 +139,14 @@ impl Job<'_> {
         let evidence = Evidence::new(metadata.subject(kind), *field, phase, "finished");
         if let Some(why) = self.why_abandoned(now) {
             let message = format!("{name} appears abandoned ({phase}{since}): {why}");
-            return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(started));
+            return check.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(started));
         }
-        add_block(draft, *reason, format!("{name} is in progress ({phase}{since})"), started, evidence);
+        add_block(check, *reason, format!("{name} is in progress ({phase}{since})"), started, evidence);
     }
 }
 
-fn add_block(draft: &mut Draft<'_>, reason: Reason, message: String, since: Option<Timestamp>, evidence: Evidence) {
-    draft.push(Problem::block(reason, message, evidence).since(since));
+fn add_block(check: &mut Check<'_>, reason: Reason, message: String, since: Option<Timestamp>, evidence: Evidence) {
+    check.push(Problem::block(reason, message, evidence).since(since));
 }
 
 const fn phase_or_new(phase: &str) -> &str {
@@ -158,10 +158,10 @@ const VELERO_FINAL_PHASES: &[&str] = &["Completed", "PartiallyFailed", "Failed",
 
 /// Checks Velero and returns whether it is installed. Only Velero knows what a backup touches, so every backup counts
 /// at start.
-fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+fn check_velero<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
-    let backups = optional(draft, SourceId::VeleroBackups, &facts.velero_backups);
-    let restores = optional(draft, SourceId::VeleroRestores, &facts.velero_restores);
+    let backups = optional(check, SourceId::VeleroBackups, &facts.velero_backups);
+    let restores = optional(check, SourceId::VeleroRestores, &facts.velero_restores);
     let installed = backups.is_some() || restores.is_some();
     if input.moment != Moment::Start {
         return installed;
@@ -169,7 +169,7 @@ fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let mut one = |kind, metadata, progress: &Progress, reason| {
         if !VELERO_FINAL_PHASES.contains(&progress.phase.as_str()) {
             let (tool, field, about) = ("Velero", "status.phase", String::new());
-            Job { kind, tool, metadata, progress, field, about, reason, last_success: None }.report(draft, input.now);
+            Job { kind, tool, metadata, progress, field, about, reason, last_success: None }.report(check, input.now);
         }
     };
     for restore in restores.unwrap_or_default() {
@@ -186,15 +186,15 @@ fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
 const CNPG_FINAL_PHASES: &[&str] = &["completed", "failed", "walArchivingFailing", "invalid backup definition"];
 
 /// Checks CloudNativePG backups and returns whether it is installed.
-fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+fn check_cnpg<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
-    let Some(backups) = optional(draft, SourceId::CnpgBackups, &facts.cnpg_backups) else { return false };
+    let Some(backups) = optional(check, SourceId::CnpgBackups, &facts.cnpg_backups) else { return false };
     let running: Vec<_> =
         backups.into_iter().filter(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str())).collect();
     if running.is_empty() {
         return true;
     }
-    let clusters = optional(draft, SourceId::CnpgClusters, &facts.cnpg_clusters).unwrap_or_default();
+    let clusters = optional(check, SourceId::CnpgClusters, &facts.cnpg_clusters).unwrap_or_default();
     let complete = facts.cnpg_clusters.known().is_some_and(|all| all.len() == clusters.len());
     let exists = |namespace: &str, name: &str| {
         clusters.iter().any(|cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name)
@@ -205,7 +205,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     if running.is_empty() {
         return true;
     }
-    let Some(pods) = required(draft, SourceId::CnpgPods, &facts.cnpg_pods) else { return true };
+    let Some(pods) = required(check, SourceId::CnpgPods, &facts.cnpg_pods) else { return true };
     for backup in running {
         let here = |pod: &&Pod| {
             let of = crate::facts::cnpg::cluster_of(pod).is_none_or(|name| name == backup.subject);
@@ -222,7 +222,7 @@ fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
                 .valid()
                 .filter(|other| other.subject == backup.subject && other.metadata.namespace == metadata.namespace);
             let last_success = abandoned::last_success(same.map(|other| &other.progress), "completed");
-            Job { kind, tool, metadata, progress, field, about, reason, last_success }.report(draft, input.now);
+            Job { kind, tool, metadata, progress, field, about, reason, last_success }.report(check, input.now);
         }
     }
     true
@@ -247,7 +247,7 @@ const MOVERS: &[(&str, Option<&str>, &str)] = &[
 const LISTENERS: [&str; 2] = ["volsync-rsync-dst-", "volsync-rsync-tls-dst-"];
 
 /// Reports a pod on the target that moves data for a backup or a restore.
-fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
+fn check_mover(check: &mut Check<'_>, input: &GateInput<'_>, pod: &Pod) {
     // A Deployment's pod (VolSync's Syncthing) never finishes, and it resumes on another node.
     if pod.is_controlled_by("ReplicaSet") {
         return;
@@ -270,12 +270,12 @@ fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {
         let message =
             format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");
-        return draft.warn(Reason::BackupPodOnTarget, message, evidence);
+        return check.warn(Reason::BackupPodOnTarget, message, evidence);
     }
     if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == PodPhase::Pending)
     {
         let message = format!("pod {name} of {tool} on {target} is still Pending: {why}");
-        return draft.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(pod.metadata.created));
+        return check.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(pod.metadata.created));
     }
-    add_block(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
+    add_block(check, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
 }

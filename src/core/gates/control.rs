@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use super::support::batch::nodes_that;
 use super::support::reading::{active, document, in_flight, installed, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::names::{
     ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY, CONTROL_SHUTDOWN_KEY,
 };
@@ -68,34 +68,34 @@ fn approved_nodes<'a>(input: &GateInput<'a>) -> impl Iterator<Item = &'a str> + 
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Control, input);
-    check_halt(input, &mut draft);
-    let nodes = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let mut check = Check::new(GateId::Control, input);
+    check_halt(input, &mut check);
+    let nodes = required(&mut check, SourceId::Nodes, &input.facts.nodes);
     if let Some(nodes) = &nodes {
-        check_hold(input, &mut draft, nodes);
+        check_hold(input, &mut check, nodes);
     }
     if input.moment == Moment::Start {
-        check_leader_placement(input, &mut draft);
-        check_crds(input, &mut draft);
+        check_leader_placement(input, &mut check);
+        check_crds(input, &mut check);
         if let Some(reports) =
-            installed(input, &mut draft, SourceId::MaintenanceReports, &input.facts.maintenance_reports)
+            installed(input, &mut check, SourceId::MaintenanceReports, &input.facts.maintenance_reports)
         {
-            check_post_checks(input, &mut draft, &reports);
+            check_post_checks(input, &mut check, &reports);
         }
-        let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
+        let maintenances = installed(input, &mut check, SourceId::Maintenances, &input.facts.maintenances);
         if let (Some(nodes), Some(maintenances)) = (&nodes, maintenances) {
-            check_verified(input, &mut draft, nodes, &maintenances);
+            check_verified(input, &mut check, nodes, &maintenances);
         }
         if input.trigger == Trigger::Unattended {
-            check_breaker(input, &mut draft);
+            check_breaker(input, &mut check);
             // The default mode says nothing about a cluster without maint.
             if !input.settings.are_assumed {
-                check_mode(input, &mut draft);
+                check_mode(input, &mut check);
             }
         }
     }
     let checked = if input.moment == Moment::Start { "; no post-check is failing or running" } else { "" };
-    draft.finish(format!("not halted, and node {} is not on hold{checked}", input.target))
+    check.finish(format!("not halted, and node {} is not on hold{checked}", input.target))
 }
 
 /// The effect of a halt or a hold at this moment, for the end of a message.
@@ -107,14 +107,14 @@ const fn consequence(moment: Moment) -> &'static str {
     }
 }
 
-fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
-    // If the halt is unknown, reading the list has added an unknown to the draft.
-    let maps = required(draft, SourceId::ConfigMaps, &input.facts.config_maps);
+fn check_halt<'a>(input: &GateInput<'a>, check: &mut Check<'a>) {
+    // If the halt is unknown, reading the list has added an unknown to the check.
+    let maps = required(check, SourceId::ConfigMaps, &input.facts.config_maps);
     let (Some(_), Ok(halt)) = (maps, input.facts.halt(input.settings, input.now)) else { return };
     let object = Subject::new("ConfigMap", &format!("{}/{CONTROL_CONFIG_MAP}", input.settings.namespace));
     let key = if input.facts.shutdown(input.settings).is_set() { CONTROL_SHUTDOWN_KEY } else { CONTROL_HALT_KEY };
     let field = format!("data.{key}");
-    let Some(halt) = active(draft, &object, &field, halt) else { return };
+    let Some(halt) = active(check, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
     let end = halt.until.map_or_else(
         || format!("until {}", input.facts.unhalt_command(input.settings).code()),
@@ -129,17 +129,17 @@ fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     );
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "absent or expired");
     let problem = Problem::block(Reason::Halted, message, evidence).since(halt.since).until(halt.until);
-    draft.push(match key {
+    check.push(match key {
         CONTROL_SHUTDOWN_KEY => problem.with_outlook(Remediation::default_for(Reason::ClusterShutDown)),
         _ => problem,
     });
 }
 
-fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
+fn check_hold(input: &GateInput<'_>, check: &mut Check<'_>, nodes: &[&Node]) {
     let Some(node) = nodes.iter().find(|node| node.metadata.name == input.target) else { return };
     let object = Subject::node(input.target);
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
-    let Some(hold) = active(draft, &object, &field, node.hold(input.now)) else { return };
+    let Some(hold) = active(check, &object, &field, node.hold(input.now)) else { return };
     // After the action, a hold only keeps the cordon.
     if input.run.is_some()
         && (input.moment == Moment::Settle || (input.moment == Moment::Verify && Stop::from_hold(&hold).rolls_back()))
@@ -157,12 +157,12 @@ fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     );
     let evidence = Evidence::new(object, field, format!("held by {}", hold.by), "absent or expired");
     let needs = format!("the hold to end ({})", code!("maint release {}", input.target));
-    draft.push(Problem::block(Reason::NodeOnHold, message, evidence).needs(needs).until(hold.until));
+    check.push(Problem::block(Reason::NodeOnHold, message, evidence).needs(needs).until(hold.until));
 }
 
-fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_leader_placement(input: &GateInput<'_>, check: &mut Check<'_>) {
     if input.run.and_then(|run| run.leader_on_target) == Some(true) {
-        draft.push(leader_on_target(input));
+        check.push(leader_on_target(input));
     }
 }
 
@@ -177,12 +177,12 @@ pub(crate) fn leader_on_target(input: &GateInput<'_>) -> Problem {
     Problem::block(Reason::LeaderOnTarget, message, evidence)
 }
 
-fn check_crds(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_crds(input: &GateInput<'_>, check: &mut Check<'_>) {
     let evidence = |found: &str| Evidence::new(Part::Crds, "schema", found, "every field");
     let why = match &input.facts.missing_fields {
         Observation::Known { value, .. } if !value.is_empty() => {
             let message = format!("{}; {CRD_REMEDY}", describe_missing(value));
-            draft.block(Reason::CrdsOutdated, message, evidence("outdated"));
+            check.block(Reason::CrdsOutdated, message, evidence("outdated"));
             return;
         }
         Observation::Known { .. } => return,
@@ -192,27 +192,27 @@ fn check_crds(input: &GateInput<'_>, draft: &mut Draft<'_>) {
             let is_outdated =
                 requests.any(|run| run.blockers.iter().any(|reason| reason == Reason::CrdsOutdated.as_str()));
             if is_outdated && input.run.is_none() {
-                draft.block(Reason::CrdsOutdated, "the CRDs are outdated", evidence("outdated"));
+                check.block(Reason::CrdsOutdated, "the CRDs are outdated", evidence("outdated"));
             }
             return;
         }
         Observation::Absent { .. } => "the API server does not publish it",
         Observation::Failed { detail, .. } => detail,
     };
-    draft.unknown(
+    check.unknown(
         Reason::ObservationFailed,
         format!("cannot read the schema of maint's CRDs: {why}"),
         evidence("unread"),
     );
 }
 
-fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_breaker(input: &GateInput<'_>, check: &mut Check<'_>) {
     mutant!(IgnoresBreaker => return);
     match Breaker::from_facts(input.facts, input.settings, input.now) {
         Ok(state) if state.is_open() => {
             let message = format!("the circuit breaker is open, because {}", state.cause());
             let evidence = Evidence::new(Part::Breaker, "state", "open", "closed");
-            draft.push(Problem::block(Reason::BreakerOpen, message, evidence).since(state.opened_at));
+            check.push(Problem::block(Reason::BreakerOpen, message, evidence).since(state.opened_at));
         }
         Ok(_) => {}
         Err(error) => {
@@ -222,13 +222,13 @@ fn check_breaker(input: &GateInput<'_>, draft: &mut Draft<'_>) {
                 "invalid",
                 "a valid document",
             );
-            draft.unknown(Reason::BreakerOpen, format!("cannot read the circuit breaker: {error}"), evidence);
+            check.unknown(Reason::BreakerOpen, format!("cannot read the circuit breaker: {error}"), evidence);
         }
     }
 }
 
 /// Checks whether the mode allows an unattended run.
-pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+pub(crate) fn check_mode(input: &GateInput<'_>, check: &mut Check<'_>) {
     mutant!(IgnoresApproval if input.settings.mode == Mode::Approve => return);
     let is_approved = || match input.run {
         Some(run) => run.is_approved,
@@ -253,13 +253,13 @@ pub(crate) fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     };
     let status = if input.run.is_none() { Status::Warn } else { Status::Block };
     let problem = Problem::new(status, reason, message, evidence);
-    draft.push(match reason {
+    check.push(match reason {
         Reason::ApprovalRequired => problem.needs(format!("an approval ({})", code!("maint approve {}", input.target))),
         _ => problem,
     });
 }
 
-fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
+fn check_post_checks(input: &GateInput<'_>, check: &mut Check<'_>, reports: &[&MaintenanceReport]) {
     for report in reports.iter().filter(|report| report.kind == ReportKind::PostCheck.as_str() && report.is_open()) {
         let name = &report.metadata.name;
         let (reason, state) = match report.verdict.as_deref() {
@@ -275,13 +275,13 @@ fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&M
         let message = format!("a post-check is {state}{note}; run {} for details", code!("maint report {name}"));
         let evidence =
             Evidence::new(Subject::new("MaintenanceReport", name), "status.verdict", state, Verdict::Clear.as_str());
-        draft.push(Problem::new(status, reason, message, evidence).since(report.created));
+        check.push(Problem::new(status, reason, message, evidence).since(report.created));
     }
 }
 
 /// Warns about nodes that rebooted since they were last verified. Skips nodes under maintenance, which are about to be
 /// verified.
-fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&MaintenanceSummary]) {
+fn check_verified(input: &GateInput<'_>, check: &mut Check<'_>, nodes: &[&Node], maintenances: &[&MaintenanceSummary]) {
     let in_flight = in_flight(maintenances);
     let field = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
     let mut never = Vec::new();
@@ -292,12 +292,12 @@ fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node],
             never.push(Evidence::new(object, field.clone(), "missing", &node.boot_id));
             continue;
         };
-        let Some(verified) = document::<VerifiedBoot>(draft, &object, &field, text) else { continue };
+        let Some(verified) = document::<VerifiedBoot>(check, &object, &field, text) else { continue };
         if verified.boot_id != node.boot_id {
             let message = format!("node {name} has rebooted since it was last verified ({})", verified.at);
             let evidence = Evidence::new(object, field.clone(), &verified.boot_id, &node.boot_id);
             let status = if awaits_post_check(input, node, &verified) { Status::Block } else { Status::Warn };
-            draft.push(Problem::new(status, Reason::PostCheckMissing, message, evidence));
+            check.push(Problem::new(status, Reason::PostCheckMissing, message, evidence));
         }
     }
     // Without maint in the cluster, no node can have been verified.
@@ -308,7 +308,7 @@ fn check_verified(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node],
                 format!("{} nodes have never been verified by a run or a post-check", never.len())
             }
         };
-        draft.push(Problem::warn(Reason::PostCheckMissing, message, never));
+        check.push(Problem::warn(Reason::PostCheckMissing, message, never));
     }
 }
 

@@ -20,7 +20,7 @@ use super::support::batch::nodes_that;
 use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::may_be_a_dump;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
@@ -69,35 +69,35 @@ pub(crate) fn predicts_api_outage(finding: &Finding) -> bool {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::ControlPlane, input);
-    let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let leases = read_built_in(&mut draft, SourceId::Leases, &input.facts.leases);
-    let servers = draft.observe(SourceId::ApiServers, &input.facts.api_servers);
-    let (Some(nodes), Some(leases)) = (nodes, leases) else { return draft.finish_early() };
+    let mut check = Check::new(GateId::ControlPlane, input);
+    let nodes = read_built_in(&mut check, SourceId::Nodes, &input.facts.nodes);
+    let leases = read_built_in(&mut check, SourceId::Leases, &input.facts.leases);
+    let servers = check.observe(SourceId::ApiServers, &input.facts.api_servers);
+    let (Some(nodes), Some(leases)) = (nodes, leases) else { return check.finish_early() };
     let servers = match servers {
         Read::Known(servers) => {
-            check_expected_servers(&mut draft, input, &nodes, servers);
+            check_expected_servers(&mut check, input, &nodes, servers);
             Some(servers.as_slice())
         }
         Read::Absent | Read::NotQueried => {
             if may_be_a_dump(input) {
-                endpoints::check(&mut draft, input, nodes.items.iter().copied());
+                endpoints::check(&mut check, input, nodes.items.iter().copied());
             } else {
                 let evidence = Evidence::new(SourceId::ApiServers, "/readyz", "not queried", "a response");
-                draft.unknown(Reason::NotAsked, "the API servers were not queried for /readyz", evidence);
+                check.unknown(Reason::NotAsked, "the API servers were not queried for /readyz", evidence);
             }
             None
         }
         Read::Unreadable => None,
     };
-    check_last_control_plane(&mut draft, input, &nodes, &leases);
-    let voters = etcd::check(&mut draft, input, &nodes, &leases);
+    check_last_control_plane(&mut check, input, &nodes, &leases);
+    let voters = etcd::check(&mut check, input, &nodes, &leases);
     let summary = summarize(servers, voters.as_deref());
     let server_expected = servers.is_none_or(|servers| !servers.is_empty());
     if !server_expected && voters.is_none() {
-        return draft.not_applicable(Reason::NotInstalled, "no node runs an API server or an etcd member");
+        return check.not_applicable(Reason::NotInstalled, "no node runs an API server or an etcd member");
     }
-    draft.finish(summary)
+    check.finish(summary)
 }
 
 fn summarize(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
@@ -125,7 +125,7 @@ pub(super) fn serves(server: &ApiServer, node: &Node) -> bool {
 }
 
 fn check_expected_servers(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     input: &GateInput<'_>,
     nodes: &Listing<'_, Node>,
     servers: &[ApiServer],
@@ -142,7 +142,7 @@ fn check_expected_servers(
             Moment::Start | Moment::Cordoned | Moment::Handover => name != input.target || servers.is_empty(),
         };
         if is_required && !servers.iter().any(|server| serves(server, node)) {
-            draft.unknown(
+            check.unknown(
                 Reason::APIServerNotReady,
                 format!("node {name} has the control-plane label, but no API server on it was queried"),
                 Evidence::new(Subject::node(name), "/readyz", "not queried", "ready"),
@@ -154,13 +154,13 @@ fn check_expected_servers(
             // A failure on another node blocks later runs. It does not keep the target cordoned.
             (Moment::Verify, false) => {}
             // An unhealthy target must not block the maintenance that may fix it.
-            (Moment::Start | Moment::Cordoned | Moment::Handover, true) => check_readiness(draft, server, true),
-            _ => check_readiness(draft, server, false),
+            (Moment::Start | Moment::Cordoned | Moment::Handover, true) => check_readiness(check, server, true),
+            _ => check_readiness(check, server, false),
         }
     }
 }
 
-fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
+fn check_readiness(check: &mut Check<'_>, server: &ApiServer, on_target: bool) {
     let (status, value) = match &server.readiness {
         Readiness::Ready => return,
         Readiness::NotReady { failing } if failing.is_empty() => (Status::Block, "not ready".to_owned()),
@@ -173,14 +173,14 @@ fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     let (name, address) = (&server.name, &server.address);
     let message = format!("API server {name} ({address}) is {value}{note}");
     let evidence = Evidence::new(Subject::api_server(name), "/readyz", value, "ready");
-    draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
+    check.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
 }
 
 /// Protects the last working control-plane node, regardless of etcd (kubereboot/kured#841). With a single control-plane
 /// node, it warns that the API goes down with the node. The other nodes are checked for every target, because the
 /// target may have lost its role label.
 fn check_last_control_plane(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     input: &GateInput<'_>,
     nodes: &Listing<'_, Node>,
     leases: &Listing<'_, Lease>,
@@ -197,7 +197,7 @@ fn check_last_control_plane(
         if !own.is_empty() && nodes.complete {
             let message = format!("{target} is the only control-plane node: the API is unavailable while it is down");
             let evidence = Evidence::new(Subject::node(target), field, "0", ">= 1");
-            draft.push(
+            check.push(
                 Problem::warn(Reason::APIServerNotReady, message, evidence)
                     .needs_more_nodes("more control-plane nodes to keep the API available"),
             );
@@ -205,7 +205,7 @@ fn check_last_control_plane(
     } else if !others.iter().any(working) {
         let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());
         let evidence = Evidence::new(Subject::node(target), field, "0", ">= 1");
-        draft.block(Reason::APIServerNotReady, message, evidence);
+        check.block(Reason::APIServerNotReady, message, evidence);
     }
 }
 

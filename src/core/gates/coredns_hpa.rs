@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 
 use super::support::dns;
 use super::support::listing::{Listing, read_built_in};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::{Deployment, Distribution, HorizontalPodAutoscaler, Lease, Node, TriState};
 
@@ -45,44 +45,44 @@ const CONTROLLER_MANAGER: (&str, &str) = ("kube-system", "kube-controller-manage
 const CONTROLLER_MANAGER_MAX_AGE_SECONDS: i64 = 60;
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::CorednsHpa, input);
-    let services = dns::services(&mut draft, input);
+    let mut check = Check::new(GateId::CorednsHpa, input);
+    let services = dns::services(&mut check, input);
     let autoscalers =
-        read_built_in(&mut draft, SourceId::HorizontalPodAutoscalers, &input.facts.horizontal_pod_autoscalers).map(
+        read_built_in(&mut check, SourceId::HorizontalPodAutoscalers, &input.facts.horizontal_pod_autoscalers).map(
             |listing| {
                 let namespace = &input.settings.coredns.namespace;
                 listing
-                    .in_namespace(&mut draft, "HorizontalPodAutoscaler", namespace, |autoscaler| &autoscaler.metadata)
+                    .in_namespace(&mut check, "HorizontalPodAutoscaler", namespace, |autoscaler| &autoscaler.metadata)
             },
         );
-    let deployments = services.and_then(|services| dns::deployments(&mut draft, input, &services));
-    let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return draft.finish_early() };
+    let deployments = services.and_then(|services| dns::deployments(&mut check, input, &services));
+    let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return check.finish_early() };
     if behind.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "no Deployment backs the DNS Service");
+        return check.not_applicable(Reason::NotInstalled, "no Deployment backs the DNS Service");
     }
     let mut active_autoscalers = Vec::new();
     let mut unscaled = Vec::new();
     for deployment in behind {
         let mine: Vec<_> = autoscalers.items.iter().copied().filter(|each| targets(each, deployment)).collect();
-        check_conflict(&mut draft, deployment, &mine, &all);
+        check_conflict(&mut check, deployment, &mine, &all);
         if mine.is_empty() {
             unscaled.push(deployment);
         }
         active_autoscalers.extend(mine);
     }
     if active_autoscalers.is_empty() {
-        let summary = without_autoscaler(&mut draft, input, &unscaled, &all, autoscalers.complete);
-        return dns::no_worse_than_baseline(input, draft.not_applicable(Reason::NotInstalled, summary));
+        let summary = without_autoscaler(&mut check, input, &unscaled, &all, autoscalers.complete);
+        return dns::no_worse_than_baseline(input, check.not_applicable(Reason::NotInstalled, summary));
     }
-    if let Some(leases) = read_built_in(&mut draft, SourceId::Leases, &input.facts.leases) {
-        check_controller_manager(&mut draft, input, &leases);
+    if let Some(leases) = read_built_in(&mut check, SourceId::Leases, &input.facts.leases) {
+        check_controller_manager(&mut check, input, &leases);
     }
     for autoscaler in &active_autoscalers {
-        check_scaling(&mut draft, autoscaler);
-        check_min_replicas(&mut draft, input, autoscaler);
-        check_status_is_current(&mut draft, autoscaler);
+        check_scaling(&mut check, autoscaler);
+        check_min_replicas(&mut check, input, autoscaler);
+        check_status_is_current(&mut check, autoscaler);
     }
-    dns::no_worse_than_baseline(input, draft.finish(pass_message(&active_autoscalers)))
+    dns::no_worse_than_baseline(input, check.finish(pass_message(&active_autoscalers)))
 }
 
 fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
@@ -102,7 +102,7 @@ fn targets(autoscaler: &HorizontalPodAutoscaler, deployment: &Deployment) -> boo
 }
 
 fn check_conflict(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     deployment: &Deployment,
     autoscalers: &[&HorizontalPodAutoscaler],
     all: &[&Deployment],
@@ -115,7 +115,7 @@ fn check_conflict(
     names.extend(proportional.map(|each| format!("Deployment {}", each.metadata.full_name())));
     if names.len() > 1 {
         let target = deployment.metadata.subject("Deployment");
-        draft.warn(
+        check.warn(
             Reason::HPAConflict,
             format!("{} autoscalers set the replicas of {target}: {}", names.len(), names.join(", ")),
             Evidence::new(target, "autoscalers", names.join(", "), "one"),
@@ -125,11 +125,11 @@ fn check_conflict(
 
 /// A missing condition counts as inactive, because a new autoscaler has no conditions until it first runs. Unknown
 /// condition types are ignored. So is `ScalingLimited`, which is `True` for an idle autoscaler.
-fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_scaling(check: &mut Check<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let condition = |kind: &str| autoscaler.conditions.iter().find(|condition| condition.kind == kind);
     let Some(active) = condition("ScalingActive") else {
-        draft.block(
+        check.block(
             Reason::HPAScalingInactive,
             format!("{object} is inactive: condition ScalingActive is missing"),
             Evidence::new(object, "status.conditions[ScalingActive]", "missing", "True"),
@@ -145,7 +145,7 @@ fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
         } else {
             format!(": {}", failing.message.trim_end_matches('.'))
         };
-        draft.push(
+        check.push(
             Problem::block(
                 Reason::HPAScalingInactive,
                 format!("{object} is inactive: {} is {value}{detail}", failing.kind),
@@ -156,11 +156,11 @@ fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     }
 }
 
-fn check_min_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_min_replicas(check: &mut Check<'_>, input: &GateInput<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let wanted = i64::from(input.settings.coredns.min_replicas);
     if autoscaler.min_replicas < wanted {
         let (object, value) = (object(autoscaler), autoscaler.min_replicas);
-        draft.block(
+        check.block(
             Reason::HPAFloorTooLow,
             format!("{object} has minReplicas {value}, expected at least {wanted}"),
             Evidence::new(object, "spec.minReplicas", value.to_string(), format!(">= {wanted}")),
@@ -169,11 +169,11 @@ fn check_min_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: 
 }
 
 /// Detects stale conditions. Below the minimum, the controller scales without updating them.
-fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_status_is_current(check: &mut Check<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let (current, least) = (autoscaler.current_replicas, autoscaler.min_replicas);
     if current < least {
-        draft.block(
+        check.block(
             Reason::HPAStale,
             format!("{object} is below its minimum: expected at least {least}, found {current}"),
             Evidence::new(&object, "status.currentReplicas", current.to_string(), format!(">= {least}")),
@@ -182,7 +182,7 @@ fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAuto
     // Older autoscalers have no generation (kubernetes#138228). If neither field is set, there is nothing to compare.
     let (seen, wanted) = (autoscaler.observed_generation.unwrap_or(0), autoscaler.metadata.generation.unwrap_or(0));
     if seen != wanted {
-        draft.block(
+        check.block(
             Reason::HPAStale,
             format!("the status of {object} is stale: observedGeneration is {seen}, expected {wanted}"),
             Evidence::new(&object, "status.observedGeneration", seen.to_string(), wanted.to_string()),
@@ -192,8 +192,8 @@ fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAuto
 
 /// A single k3s server without etcd does not use leader election. Its controller manager runs in the same process as
 /// the API server, which has just responded.
-fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
-    let Some(nodes) = read_built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
+fn is_lone_k3s_server<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
+    let Some(nodes) = read_built_in(check, SourceId::Nodes, &input.facts.nodes) else { return false };
     let servers: Vec<&Node> = nodes.items.into_iter().filter(|node| node.is_server(input.settings)).collect();
     let [server] = servers.as_slice() else { return false };
     // Only the optional cloud controller of k3s sets this label.
@@ -203,15 +203,15 @@ fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bo
 
 /// On any other cluster without this Lease, such as some managed control planes, the result is unknown. Users can relax
 /// the gate's policy there.
-fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
+fn check_controller_manager<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
     let object = Subject::new("Lease", &format!("{namespace}/{name}"));
     let is_it = |lease: &&&Lease| lease.metadata.namespace == namespace && lease.metadata.name == name;
     let Some(lease) = leases.items.iter().find(is_it) else {
-        if is_lone_k3s_server(draft, input) {
+        if is_lone_k3s_server(check, input) {
             return;
         }
-        draft.unknown(
+        check.unknown(
             Reason::HPAStale,
             format!("{object} does not exist, so maint cannot verify that autoscalers are being updated"),
             Evidence::new(object, "spec.renewTime", "absent", "a fresh renewal"),
@@ -229,12 +229,12 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let limit = crate::text::duration(limit);
     let message = format!("no controller manager is updating autoscalers: {object} was {value} (limit {limit})");
     let evidence = Evidence::new(object, "spec.renewTime", value, format!("<= {limit}"));
-    draft.push(Problem::block(Reason::HPAStale, message, evidence).since(lease.renew_time));
+    check.push(Problem::block(Reason::HPAStale, message, evidence).since(lease.renew_time));
 }
 
 /// Handles a cluster without an autoscaler. Warns if nothing else maintains the replica count.
 fn without_autoscaler<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     behind: &[&Deployment],
     all: &[&Deployment],
@@ -243,10 +243,10 @@ fn without_autoscaler<'a>(
     if let Some(holder) = all.iter().find(|each| each.is_proportional_autoscaler() && each.ready_replicas > 0) {
         return format!("no HorizontalPodAutoscaler; Deployment {} scales the replicas", holder.metadata.full_name());
     }
-    let budgets = read_built_in(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    let budgets = read_built_in(check, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     let Some(budgets) = budgets else { return String::new() };
     let namespace = &input.settings.coredns.namespace;
-    let budgets = budgets.in_namespace(draft, "PodDisruptionBudget", namespace, |budget| &budget.metadata);
+    let budgets = budgets.in_namespace(check, "PodDisruptionBudget", namespace, |budget| &budget.metadata);
     let mut summary = Vec::new();
     for deployment in behind {
         let object = deployment.metadata.subject("Deployment");
@@ -261,7 +261,7 @@ fn without_autoscaler<'a>(
             summary.push(format!("PodDisruptionBudget {name} protects {least} of {object}"));
         } else if complete && budgets.complete && input.settings.coredns.min_replicas > 1 {
             let replicas = deployment.replicas;
-            draft.warn(
+            check.warn(
                 Reason::CoreDNSFloorMissing,
                 format!(
                     "{object} (replicas: {replicas}) has no autoscaler or PodDisruptionBudget to maintain a minimum"

@@ -7,7 +7,7 @@
 
 use super::support::dns::{self, Dns, Shortage, placement, replicas};
 use super::support::parallel::OtherRuns;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::facts::Deployment;
 
@@ -33,17 +33,17 @@ fn check(input: &GateInput<'_>) -> Finding {
     if let Some(finding) = dns::single_node_handover(GateId::CorednsReplicas, input) {
         return finding;
     }
-    let mut draft = Draft::new(GateId::CorednsReplicas, input);
-    let dns = dns::read(&mut draft, input);
+    let mut check = Check::new(GateId::CorednsReplicas, input);
+    let dns = dns::read(&mut check, input);
     if input.moment != Moment::Handover {
-        check_rollout(&mut draft, input);
+        check_rollout(&mut check, input);
     }
-    let pass = dns.map_or_default(|dns| check_count(&mut draft, input, &dns));
-    dns::no_worse_than_baseline(input, draft.finish(pass))
+    let pass = dns.map_or_default(|dns| check_count(&mut check, input, &dns));
+    dns::no_worse_than_baseline(input, check.finish(pass))
 }
 
 /// Checks the number of endpoints and returns the pass message.
-fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
+fn check_count(check: &mut Check<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
     let (wanted, without_target) = required_endpoints(input, dns);
     let counted = dns.serving_nodes().filter(|node| !without_target || *node != input.target).count();
     let location = if without_target { format!(" not on {}", input.target) } else { String::new() };
@@ -52,7 +52,7 @@ fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> S
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
         let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };
-        draft.extend(dns.shortage(counted, wanted, lack).map(|problem| replicas::with_fix(input, problem)));
+        check.extend(dns.shortage(counted, wanted, lack).map(|problem| replicas::with_fix(input, problem)));
         return String::new();
     }
     format!("{message}: {}", dns.describe())
@@ -72,7 +72,7 @@ fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
         return (full.min(1), false);
     }
     // Unreadable pods only make the requirement stricter.
-    let pods = placement::live_pods(&mut Draft::new(GateId::CorednsReplicas, input), input).unwrap_or_default();
+    let pods = placement::live_pods(&mut Check::new(GateId::CorednsReplicas, input), input).unwrap_or_default();
     let placed = pods.iter().filter(|pod| pod.node_name.as_deref().is_some_and(|node| node != input.target)).count();
     let refused = placed < 2 && pods.iter().any(|pod| pod.unschedulable().is_some());
     let has_room = !refused && placement::hosts(input, dns, &pods).len() >= 2;
@@ -81,17 +81,17 @@ fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
 }
 
 /// Blocks during a rollout, which replaces the pods that this gate counts.
-fn check_rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let mut scratch = Draft::new(GateId::CorednsReplicas, input);
+fn check_rollout<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
+    let mut scratch = Check::new(GateId::CorednsReplicas, input);
     // Errors from reading the Services were already reported with the endpoints.
     let Some(services) = dns::services(&mut scratch, input) else { return };
-    let Some((behind, _)) = dns::deployments(draft, input, &services) else { return };
+    let Some((behind, _)) = dns::deployments(check, input, &services) else { return };
     for deployment in behind {
         let Some((field, value, wanted)) = rollout_lag(deployment) else { continue };
         let object = deployment.metadata.subject("Deployment");
         let message = format!("{object} is being rolled out: {field} is {value}, expected {wanted}");
         let evidence = vec![Evidence::new(object, field, value, wanted)];
-        draft.push(Problem::block(Reason::CoreDNSRollingOut, message, evidence));
+        check.push(Problem::block(Reason::CoreDNSRollingOut, message, evidence));
     }
 }
 

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use super::support::dns::{self, Dns, Shortage, placement, replicas};
 use super::support::flight;
 use super::support::parallel::OtherRuns;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::Treatment;
 use crate::facts::Pod;
@@ -41,32 +41,32 @@ fn check(input: &GateInput<'_>) -> Finding {
     if let Some(finding) = dns::single_node_handover(GateId::CorednsSpread, input) {
         return finding;
     }
-    let mut draft = Draft::new(GateId::CorednsSpread, input);
-    let dns = dns::read(&mut draft, input);
+    let mut check = Check::new(GateId::CorednsSpread, input);
+    let dns = dns::read(&mut check, input);
     // At settle, no node is about to go down.
     let leaving = input.moment != Moment::Settle;
     let nodes = dns.as_ref().map_or_default(|dns| dns.nodes.items.clone());
-    let away = if leaving { flight::nodes_in_flight(&mut draft, input, &nodes) } else { None };
+    let away = if leaving { flight::nodes_in_flight(&mut check, input, &nodes) } else { None };
     let mut pass = String::new();
     if let Some(dns) = dns {
         let nodes: BTreeSet<&str> = dns.serving_nodes().collect();
         if input.moment != Moment::Handover {
-            check_distinct_nodes(&mut draft, input, &dns, nodes.len());
+            check_distinct_nodes(&mut check, input, &dns, nodes.len());
         }
         if let Some(away) = away {
-            check_remaining_endpoint(&mut draft, input, &dns, &away);
+            check_remaining_endpoint(&mut check, input, &dns, &away);
         }
-        if input.moment == Moment::Start && input.strategy == Strategy::Drain && !draft.is_blocking() {
-            check_room_to_stay_apart(&mut draft, input, &dns);
+        if input.moment == Moment::Start && input.strategy == Strategy::Drain && !check.is_blocking() {
+            check_room_to_stay_apart(&mut check, input, &dns);
         }
         pass = format!("ready DNS endpoints on {}: {}", ready_nodes(nodes.len()), dns.describe());
     }
-    dns::no_worse_than_baseline(input, draft.finish(pass))
+    dns::no_worse_than_baseline(input, check.finish(pass))
 }
 
 /// The nodes whose finding at start can differ from the others: those that serve DNS.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
-    let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
+    let dns = dns::read(&mut Check::new(GateId::CorednsSpread, input), input);
     let hosts: BTreeSet<&str> = dns.iter().flat_map(Dns::serving_nodes).collect();
     input.facts.nodes.valid().map(|node| node.metadata.name.as_str()).filter(|name| hosts.contains(name)).collect()
 }
@@ -78,11 +78,11 @@ fn ready_nodes(count: usize) -> String {
 /// The pods, if there are enough DNS endpoints and no pod is still starting. Nothing moves a running pod.
 fn placed_pods<'a>(input: &'a GateInput<'a>, dns: &Dns<'_>, wanted: usize) -> Option<Vec<&'a Pod>> {
     let serving = dns.serving_nodes().count();
-    let pods = placement::live_pods(&mut Draft::new(GateId::CorednsSpread, input), input)?;
+    let pods = placement::live_pods(&mut Check::new(GateId::CorednsSpread, input), input)?;
     (serving >= wanted && pods.len() == serving).then_some(pods)
 }
 
-fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns: &Dns<'_>, nodes: usize) {
+fn check_distinct_nodes<'a>(check: &mut Check<'_>, input: &'a GateInput<'a>, dns: &Dns<'_>, nodes: usize) {
     let wanted = OtherRuns::from_input(input).dns_minimum(input.settings.coredns.min_nodes);
     if nodes >= wanted {
         return;
@@ -98,7 +98,7 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
         dns.shortage(nodes, wanted, Shortage { reason, field, message })
     };
     let Some(problem) = problem else { return };
-    draft.push(if wanted > 1 && placement::is_single_node(input) {
+    check.push(if wanted > 1 && placement::is_single_node(input) {
         problem.needs_more_nodes(replicas::ON_ONE_NODE)
     } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
         problem.with_outlook(remedy::move_a_pod(input, &pods, wanted))
@@ -108,7 +108,7 @@ fn check_distinct_nodes<'a>(draft: &mut Draft<'_>, input: &'a GateInput<'a>, dns
 }
 
 /// Warns if the target's pod must join another, unless its spec makes it wait for the target instead.
-fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) {
+fn check_room_to_stay_apart(check: &mut Check<'_>, input: &GateInput<'_>, dns: &Dns<'_>) {
     let (target, wanted) = (input.target, usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX));
     let can_join =
         |pod: &&Pod| pod.node_name.as_deref() == Some(target) && pod.would_move() && !remedy::stays_apart(pod);
@@ -129,7 +129,7 @@ fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
         );
         let evidence =
             Evidence::new(&dns.backend, "other eligible nodes", nodes.len().to_string(), format!(">= {wanted}"));
-        draft.push(
+        check.push(
             Problem::warn(Reason::CoreDNSReplicasColocated, message, evidence)
                 .with_outlook(remedy::spread(moving.first().copied())),
         );
@@ -138,7 +138,7 @@ fn check_room_to_stay_apart(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &
 
 /// Requires an endpoint on a node that stays up. With `min_nodes` at most 1, the user has accepted that DNS moves
 /// during a drain, so the gate only warns at start, provided that another node accepts the pod.
-fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
+fn check_remaining_endpoint<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
     let leaving = |node: &str| (node == input.target && !placement::keeps_serving(input)) || away.contains(node);
     let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX).min(1);
@@ -150,23 +150,23 @@ fn check_remaining_endpoint<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>,
     let is_served_here = input.moment == Moment::Start && dns.serving_nodes().any(|node| node == input.target);
     let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
     if is_served_here && placement::is_outage_accepted(input) {
-        draft.push(
+        check.push(
             Problem::warn(Reason::CoreDNSOnlyOnTarget, format!("{message}, because it is the only node"), evidence)
                 .needs_more_nodes("a second node to keep DNS available"),
         );
     } else if is_served_here && input.strategy == Strategy::Drain && input.settings.coredns.min_nodes <= 1 {
-        let Some(pods) = placement::live_pods(draft, input) else { return };
+        let Some(pods) = placement::live_pods(check, input) else { return };
         if placement::hosts(input, dns, &pods).iter().all(|node| leaving(&node.metadata.name)) {
             let message = format!("{message}, and no other node accepts the DNS pods: {}", dns.describe());
-            return draft.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
+            return check.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
         }
         let may_surge = pods.iter().any(|pod| Treatment::for_pod(pod, &input.settings.drain).surge.is_some());
         let condition = if may_surge { ", unless its replacement starts first (surge)" } else { "" };
         let message = format!("{message}, so DNS fails until its pod has moved{condition}: {}", dns.describe());
-        draft.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());
+        check.push(Problem::warn(Reason::CoreDNSOnlyOnTarget, message, evidence).lasting());
     } else {
         let problem = dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
-        draft.extend(problem.map(|problem| replicas::with_fix(input, problem)));
+        check.extend(problem.map(|problem| replicas::with_fix(input, problem)));
     }
 }
 

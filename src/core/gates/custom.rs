@@ -9,7 +9,7 @@
 //! Runbooks: `runbooks/reasons/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's `runbook` text
 
 use super::support::baseline::{evidence_of, is_same_field};
-use super::{Draft, GateInput, Read};
+use super::{Check, GateInput, Read};
 use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::config::custom::CustomGate;
 use crate::facts::Observation;
@@ -40,24 +40,24 @@ pub(crate) fn evaluate_gate(gate: &CustomGate, input: &GateInput<'_>) -> Finding
 
 fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let id = gate.gate();
-    let mut draft = Draft::new(id, input);
+    let mut check = Check::new(id, input);
     let condition = gate.check_for(input.target).map_or_default(|question| one_line(&question.to_string()));
     let node = if gate.is_per_node() { input.target } else { "" };
     let unread = |how: &str| Evidence::new(Subject::verbatim(id.as_str()), "read", how, "a response");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
         (Some(Observation::NotQueried), _) if input.run.is_none() => {
-            return draft.not_applicable(Reason::NotAsked, format!("cannot check from a dump whether {condition}"));
+            return check.not_applicable(Reason::NotAsked, format!("cannot check from a dump whether {condition}"));
         }
         (Some(Observation::Failed { kind, detail, .. }), _) => {
             let message = format!("query failed ({kind}): {}", one_line(detail));
-            add_problem(&mut draft, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
+            add_problem(&mut check, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
         }
         (Some(Observation::Absent { .. }), _) => {
             let message = format!("the kind does not exist in this cluster: {condition}");
-            add_problem(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
+            add_problem(&mut check, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
         }
         (Some(known @ Observation::Known { .. }), Some(source)) => {
-            let Read::Known(faults) = draft.observe(source, known) else { return draft.finish_early() };
+            let Read::Known(faults) = check.observe(source, known) else { return check.finish_early() };
             for (reason, evidence) in faults {
                 let Evidence { object, field, value, .. } = evidence;
                 let message = match reason {
@@ -65,25 +65,25 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
                     Reason::CustomGateSelectorEmpty => format!("the selector matched nothing: {condition}"),
                     _ => format!("{object}: {field} is {value}"),
                 };
-                add_problem(&mut draft, gate, input, *reason, message, evidence.clone());
+                add_problem(&mut check, gate, input, *reason, message, evidence.clone());
             }
         }
         _ if node.is_empty() || input.run.is_some() => {
-            draft.unknown(Reason::NotAsked, "the gate was not evaluated", unread("not queried"));
+            check.unknown(Reason::NotAsked, "the gate was not evaluated", unread("not queried"));
         }
         _ => {
             let message = format!(
                 "the gate was not evaluated for this node; specify a node in clusters with more than \
                  {MAX_NODES} nodes"
             );
-            draft.unknown(Reason::NotAsked, message, unread("not queried"));
+            check.unknown(Reason::NotAsked, message, unread("not queried"));
         }
     }
-    draft.finish(format!("condition met: {condition}"))
+    check.finish(format!("condition met: {condition}"))
 }
 
 fn add_problem(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     gate: &CustomGate,
     input: &GateInput<'_>,
     reason: Reason,
@@ -93,11 +93,11 @@ fn add_problem(
     // maint cannot know whether a different value is better or worse, so the value must be identical.
     let is_identical = |then: &Evidence| is_same_field(then, &evidence) && then.value == evidence.value;
     if matches!(input.moment, Moment::Verify | Moment::Settle) && evidence_of(input, gate.gate()).any(is_identical) {
-        draft.warn(reason, format!("{message}; already failing before the run"), evidence);
+        check.warn(reason, format!("{message}; already failing before the run"), evidence);
     } else if reason == Reason::CustomGateFalse {
-        draft.block(reason, message, evidence);
+        check.block(reason, message, evidence);
     } else {
-        draft.unknown(reason, message, evidence);
+        check.unknown(reason, message, evidence);
     }
 }
 

@@ -44,7 +44,7 @@ use super::support::batch::{AffectedIndex, Affects, nodes_that};
 use super::support::parallel::OtherRuns;
 use super::support::reading::require_readable;
 use super::support::storage::{NodeIndex, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::scheduling::fleet::cnpg_group;
 use cluster::ClusterCheck;
@@ -112,25 +112,25 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Databases, input);
-    labeled::check(&mut draft, input);
+    let mut check = Check::new(GateId::Databases, input);
+    labeled::check(&mut check, input);
     let others = input.settings.databases.len();
     let labelled = format!("{} passed", crate::text::count(others, "label-selected database"));
-    let clusters = match draft.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
+    let clusters = match check.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
         Read::Known(clusters) => clusters,
-        Read::Unreadable => return draft.finish_early(),
-        Read::NotQueried | Read::Absent if others > 0 => return draft.finish(labelled),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no PostgreSQL clusters"),
+        Read::Unreadable => return check.finish_early(),
+        Read::NotQueried | Read::Absent if others > 0 => return check.finish(labelled),
+        Read::NotQueried => return check.not_applicable(Reason::NotAsked, "the input contains no PostgreSQL clusters"),
         Read::Absent => {
             let message = "CloudNativePG is not installed (no clusters.postgresql.cnpg.io)";
-            return draft.not_applicable(Reason::NotInstalled, message);
+            return check.not_applicable(Reason::NotInstalled, message);
         }
     };
     if clusters.is_empty() {
-        return draft.finish(if others > 0 { labelled.as_str() } else { "there are no PostgreSQL clusters" });
+        return check.finish(if others > 0 { labelled.as_str() } else { "there are no PostgreSQL clusters" });
     }
-    let has_nodes = NodeIndex::read(&mut draft, input).is_some();
-    let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
+    let has_nodes = NodeIndex::read(&mut check, input).is_some();
+    let pods = required(&mut check, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
     if let Some(pods) = pods.filter(|_| has_nodes) {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
             Affects::from_nodes(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
@@ -138,23 +138,23 @@ fn check(input: &GateInput<'_>) -> Finding {
         let (other_runs, mut needs_operator) = (OtherRuns::from_input(input), false);
         let (mut plugins, mut has_moved) = (BTreeSet::new(), false);
         for cluster in clusters.iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none()) {
-            let check = ClusterCheck::new(input, &by_namespace.of(&cluster.metadata.namespace), cluster);
+            let of_cluster = ClusterCheck::new(input, &by_namespace.of(&cluster.metadata.namespace), cluster);
             let is_theirs = other_runs.members(&cnpg_group(&cluster.metadata.namespace, &cluster.metadata.name)) > 0;
-            if is_theirs && !check.has_instance_on_target() {
+            if is_theirs && !of_cluster.has_instance_on_target() {
                 continue;
             }
-            check.check(&mut draft);
-            if check.has_instance_on_target() {
+            of_cluster.check(&mut check);
+            if of_cluster.has_instance_on_target() {
                 needs_operator = true;
                 plugins.extend(&cluster.plugins);
             }
             has_moved |= operator::has_moved_instance(input, cluster);
         }
         if needs_operator && input.moment == Moment::Start {
-            operator::check(&mut draft, input, &plugins);
-            require_readable(&mut draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
+            operator::check(&mut check, input, &plugins);
+            require_readable(&mut check, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
         } else if has_moved && input.moment == Moment::Handover {
-            operator::check_handover(&mut draft, input);
+            operator::check_handover(&mut check, input);
         }
     }
     let all = crate::text::count(clusters.len(), "PostgreSQL cluster");
@@ -163,5 +163,5 @@ fn check(input: &GateInput<'_>) -> Finding {
         Moment::Handover => format!("no primary is on {} ({all} checked)", input.target),
         _ => format!("{all} {} healthy", crate::text::plural(clusters.len(), "is", "are")),
     };
-    draft.finish(if others > 0 { format!("{summary}; {labelled}") } else { summary })
+    check.finish(if others > 0 { format!("{summary}; {labelled}") } else { summary })
 }

@@ -35,7 +35,7 @@ use super::support::drain;
 use super::support::listing::{read_built_in, report_missing_field};
 use super::support::other_pods::may_have_failing_replica;
 use super::support::reading::require_readable;
-use super::{Draft, GateInput, GateSpec, Options, Problem, spec_of};
+use super::{Check, GateInput, GateSpec, Options, Problem, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::drain::{
     BudgetSummary, BudgetVerdict, DrainPlan, DrainView, EvictionCheck, Leftover, Operator, PodEntry, Refusal, Surge,
@@ -72,18 +72,18 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::DisruptionBudgets, input);
+    let mut check = Check::new(GateId::DisruptionBudgets, input);
     if input.strategy == Strategy::CordonOnly {
-        return draft
+        return check
             .not_applicable(Reason::Passed, "cordon-only evicts no pods, so PodDisruptionBudgets do not apply");
     }
-    let budgets = read_built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    let budgets = read_built_in(&mut check, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     for budget in budgets.iter().flat_map(|all| &all.items).filter(|budget| budget.metadata.namespace.is_empty()) {
-        report_missing_field(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
+        report_missing_field(&mut check, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
     }
-    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish_early() };
-    require_related(&mut draft, input, &view);
-    let has_unread = draft.is_blocking();
+    let Some(view) = drain::classify_pods(&mut check, input) else { return check.finish_early() };
+    require_related(&mut check, input, &view);
+    let has_unread = check.is_blocking();
     let plan = DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         let (field, value, expected) = match pod.reason {
@@ -93,30 +93,30 @@ fn check(input: &GateInput<'_>) -> Finding {
         };
         let name = format!("{}/{}", pod.namespace, pod.name);
         let evidence = Evidence::new(Subject::new("Pod", &name), field, value, expected);
-        draft.block(pod.reason, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
+        check.block(pod.reason, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
     }
     for budget in plan.budgets_with(BudgetVerdict::Permanent) {
         if !(has_unread && may_be_met_by_surge(&view, budget)) {
             let message = format!("budget {}/{}: {}", budget.namespace, budget.name, budget.why);
             let problem = Problem::block(Reason::DisruptionBudgetPermanent, message, evidence(budget));
-            draft.push(problem.advising(&advice_with_rule(&view, budget), budget.fix.clone()));
+            check.push(problem.advising(&advice_with_rule(&view, budget), budget.fix.clone()));
         }
     }
     for budget in plan.budgets_with(BudgetVerdict::Now).chain(plan.budgets_with(BudgetVerdict::Waves)) {
         if let Some((reason, why)) = operators::obstacle(input, &view, budget) {
-            draft.block(reason, format!("budget {}/{}: {why}", budget.namespace, budget.name), evidence(budget));
+            check.block(reason, format!("budget {}/{}: {why}", budget.namespace, budget.name), evidence(budget));
         } else if let Some(pod) = lasting_cause(input, &view, budget) {
             let message =
                 format!("{}; pod {} is failing ({})", describe(budget), pod.metadata.name, pod.not_ready_reason());
-            draft.block(Reason::DisruptionBudgetExhausted, message, evidence(budget));
+            check.block(Reason::DisruptionBudgetExhausted, message, evidence(budget));
         } else if budget.verdict == BudgetVerdict::Now && !is_checked_by_another_gate(input, budget) {
-            draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
+            check.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
         }
     }
-    check_last_replicas(&mut draft, input, &view);
-    check_leftovers(&mut draft, input, &view);
-    stuck::check(&mut draft, input, &view);
-    draft.finish(plan.verdict_line())
+    check_last_replicas(&mut check, input, &view);
+    check_leftovers(&mut check, input, &view);
+    stuck::check(&mut check, input, &view);
+    check.finish(plan.verdict_line())
 }
 
 /// A surge would satisfy the budget of a pod that stays, so the rule that lets it move is another way out.
@@ -172,19 +172,19 @@ fn budget_of<'a>(input: &GateInput<'a>, summary: &BudgetSummary) -> Option<&'a P
     all.find(|budget| budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name)
 }
 
-fn check_last_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+fn check_last_replicas(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     let may_fail = may_have_failing_replica(input.facts, input.settings);
     for entry in view.disrupted().filter(|entry| may_fail(entry.pod)) {
         let Some(other) = failing_sibling(view, entry, input.now) else { continue };
         let (name, cause) = (entry.pod.metadata.full_name(), other.not_ready_reason());
         let message = format!("{name} is the last Ready replica, and pod {} is failing ({cause})", other.metadata.name);
         let evidence = Evidence::new(Subject::new("Pod", &name), "Ready replicas on other nodes", "0", ">= 1");
-        draft.block(Reason::LastReadyReplicaOnTarget, message, evidence);
+        check.block(Reason::LastReadyReplicaOnTarget, message, evidence);
     }
 }
 
 /// A drain would wait for a rollout that has already outlasted a surge. It evicts a pod that keeps failing.
-fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+fn check_leftovers(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     for pod in view.to_evict().map(|entry| entry.pod) {
         if Leftover::classify(pod, &input.facts.replica_sets) == Some(Leftover::Keep) && !is_failing(pod, input.now) {
             let name = pod.metadata.full_name();
@@ -192,7 +192,7 @@ fn check_leftovers(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVie
             let evidence =
                 Evidence::new(Subject::new("Pod", &name), "available replicas of its Deployment", "0", ">= 1");
             let problem = Problem::block(Reason::LastReadyReplicaOnTarget, message, evidence);
-            draft.push(problem.needs("an available pod of its Deployment"));
+            check.push(problem.needs("an available pod of its Deployment"));
         }
     }
 }
@@ -221,24 +221,24 @@ fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> 
 }
 
 /// Adds an unknown if pods on other nodes or volumes affect the result and cannot be read.
-fn require_related<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
+fn require_related<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
     let needs_pods =
         |entry: &PodEntry<'_>| entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty());
     if view.disrupted().any(needs_pods) {
-        read_built_in(draft, SourceId::OtherPods, &input.facts.other_pods);
+        read_built_in(check, SourceId::OtherPods, &input.facts.other_pods);
     } else if view.disrupted().any(|entry| entry.guarded) {
-        require_readable(draft, SourceId::OtherPods, &input.facts.other_pods);
+        require_readable(check, SourceId::OtherPods, &input.facts.other_pods);
     }
     if view.to_evict().any(|entry| matches!(entry.surge, Surge::Unknown(_))) {
-        require_readable(draft, SourceId::SurgeDeployments, &input.facts.surge_deployments);
-        require_readable(draft, SourceId::SurgeServices, &input.facts.surge_services);
-        require_readable(draft, SourceId::DaemonSets, &input.facts.daemon_sets);
-        require_readable(draft, SourceId::Jobs, &input.facts.jobs);
-        require_readable(draft, SourceId::ReplicationControllers, &input.facts.replication_controllers);
+        require_readable(check, SourceId::SurgeDeployments, &input.facts.surge_deployments);
+        require_readable(check, SourceId::SurgeServices, &input.facts.surge_services);
+        require_readable(check, SourceId::DaemonSets, &input.facts.daemon_sets);
+        require_readable(check, SourceId::Jobs, &input.facts.jobs);
+        require_readable(check, SourceId::ReplicationControllers, &input.facts.replication_controllers);
     }
     let mut queues = BTreeSet::new();
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {
-        read_built_in(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
+        read_built_in(check, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
     }
 }
 

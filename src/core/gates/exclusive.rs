@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
 use super::support::reading::{in_flight, installed, node_exists, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Part, Policy, Reason, SourceId, Subject};
 use crate::facts::{DaemonSet, MaintenanceSummary, Node};
 use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
@@ -66,37 +66,37 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Exclusive, input);
-    let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
-    let daemon_sets = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets);
+    let mut check = Check::new(GateId::Exclusive, input);
+    let all = required(&mut check, SourceId::Nodes, &input.facts.nodes);
+    let maintenances = installed(input, &mut check, SourceId::Maintenances, &input.facts.maintenances);
+    let daemon_sets = required(&mut check, SourceId::DaemonSets, &input.facts.daemon_sets);
     let fleet = Fleet::from_facts(input.facts, input.settings);
     let topology = fleet.topology(input.target);
     let mut count = 0;
     if let Some(all) = &all {
-        // If Maintenances are unreadable, the draft already has an unknown. The remaining facts can still block.
+        // If Maintenances are unreadable, the check already has an unknown. The remaining facts can still block.
         let runs = in_flight(&maintenances.unwrap_or_default());
         let mut unavailable = unavailable(input, all, &runs);
         unavailable.retain(|name, _| topology.counts(&fleet.topology(name)));
         count = unavailable.len();
-        check_count(input, &mut draft, &fleet, all, &unavailable);
-        wait_for_unsettled_runs(input, &mut draft, &runs);
+        check_count(input, &mut check, &fleet, all, &unavailable);
+        wait_for_unsettled_runs(input, &mut check, &runs);
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
             let object = daemon_set.metadata.subject("DaemonSet");
             let message = format!("cannot locate kured's lock: {problem} ({object})");
             let evidence = Evidence::new(object, "--lock-annotation", "not known", "an annotation key");
-            draft.unknown(Reason::KuredLockUnreadable, message, evidence);
+            check.unknown(Reason::KuredLockUnreadable, message, evidence);
         }
         for (daemon_set, key) in locks {
-            check_lock(input, &mut draft, daemon_set, &key, &runs);
+            check_lock(input, &mut check, daemon_set, &key, &runs);
         }
         if input.settings.is_parallel() {
-            parallel::check(input, &mut draft, &fleet);
+            parallel::check(input, &mut check, &fleet);
         }
     }
     let limit = describe_limit(input, &fleet);
-    draft.finish(format!("{} (limit {limit}); kured's lock has no other holder", unavailable_count(count)))
+    check.finish(format!("{} (limit {limit}); kured's lock has no other holder", unavailable_count(count)))
 }
 
 /// The target's limit, with its pool if it has one.
@@ -119,8 +119,8 @@ fn limit_of(input: &GateInput<'_>, fleet: &Fleet<'_>, unavailable: &BTreeMap<&st
 }
 
 /// Blocks a new run until the cluster has recovered from other runs, regardless of the limit.
-fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &MaintenanceSummary>) {
-    if input.moment != Moment::Start || draft.is_blocking() {
+fn wait_for_unsettled_runs(input: &GateInput<'_>, check: &mut Check<'_>, runs: &BTreeMap<&str, &MaintenanceSummary>) {
+    if input.moment != Moment::Start || check.is_blocking() {
         return;
     }
     let unsettled =
@@ -130,7 +130,7 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     {
         let maintenance = Subject::new("Maintenance", &run.metadata.name);
         let message = format!("the cluster has not recovered from the maintenance of {node} ({maintenance})");
-        draft.block(
+        check.block(
             Reason::TooManyUnavailable,
             message,
             Evidence::new(maintenance, "status.phase", run.phase.as_str(), "finished"),
@@ -206,7 +206,7 @@ fn mark_unavailable<'a>(
 
 fn check_count(
     input: &GateInput<'_>,
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     fleet: &Fleet<'_>,
     all: &[&Node],
     unavailable: &BTreeMap<&str, Unavailable>,
@@ -247,12 +247,12 @@ fn check_count(
     if evidence.is_empty() {
         evidence.push(Evidence::new(Part::Limits, "max_unavailable", limit.to_string(), "at least 1"));
     }
-    draft.push(Problem::block(Reason::TooManyUnavailable, message, evidence).since(since));
+    check.push(Problem::block(Reason::TooManyUnavailable, message, evidence).since(since));
 }
 
 fn check_lock(
     input: &GateInput<'_>,
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     daemon_set: &DaemonSet,
     key: &str,
     runs: &BTreeMap<&str, &MaintenanceSummary>,
@@ -264,7 +264,7 @@ fn check_lock(
         Ok(lock) => lock,
         Err(error) => {
             let shown = crate::text::shorten(text, 80);
-            draft.unknown(
+            check.unknown(
                 Reason::KuredLockUnreadable,
                 format!("kured's lock on {object} {error}; no node can acquire the lock until this is fixed"),
                 Evidence::new(&object, &field, shown, "a valid kured lock"),
@@ -288,24 +288,24 @@ fn check_lock(
             let maintenances: Vec<&MaintenanceSummary> = input.facts.maintenances.valid().collect();
             let message = super::kured::describe_other_maintenance(&object, entry, uid, &maintenances);
             let evidence = Evidence::new(&object, &field, holder, "free, or held by this run");
-            draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
+            check.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
             continue;
         }
         let age = describe_age(input, entry);
         let evidence = Evidence::new(&object, &field, format!("{holder}{age}"), format!("free, or {}", input.target));
         if holder == MANUAL {
             let message = format!("kured's lock on {object} is held manually (nodeID `{MANUAL}`){age}");
-            draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created).lasting());
+            check.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created).lasting());
         } else if is_maint_entry(entry) {
             // kured drops the owner whenever it rewrites a multi-owner lock.
             let message = format!("a maint run holds kured's lock on {object} ({holder}){age}");
-            draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
+            check.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
-            draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
+            check.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
         } else {
             let message = format!("kured's lock on {object} is held by {holder}{age}, but that node does not exist");
-            draft.push(Problem::warn(Reason::KuredLockHeld, message, evidence).since(entry.created));
+            check.push(Problem::warn(Reason::KuredLockHeld, message, evidence).since(entry.created));
         }
     }
 }

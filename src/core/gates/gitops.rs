@@ -27,7 +27,7 @@ pub(super) mod tests;
 use super::support::baseline::was_failing;
 use super::support::listing::not_queried;
 use super::support::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::code;
 use crate::facts::flux::{FluxObject, FluxState};
@@ -50,12 +50,12 @@ pub(super) const GATE: GateSpec = GateSpec {
 const WAITING: &str = "DependencyNotReady";
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Gitops, input);
-    let kustomizations = read(&mut draft, input, SourceId::FluxKustomizations, &input.facts.flux_kustomizations);
-    let releases = read(&mut draft, input, SourceId::FluxHelmReleases, &input.facts.flux_helm_releases);
-    if kustomizations.is_none() && releases.is_none() && !draft.is_blocking() {
+    let mut check = Check::new(GateId::Gitops, input);
+    let kustomizations = read(&mut check, input, SourceId::FluxKustomizations, &input.facts.flux_kustomizations);
+    let releases = read(&mut check, input, SourceId::FluxHelmReleases, &input.facts.flux_helm_releases);
+    if kustomizations.is_none() && releases.is_none() && !check.is_blocking() {
         let message = "Flux is not installed (no kustomizations.kustomize.toolkit.fluxcd.io)";
-        return draft.not_applicable(Reason::NotInstalled, message);
+        return check.not_applicable(Reason::NotInstalled, message);
     }
     let kustomizations =
         kustomizations.unwrap_or_default().into_iter().map(|kustomization| ("Kustomization", &kustomization.0));
@@ -65,11 +65,11 @@ fn check(input: &GateInput<'_>) -> Finding {
     let is_awaited = all.iter().any(|(_, object)| waits_for_another(object));
     for (kind, object) in &all {
         if object.metadata.deletion_timestamp.is_none() {
-            check_object(input, &mut draft, kind, object, is_awaited);
+            check_object(input, &mut check, kind, object, is_awaited);
         }
     }
     let count = all.len();
-    draft.finish(format!("{} reconciled{}", crate::text::count(count, "Flux object"), owners(input)))
+    check.finish(format!("{} reconciled{}", crate::text::count(count, "Flux object"), owners(input)))
 }
 
 /// The first problem leads the finding, so a cause comes before the objects that wait for it.
@@ -90,21 +90,21 @@ fn waits_for_another(object: &FluxObject) -> bool {
 
 /// Lists one kind. Returns `None` if it is not installed or cannot be read.
 fn read<'a, T>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &GateInput<'_>,
     source: SourceId,
     listed: &'a Listed<T>,
 ) -> Option<Vec<&'a T>> {
-    match draft.read(source, listed) {
+    match check.read(source, listed) {
         Read::Known(items) => Some(items),
         Read::Absent | Read::Unreadable => None,
         Read::NotQueried if may_be_a_dump(input) => None,
-        Read::NotQueried => not_queried(draft, source),
+        Read::NotQueried => not_queried(check, source),
     }
 }
 
 /// `is_awaited` says whether any object waits for another.
-fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other: &FluxObject, is_awaited: bool) {
+fn check_object(input: &GateInput<'_>, check: &mut Check<'_>, kind: &str, other: &FluxObject, is_awaited: bool) {
     let (name, object) = (other.metadata.full_name(), other.metadata.subject(kind));
     let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
     let (status, reason, message, since, evidence) = match other.state() {
@@ -138,14 +138,14 @@ fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, other:
     };
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);
     if status == Status::Block && after && was_failing(input, GateId::Gitops, &evidence) {
-        draft.push(Problem::warn(reason, format!("{message}; already failing before the run"), evidence).since(since));
+        check.push(Problem::warn(reason, format!("{message}; already failing before the run"), evidence).since(since));
     } else {
         let mut problem = Problem::new(status, reason, message, evidence).since(since);
         if is_awaited && reason == Reason::GitOpsReconciling {
             // The block lasts until those that wait are applied too, which may fail. This also keeps it ahead of them.
             problem.outlook.heals = SelfResolving::Perhaps;
         }
-        draft.push(problem);
+        check.push(problem);
     }
 }
 

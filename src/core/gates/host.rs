@@ -20,7 +20,7 @@ pub(crate) mod pods;
 #[cfg(test)]
 pub(super) mod tests;
 
-use super::{Draft, GateInput, GateSpec, Options, Problem};
+use super::{Check, GateInput, GateSpec, Options, Problem};
 use crate::api::host::{is_available, is_storage_unit};
 use crate::api::v1alpha1::{HostReport, HostStatus};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
@@ -58,28 +58,28 @@ pub(crate) const PODS_ARE_OFF: &str = "[action.pod] is not enabled";
 const SHOWN_UNITS: usize = 5;
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let (mut draft, node) = (Draft::new(GateId::Host, input), input.target);
+    let (mut check, node) = (Check::new(GateId::Host, input), input.target);
     let Some(host) = input.run.and_then(|run| run.host.as_ref()).filter(|host| host.examined_at.is_some()) else {
-        return draft.not_applicable(Reason::NotAsked, "the host has not been examined");
+        return check.not_applicable(Reason::NotAsked, "the host has not been examined");
     };
     match (input.moment, &host.before, &host.after) {
         _ if !host.error.is_empty() => {
             let message = format!("cannot examine the host of node {node}: {}", host.error);
             let evidence = Evidence::new(Subject::node(node), "examination", "failed", "a report");
             let problem = Problem::new(Status::Unknown, Reason::HostNotExamined, message, evidence);
-            draft.push(problem.lasting_if(host.failures >= LASTING_FAILURES));
-            draft.finish_early()
+            check.push(problem.lasting_if(host.failures >= LASTING_FAILURES));
+            check.finish_early()
         }
         (Moment::Verify, Some(before), Some(after)) => {
-            compare(&mut draft, node, host, before, after);
-            pods::check(&mut draft, node, host, (SourceId::TargetPods, &input.facts.target_pods));
-            draft.finish(format!("node {node} has its {} again", count(before.mounts.len(), "mount")))
+            compare(&mut check, node, host, before, after);
+            pods::check(&mut check, node, host, (SourceId::TargetPods, &input.facts.target_pods));
+            check.finish(format!("node {node} has its {} again", count(before.mounts.len(), "mount")))
         }
         (Moment::Cordoned | Moment::Handover, Some(report), _) if input.scope.reboots => {
-            check_idle(&mut draft, node, report);
-            draft.finish(format!("nothing keeps node {node} from shutting down"))
+            check_idle(&mut check, node, report);
+            check.finish(format!("nothing keeps node {node} from shutting down"))
         }
-        _ => draft.not_applicable(Reason::NotAsked, "there is nothing to check on the host now"),
+        _ => check.not_applicable(Reason::NotAsked, "there is nothing to check on the host now"),
     }
 }
 
@@ -119,11 +119,11 @@ pub(crate) fn unread_hosts<'a>(facts: &'a Facts, settings: &Settings) -> Vec<(&'
 }
 
 /// Reports what a host has lost in a boot.
-pub(crate) fn compare(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
-    compare_mounts(draft, node, host, before, after);
-    compare_storage_units(draft, node, host, before, after);
+pub(crate) fn compare(check: &mut Check<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
+    compare_mounts(check, node, host, before, after);
+    compare_storage_units(check, node, host, before, after);
     for (reason, message, evidence) in warnings(node, host, before, after) {
-        draft.warn(reason, message, evidence);
+        check.warn(reason, message, evidence);
     }
 }
 
@@ -147,15 +147,15 @@ fn state_of(kind: &str, name: &str, value: &str, expected: &str) -> Evidence {
     Evidence::new(Subject::new(kind, name), "state", value, expected)
 }
 
-fn check_idle(draft: &mut Draft<'_>, node: &str, report: &HostReport) {
+fn check_idle(check: &mut Check<'_>, node: &str, report: &HostReport) {
     mutant!(IgnoresBusyHost => return);
     for holder in &report.package_locks {
         let message = format!("a package manager is running on node {node}: {holder}");
-        draft.block(Reason::PackageManagerRunning, message, state_of("Process", holder, "running", "finished"));
+        check.block(Reason::PackageManagerRunning, message, state_of("Process", holder, "running", "finished"));
     }
     for holder in &report.inhibitors {
         let message = format!("a shutdown of node {node} is inhibited by {holder}");
-        draft.block(Reason::ShutdownInhibited, message, state_of("Process", holder, "running", "finished"));
+        check.block(Reason::ShutdownInhibited, message, state_of("Process", holder, "running", "finished"));
     }
 }
 
@@ -183,17 +183,17 @@ fn missing(node: &str, path: &str) -> (String, Evidence) {
     (format!("{path} is no longer mounted on node {node}"), state_of("Mount", path, "missing", "mounted"))
 }
 
-fn compare_mounts(draft: &mut Draft<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
+fn compare_mounts(check: &mut Check<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
     mutant!(IgnoresLostMount => return);
     let must_return = |path: &&String| !is_optional(host, before, path) && !is_removed(host, after, path);
     for path in lost_mounts(before, after).filter(must_return) {
         let (message, evidence) = missing(node, path);
-        draft.block(Reason::HostMountMissing, message, evidence);
+        check.block(Reason::HostMountMissing, message, evidence);
     }
 
     for path in newly_read_only(before, after).filter(|path| !is_optional(host, before, path)) {
         let message = format!("{path} has become read-only on node {node}");
-        draft.block(Reason::HostMountReadOnly, message, state_of("Mount", path, "read-only", "writable"));
+        check.block(Reason::HostMountReadOnly, message, state_of("Mount", path, "read-only", "writable"));
     }
 }
 
@@ -203,7 +203,7 @@ fn once_active<'a>(before: &'a HostReport, units: &'a [String]) -> impl Iterator
 }
 
 fn compare_storage_units(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     node: &str,
     host: &HostStatus,
     before: &HostReport,
@@ -211,11 +211,11 @@ fn compare_storage_units(
 ) {
     for unit in once_active(before, &after.failed).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, was active on node {node} and has failed");
-        draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "failed", "active"));
+        check.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "failed", "active"));
     }
     for unit in once_active(before, &after.starting).filter(|unit| is_storage_unit(unit)) {
         let message = format!("{unit}, which volumes need, has not finished starting on node {node}");
-        draft.unknown(Reason::HostUnitFailed, message, state_of("Unit", unit, "starting", "active"));
+        check.unknown(Reason::HostUnitFailed, message, state_of("Unit", unit, "starting", "active"));
     }
 
     // systemd skips a unit whose condition fails, such as those of ZFS without its kernel module.
@@ -228,7 +228,7 @@ fn compare_storage_units(
         let is_optional = has_lost_optional && unit.starts_with("systemd-cryptsetup@");
         if !is_optional && !after.failed.contains(unit) && !after.starting.contains(unit) {
             let message = format!("{unit}, which volumes need, was active on node {node} and has not started");
-            draft.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "inactive", "active"));
+            check.block(Reason::HostUnitFailed, message, state_of("Unit", unit, "inactive", "active"));
         }
     }
 }

@@ -22,7 +22,7 @@ use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::{may_be_a_dump, required, required_value};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::stored_text::path_field;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::facts::{Facts, MaintenanceSummary, Node, Observation};
@@ -122,34 +122,34 @@ fn is_repair(input: &GateInput<'_>) -> bool {
 }
 
 fn check_paths(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::KubeletReachability, input);
+    let mut check = Check::new(GateId::KubeletReachability, input);
     if matches!(input.facts.matrix, Observation::NotQueried) && may_be_a_dump(input) {
-        return draft.not_applicable(Reason::NotAsked, "checking kubelet reachability requires a live cluster");
+        return check.not_applicable(Reason::NotAsked, "checking kubelet reachability requires a live cluster");
     }
-    let matrix = required_value(&mut draft, SourceId::Matrix, &input.facts.matrix);
-    let servers = required_value(&mut draft, SourceId::ApiServers, &input.facts.api_servers);
-    let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return draft.finish_early() };
+    let matrix = required_value(&mut check, SourceId::Matrix, &input.facts.matrix);
+    let servers = required_value(&mut check, SourceId::ApiServers, &input.facts.api_servers);
+    let all = required(&mut check, SourceId::Nodes, &input.facts.nodes);
+    let (Some(matrix), Some(servers), Some(all)) = (matrix, servers, all) else { return check.finish_early() };
     if servers.is_empty() {
         let evidence = Evidence::new(SourceId::ApiServers, "expected API servers", "none", "at least one");
-        draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be checked", evidence);
+        check.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be checked", evidence);
     }
     let mut paths = expected_paths(input, matrix, servers, &all);
     mark_exemptions(input, &mut paths);
-    report_broken(&mut draft, input, matrix, &paths);
-    report_unknown(&mut draft, &paths);
+    report_broken(&mut check, input, matrix, &paths);
+    report_unknown(&mut check, &paths);
     let reachable = paths.iter().filter(|path| path.verdict() == PathVerdict::Reachable).count();
     let without = if input.moment == Moment::Handover { format!(" (without {})", input.target) } else { String::new() };
     let passed = crate::text::count(reachable, "path");
     if is_limited_to_target(input, matrix) {
         let all = matrix.servers.len() * matrix.nodes.len();
-        return draft.finish(format!(
+        return check.finish(format!(
             "{passed} involving {} reachable{without}; the full matrix of {all} is too large to probe",
             input.target
         ));
     }
     let origins = crate::text::count(servers.len(), "API server");
-    draft.finish(format!("{passed} from {origins} to the kubelets reachable{without}"))
+    check.finish(format!("{passed} from {origins} to the kubelets reachable{without}"))
 }
 
 /// The workers whose finding at start can differ from the others: those with a failed path. If far more fail than the
@@ -319,7 +319,7 @@ fn problem_of(severity: Status, reason: Reason, message: &str, paths: &[&Expecte
 }
 
 /// Reports the paths that are known to be broken, using the wording of the diagnosis.
-fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
+fn report_broken(check: &mut Check<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
     let new = if started_healthy(input) { "; no path was broken when the run started" } else { "" };
     let seen: Vec<Cow<'_, PathResult>> = paths.iter().map(ExpectedPath::observation).collect();
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
@@ -347,14 +347,16 @@ fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, 
         let mut found = problem_of(Status::Block, problem.reason, &message, &members);
         if let Some(mut explanation) = problem.explanation.clone() {
             explanation.cause.push_str(misrouted(&members));
-            explanation.cause.extend((!new.is_empty()).then_some(". Every path worked when the run started"));
+            if !new.is_empty() {
+                explanation.cause.push_str(". Every path worked when the run started");
+            }
             let seen = |path: &&ExpectedPath<'_>| {
                 format!("{} to {}: {}", path.server.name, path.node.metadata.name, path.detail())
             };
             explanation.evidence = members.iter().take(MAX_PATHS_SHOWN).map(seen).collect();
             found = found.explained(explanation);
         }
-        draft.push(found);
+        check.push(found);
     }
 }
 
@@ -368,7 +370,7 @@ fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
     }
 }
 
-fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
+fn report_unknown(check: &mut Check<'_>, paths: &[ExpectedPath<'_>]) {
     let open = || paths.iter().filter(|path| path.verdict() == PathVerdict::Unknown);
     // Report exempt paths separately, so that they are not hidden in a message about other paths.
     for exempt in [false, true] {
@@ -389,7 +391,7 @@ fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
         };
         let total = crate::text::count(paths.len(), "path");
         let message = format!("{} of {total} could not be checked: {}{more}", part.len(), names.join(", "));
-        draft.push(problem_of(Status::Unknown, Reason::KubeletPathUnknown, &message, &part));
+        check.push(problem_of(Status::Unknown, Reason::KubeletPathUnknown, &message, &part));
     }
 }
 

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use super::support::baseline::was_failing;
 use super::support::drain::expected_action;
 use super::support::reading::{document, installed, node_exists, required};
-use super::{Draft, GateInput, GateSpec, Options, Problem};
+use super::{Check, GateInput, GateSpec, Options, Problem};
 use crate::api::names::ANNOTATION_LAST_QUERY;
 use crate::api::{
     Action, Evidence, Finding, GateId, LastQuery, Moment, Part, Policy, Reason, SourceId, Status, Subject, Trigger,
@@ -90,44 +90,44 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Kured, input);
-    let Some(daemon_sets) = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish_early();
+    let mut check = Check::new(GateId::Kured, input);
+    let Some(daemon_sets) = required(&mut check, SourceId::DaemonSets, &input.facts.daemon_sets) else {
+        return check.finish_early();
     };
     if input.moment == Moment::Settle {
-        return settle(input, draft, &daemon_sets);
+        return settle(input, check, &daemon_sets);
     }
     let installations = installations(&daemon_sets);
     if installations.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "no DaemonSet runs kured");
+        return check.not_applicable(Reason::NotInstalled, "no DaemonSet runs kured");
     }
     if input.scope.reboots {
-        blocking_pods::check(input, &mut draft);
+        blocking_pods::check(input, &mut check);
     }
     let acts = expected_action(input).is_none_or(|action| action == Action::Kured);
     if !acts || !input.scope.reboots {
-        return draft.not_applicable(Reason::Passed, "this maintenance does not use kured");
+        return check.not_applicable(Reason::Passed, "this maintenance does not use kured");
     }
     if input.moment == Moment::Cordoned {
-        return draft.finish(format!("no pod on {} blocks kured", input.target));
+        return check.finish(format!("no pod on {} blocks kured", input.target));
     }
-    let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
-    check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref());
+    let maintenances = installed(input, &mut check, SourceId::Maintenances, &input.facts.maintenances);
+    check_locks(input, &mut check, &daemon_sets, maintenances.as_deref());
     let (mut summary, mut notes) = (String::new(), Vec::new());
-    if let Some(pods) = required(&mut draft, SourceId::KuredPods, &input.facts.kured_pods) {
+    if let Some(pods) = required(&mut check, SourceId::KuredPods, &input.facts.kured_pods) {
         for installation in &installations {
-            check_rollout(input, &mut draft, installation, &pods);
+            check_rollout(input, &mut check, installation, &pods);
         }
-        summary = check_target_pod(input, &mut draft, &pods);
+        summary = check_target_pod(input, &mut check, &pods);
         let flags = pods.iter().filter(|pod| is_on_target(input, pod)).find_map(|pod| pod.flags());
         notes.extend(flags.as_ref().and_then(labels_note));
-        notes.extend(alerts::check(input, &mut draft, flags.as_ref()));
+        notes.extend(alerts::check(input, &mut check, flags.as_ref()));
     }
     if input.moment == Moment::Start && input.trigger == Trigger::Unattended && input.run.is_some() {
-        check_reboot_request(input, &mut draft, maintenances.as_deref());
+        check_reboot_request(input, &mut check, maintenances.as_deref());
     }
-    own_drain::check(&mut draft, input);
-    let mut finding = draft.finish(summary);
+    own_drain::check(&mut check, input);
+    let mut finding = check.finish(summary);
     if !finding.blocks() {
         finding.message = [vec![finding.message], notes].concat().join("; ");
     }
@@ -145,19 +145,19 @@ fn labels_note(flags: &Flags) -> Option<String> {
 }
 
 /// Checks the kured pod on the target and returns the pass message.
-fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -> String {
+fn check_target_pod(input: &GateInput<'_>, check: &mut Check<'_>, pods: &[&KuredPod]) -> String {
     let found: Vec<&KuredPod> = pods.iter().copied().filter(|pod| is_on_target(input, pod)).collect();
     let staying = found.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none()).count();
     if found.is_empty() {
         let message = format!("no kured pod is running on {}, so kured cannot reboot it", input.target);
         let evidence = Evidence::new(Subject::node(input.target), "pods of kured", "none", "one, Ready");
-        draft.block(Reason::KuredPodNotReady, message, evidence);
+        check.block(Reason::KuredPodNotReady, message, evidence);
     }
     if staying > 1 {
         let names: Vec<String> = found.iter().map(|pod| pod.metadata.full_name()).collect();
         let message = format!("{} kured pods are running on {}: {}", found.len(), input.target, names.join(", "));
         let evidence = Evidence::new(Subject::node(input.target), "pods of kured", names.join(", "), "one");
-        draft.block(Reason::KuredTwiceOnNode, message, evidence);
+        check.block(Reason::KuredTwiceOnNode, message, evidence);
     }
     let mut summary = String::new();
     for pod in found {
@@ -165,7 +165,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
         if !pod.is_ready() {
             let seen = if pod.metadata.deletion_timestamp.is_some() { "being deleted" } else { "not Ready" };
             let message = format!("{object} (kured on {}) is {seen}", input.target);
-            draft.block(
+            check.block(
                 Reason::KuredPodNotReady,
                 message,
                 Evidence::new(&object, "status.conditions[Ready]", seen, "True"),
@@ -176,7 +176,7 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
         let mut issues = lint_flags(&flags, input.target, input.settings, at);
         issues.extend(lint_alert_filter(&flags, input.facts));
         for advice in issues.into_iter().chain(lint_resolver(pod, &flags, input.settings)) {
-            add_advice(input, draft, &object, advice);
+            add_advice(input, check, &object, advice);
         }
         let version = flags.version.as_ref().map_or_else(|_| "?".to_owned(), ToString::to_string);
         let period = flags.format_value(Flag::Period);
@@ -185,20 +185,20 @@ fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&Kured
     summary
 }
 
-fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &Subject, advice: ConfigIssue) {
+fn add_advice(input: &GateInput<'_>, check: &mut Check<'_>, object: &Subject, advice: ConfigIssue) {
     let field = advice.field();
     let ConfigIssue { status, reason, description: does, value, expected: wanted, .. } = advice;
     let evidence = Evidence::new(object, field, value, wanted);
-    draft.push(Problem::new(status, reason, format!("kured on {} {does}", input.target), evidence));
+    check.push(Problem::new(status, reason, format!("kured on {} {does}", input.target), evidence));
 }
 
-fn check_rollout(input: &GateInput<'_>, draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
+fn check_rollout(input: &GateInput<'_>, check: &mut Check<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
     let daemon_set = installation.daemon_set;
     let object = installation.object();
     if lags_only_away(daemon_set, pods, input.facts, input.settings) {
         let message = format!("{object} is rolled out except on ignored nodes that are down");
         let evidence = Evidence::new(&object, "controller-revision-hash of its pods", "several", "one");
-        return draft.warn(Reason::KuredRollingOut, message, evidence);
+        return check.warn(Reason::KuredRollingOut, message, evidence);
     }
     if !daemon_set.is_rolled_out() {
         let (updated, desired) = (daemon_set.updated, daemon_set.desired);
@@ -209,7 +209,7 @@ fn check_rollout(input: &GateInput<'_>, draft: &mut Draft<'_>, installation: &In
             format_generation(generation)
         );
         let message = format!("{object} is being rolled out ({seen}): kured releases its lock when it restarts");
-        draft.block(Reason::KuredRollingOut, message, Evidence::new(&object, "status", seen, "all pods updated"));
+        check.block(Reason::KuredRollingOut, message, Evidence::new(&object, "status", seen, "all pods updated"));
         return;
     }
     // Use a set, because even thousands of pods usually share one revision.
@@ -218,7 +218,7 @@ fn check_rollout(input: &GateInput<'_>, draft: &mut Draft<'_>, installation: &In
         let seen = revisions.iter().map(|revision| revision.unwrap_or("none")).collect::<Vec<_>>().join(", ");
         let message = format!("pods of {object} have {} different templates (revisions {seen})", revisions.len());
         let evidence = Evidence::new(&object, "controller-revision-hash of its pods", seen, "one");
-        draft.block(Reason::KuredRollingOut, message, evidence);
+        check.block(Reason::KuredRollingOut, message, evidence);
     }
 }
 
@@ -229,7 +229,7 @@ fn format_generation(generation: Option<i64>) -> String {
 /// Checks the lock's format, its holders, and whether Flux would remove the annotation.
 fn check_locks(
     input: &GateInput<'_>,
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     daemon_sets: &[&DaemonSet],
     maintenances: Option<&[&MaintenanceSummary]>,
 ) {
@@ -239,7 +239,7 @@ fn check_locks(
         LockLocations::Unreadable(why) => {
             let evidence = Evidence::new(Part::KuredDaemonSets, "its lock", &why, "one location and one format");
             let message = format!("cannot determine the location and format of kured's lock: {why}");
-            return draft.unknown(Reason::KuredSettingUnreadable, message, evidence);
+            return check.unknown(Reason::KuredSettingUnreadable, message, evidence);
         }
     };
     for location in &locations {
@@ -252,7 +252,7 @@ fn check_locks(
                 if location.concurrency > 1 { "will overwrite it" } else { "can never acquire it" }
             );
             let wanted = if location.concurrency > 1 { "a list of locks" } else { "one lock" };
-            draft.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
+            check.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
         }
         for entry in entries(location.text.as_deref()) {
             // A run beside this one releases its entries once its withdrawn grant is spent.
@@ -260,17 +260,17 @@ fn check_locks(
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid) && !is_beside(uid)) {
                 let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
-                draft.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
+                check.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
             }
         }
-        check_stale_holders(input, draft, location, &field);
-        check_flux_removal(draft, daemon_sets, location);
+        check_stale_holders(input, check, location, &field);
+        check_flux_removal(check, daemon_sets, location);
     }
 }
 
 /// Blocks if the lock is full and a holder no longer exists. That slot is never released, so the node would be drained
 /// for nothing. Gate `exclusive` handles holders that exist.
-fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &LockLocation, field: &str) {
+fn check_stale_holders(input: &GateInput<'_>, check: &mut Check<'_>, location: &LockLocation, field: &str) {
     if !matches!(input.facts.nodes, Observation::Known { .. }) || !location.format_matches() {
         return;
     }
@@ -291,10 +291,10 @@ fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, location: &
         release::command(holder, true).code()
     );
     let evidence = Evidence::new(&object, field, holder, "free, or held by a node");
-    draft.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
+    check.push(Problem::block(Reason::KuredLockHeld, message, evidence).since(entry.created));
 }
 
-fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], location: &LockLocation) {
+fn check_flux_removal(check: &mut Check<'_>, daemon_sets: &[&DaemonSet], location: &LockLocation) {
     let of = |set: &&&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
     let Some(daemon_set) = daemon_sets.iter().find(of) else { return };
     if let Some((label, manager)) = flux_strips_lock(daemon_set, &location.key) {
@@ -304,7 +304,7 @@ fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], locatio
              Flux manages the object ({label})"
         );
         let field = format!("metadata.managedFields of {}", location.key);
-        draft.warn(Reason::KuredLockStripped, message, Evidence::new(object, field, manager, "maint or kured"));
+        check.warn(Reason::KuredLockStripped, message, Evidence::new(object, field, manager, "maint or kured"));
     }
 }
 
@@ -356,7 +356,7 @@ pub(super) fn describe_other_maintenance(
 }
 
 /// Checks that kured requested the reboot, by a recorded query that its address or kured's metric confirmed.
-fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenances: Option<&[&MaintenanceSummary]>) {
+fn check_reboot_request(input: &GateInput<'_>, check: &mut Check<'_>, maintenances: Option<&[&MaintenanceSummary]>) {
     let maintenance =
         maintenances.unwrap_or_default().iter().find(|maintenance| is_own(input, &maintenance.metadata.uid));
     if maintenance.is_some_and(|maintenance| maintenance.request.cause.is_some()) {
@@ -366,7 +366,7 @@ fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenanc
     let query = maintenance.and_then(|maintenance| {
         let text = maintenance.metadata.annotations.get(ANNOTATION_LAST_QUERY)?;
         let object = Subject::new("Maintenance", &maintenance.metadata.name);
-        document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_LAST_QUERY}]"), text)
+        document::<LastQuery>(check, &object, &format!("metadata.annotations[{ANNOTATION_LAST_QUERY}]"), text)
     });
     let seen = match query {
         Some(query) if query.is_confirmed() => return,
@@ -378,22 +378,22 @@ fn check_reboot_request(input: &GateInput<'_>, draft: &mut Draft<'_>, maintenanc
     };
     let message = format!("cannot confirm that kured requested a reboot of {}: {seen}", input.target);
     let evidence = Evidence::new(Subject::node(input.target), ANNOTATION_LAST_QUERY, seen, "a query from kured");
-    draft.block(Reason::KuredWishUnconfirmed, message, evidence);
+    check.block(Reason::KuredWishUnconfirmed, message, evidence);
 }
 
-fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a DaemonSet]) -> Finding {
+fn settle<'a>(input: &'a GateInput<'a>, mut check: Check<'a>, daemon_sets: &[&'a DaemonSet]) -> Finding {
     let (locks, hidden) = lock_annotations(daemon_sets);
     for (daemon_set, problem) in hidden {
         let object = daemon_set.metadata.subject("DaemonSet");
         let message = format!("cannot locate kured's lock: {problem} ({object})");
-        draft.unknown(
+        check.unknown(
             Reason::KuredSettingUnreadable,
             message,
             Evidence::new(object, "--lock-annotation", "not known", "a key"),
         );
     }
     if locks.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "no kured lock exists");
+        return check.not_applicable(Reason::NotInstalled, "no kured lock exists");
     }
     for (daemon_set, key) in locks {
         let object = daemon_set.metadata.subject("DaemonSet");
@@ -404,20 +404,20 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
             Err(error) => {
                 let shown = crate::text::shorten(text, 80);
                 let message = format!("kured's lock on {object} {error}");
-                draft.unknown(Reason::KuredLockUnreadable, message, Evidence::new(object, field, shown, "a lock"));
+                check.unknown(Reason::KuredLockUnreadable, message, Evidence::new(object, field, shown, "a lock"));
                 continue;
             }
         };
         for entry in &lock.entries {
-            check_leftover_entry(input, &mut draft, &object, &field, entry);
+            check_leftover_entry(input, &mut check, &object, &field, entry);
         }
     }
-    draft.finish(format!("kured's lock is not held by {} or by another Maintenance", input.target))
+    check.finish(format!("kured's lock is not held by {} or by another Maintenance", input.target))
 }
 
 fn check_leftover_entry<'a>(
     input: &'a GateInput<'a>,
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     object: &Subject,
     field: &str,
     entry: &Entry,
@@ -426,7 +426,7 @@ fn check_leftover_entry<'a>(
     let (reason, message) = match owner_of(entry) {
         Some(uid) if is_own(input, uid) || is_other_run(input, uid, MaintenanceSummary::in_flight) => return,
         Some(uid) => {
-            let maintenances = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances);
+            let maintenances = installed(input, check, SourceId::Maintenances, &input.facts.maintenances);
             (Reason::KuredLockHeldByMaint, describe_holder(object, entry, uid, maintenances.as_deref()))
         }
         // kured drops the owner whenever it rewrites a multi-owner lock.
@@ -454,7 +454,7 @@ fn check_leftover_entry<'a>(
     } else {
         (Status::Block, message)
     };
-    draft.push(Problem::new(status, reason, message, evidence).since(entry.created));
+    check.push(Problem::new(status, reason, message, evidence).since(entry.created));
 }
 
 #[cfg(test)]

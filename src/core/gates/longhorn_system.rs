@@ -41,7 +41,7 @@ mod system;
 pub(super) mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use system::{Selection, System};
 
@@ -104,38 +104,38 @@ const REASONS: &[Reason] = &[
 ];
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::LonghornSystem, input);
-    let members = match draft.read(SourceId::LonghornNodes, &input.facts.longhorn_nodes) {
+    let mut check = Check::new(GateId::LonghornSystem, input);
+    let members = match check.read(SourceId::LonghornNodes, &input.facts.longhorn_nodes) {
         Read::Known(members) => members,
-        Read::Unreadable => return draft.finish_early(),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn nodes"),
+        Read::Unreadable => return check.finish_early(),
+        Read::NotQueried => return check.not_applicable(Reason::NotAsked, "the input contains no Longhorn nodes"),
         Read::Absent if input.facts.longhorn_volumes.known().is_some() => {
             let evidence = Evidence::new(SourceId::LonghornNodes, "read", "absent", "a list, because volumes exist");
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 "Longhorn volumes exist, but the Longhorn Node kind does not",
                 evidence,
             );
-            return draft.finish_early();
+            return check.finish_early();
         }
         Read::Absent => {
-            return draft.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no nodes.longhorn.io)");
+            return check.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no nodes.longhorn.io)");
         }
     };
     let count = members.len();
-    let problems = System::read(&mut draft, input, members).map(|system| find_problems(&system, &system.select_all()));
-    build_finding(draft, input, problems.unwrap_or_default(), count)
+    let problems = System::read(&mut check, input, members).map(|system| find_problems(&system, &system.select_all()));
+    build_finding(check, input, problems.unwrap_or_default(), count)
 }
 
 /// Returns the findings for many nodes at start, or `None` if the nodes are unknown. An object that has no problem
 /// regardless of the target can only block the nodes that it is on.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
-    let mut draft = Draft::new(GateId::LonghornSystem, no_target);
-    let Read::Known(members) = draft.read(SourceId::LonghornNodes, &no_target.facts.longhorn_nodes) else {
+    let mut check = Check::new(GateId::LonghornSystem, no_target);
+    let Read::Known(members) = check.read(SourceId::LonghornNodes, &no_target.facts.longhorn_nodes) else {
         return None;
     };
     let count = members.len();
-    let mut system = System::read(&mut draft, no_target, members)?;
+    let mut system = System::read(&mut check, no_target, members)?;
     let (everything, none) = (system.select_all(), Selection::default);
     let has_problem = |selection: Selection<'a>| !find_problems(&system, &selection).is_empty();
     let nodes = AffectedIndex::new(everything.nodes, |node| {
@@ -165,17 +165,17 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
             attachments: attachments.of(node),
             upgrades: upgrades.clone(),
         };
-        build_finding(draft.clone(), input, find_problems(&system, &selection), count)
+        build_finding(check.clone(), input, find_problems(&system, &selection), count)
     };
     Some(inputs.iter().map(finding_for).collect())
 }
 
-fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {
+fn build_finding(mut check: Check<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
-        add_problem(&mut draft, input, problem);
+        add_problem(&mut check, input, problem);
     }
-    draft.finish(pass(input, count))
+    check.finish(pass(input, count))
 }
 
 fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem> {
@@ -195,12 +195,12 @@ fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem>
 }
 
 /// At verify and settle, a problem that existed at the start only warns.
-fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
+fn add_problem(check: &mut Check<'_>, input: &GateInput<'_>, problem: Problem) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let seen = problem.evidence.first();
     let known =
         back && seen.is_some_and(|first| super::support::baseline::was_failing(input, GateId::LonghornSystem, first));
-    draft.push(problem.accepted_if(known));
+    check.push(problem.accepted_if(known));
 }
 
 /// Claims only what this gate has checked. Whether Longhorn allows the drain also depends on gate `longhorn-volumes`.

@@ -50,7 +50,7 @@ use super::support::baseline::is_in_baseline;
 use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
 use super::support::storage::{List, NodeIndex, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::{AttachState, Robustness, Volume};
 use view::{LonghornIndex, VolumeState};
@@ -105,37 +105,37 @@ const REASONS: &[Reason] = &[
 ];
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::LonghornVolumes, input);
+    let mut check = Check::new(GateId::LonghornVolumes, input);
     let facts = input.facts;
-    let volumes = match draft.read(SourceId::LonghornVolumes, &facts.longhorn_volumes) {
+    let volumes = match check.read(SourceId::LonghornVolumes, &facts.longhorn_volumes) {
         Read::Known(volumes) => volumes,
-        Read::Unreadable => return draft.finish_early(),
-        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
+        Read::Unreadable => return check.finish_early(),
+        Read::NotQueried => return check.not_applicable(Reason::NotAsked, "the input contains no Longhorn volumes"),
         Read::Absent if facts.longhorn_replicas.valid().next().is_some() => {
             let evidence = Evidence::new(SourceId::LonghornVolumes, "read", "absent", "a list, because replicas exist");
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 "Longhorn replicas exist, but the Longhorn Volume kind does not",
                 evidence,
             );
-            return draft.finish_early();
+            return check.finish_early();
         }
         Read::Absent => {
-            return draft.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no volumes.longhorn.io)");
+            return check.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no volumes.longhorn.io)");
         }
     };
-    let cluster = read(&mut draft, input);
-    build_finding(draft, input, examine(&cluster, &volumes), Totals::from_volumes(&volumes))
+    let cluster = read(&mut check, input);
+    build_finding(check, input, examine(&cluster, &volumes), Totals::from_volumes(&volumes))
 }
 
 /// Returns the findings for many nodes at start, or `None` if the volumes are unknown. A volume that has no problem
 /// regardless of the target can only block the nodes that it is on.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
-    let mut draft = Draft::new(GateId::LonghornVolumes, no_target);
-    let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
+    let mut check = Check::new(GateId::LonghornVolumes, no_target);
+    let Read::Known(volumes) = check.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
         return None;
     };
-    let (mut cluster, totals) = (read(&mut draft, no_target), Totals::from_volumes(&volumes));
+    let (mut cluster, totals) = (read(&mut check, no_target), Totals::from_volumes(&volumes));
     let volumes = AffectedIndex::new(volumes, |volume| {
         let replicas = VolumeState::new(&cluster, volume).replica_states().unwrap_or_default();
         let nodes = replicas.iter().map(|state| state.object.node.as_str()).chain([volume.current_node.as_str()]);
@@ -145,31 +145,31 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
     });
     let finding_for = |input: &'a GateInput<'a>| {
         cluster.input = input;
-        build_finding(draft.clone(), input, examine(&cluster, &volumes.of(input.target)), totals)
+        build_finding(check.clone(), input, examine(&cluster, &volumes.of(input.target)), totals)
     };
     Some(inputs.iter().map(finding_for).collect())
 }
 
-fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, found: Found, totals: Totals) -> Finding {
+fn build_finding(mut check: Check<'_>, input: &GateInput<'_>, found: Found, totals: Totals) -> Finding {
     let pass = pass_message(&found, totals);
     let mut problems = found.problems;
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
         let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::LonghornVolumes, first));
-        draft.push(problem.accepted_if(known));
+        check.push(problem.accepted_if(known));
     }
-    draft.finish(pass)
+    check.finish(pass)
 }
 
 /// When the last replica replenishment wait ends. Longhorn creates a replacement replica only after that. Returns
 /// `None` if no volume is waiting or the end is unknown.
 pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timestamp> {
     // The gate itself reports failed reads.
-    let mut draft = Draft::new(GateId::LonghornVolumes, input);
-    let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &input.facts.longhorn_volumes) else {
+    let mut check = Check::new(GateId::LonghornVolumes, input);
+    let Read::Known(volumes) = check.read(SourceId::LonghornVolumes, &input.facts.longhorn_volumes) else {
         return None;
     };
-    let cluster = read(&mut draft, input);
+    let cluster = read(&mut check, input);
     let waiting = volumes.iter().filter(|volume| {
         volume.metadata.deletion_timestamp.is_none()
             && volume.state == AttachState::Attached
@@ -180,15 +180,15 @@ pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timesta
 }
 
 /// Reads the Longhorn state that the gate needs.
-fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a> {
+fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a> {
     let facts = input.facts;
     let because = "Longhorn is installed";
-    let settings = LonghornSettings::read(draft, input);
-    let nodes = NodeIndex::read(draft, input);
-    let replicas = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because);
-    let engines = required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because);
+    let settings = LonghornSettings::read(check, input);
+    let nodes = NodeIndex::read(check, input);
+    let replicas = required(check, SourceId::LonghornReplicas, &facts.longhorn_replicas, because);
+    let engines = required(check, SourceId::LonghornEngines, &facts.longhorn_engines, because);
     // Longhorn before 1.5 has no tickets.
-    let tickets = match draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
+    let tickets = match check.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
         Read::Known(tickets) => tickets,
         Read::Absent | Read::Unreadable | Read::NotQueried => Vec::new(),
     };

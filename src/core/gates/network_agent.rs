@@ -34,7 +34,7 @@ use std::collections::BTreeSet;
 
 use super::support::reading::{installed, required};
 use super::support::storage;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::network::{Plugin, is_cilium, plugin_of};
 use crate::facts::{DaemonSet, Node};
@@ -66,48 +66,48 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::NetworkAgent, input);
-    let Some(daemon_sets) = required(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish_early();
+    let mut check = Check::new(GateId::NetworkAgent, input);
+    let Some(daemon_sets) = required(&mut check, SourceId::DaemonSets, &input.facts.daemon_sets) else {
+        return check.finish_early();
     };
     let agents: Vec<(Plugin, &DaemonSet)> =
         daemon_sets.into_iter().filter_map(|set| Some((plugin_of(set)?, set))).collect();
     if agents.is_empty() {
         let message = "no network plugin DaemonSet was found (the flannel embedded in k3s has none)";
-        return draft.not_applicable(Reason::NotInstalled, message);
+        return check.not_applicable(Reason::NotInstalled, message);
     }
-    let pods = required(&mut draft, SourceId::NetworkAgentPods, &input.facts.network_agent_pods);
-    let nodes: Option<Vec<&Node>> = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let pods = required(&mut check, SourceId::NetworkAgentPods, &input.facts.network_agent_pods);
+    let nodes: Option<Vec<&Node>> = required(&mut check, SourceId::Nodes, &input.facts.nodes);
     let mut note = "";
     if let (Some(pods), Some(nodes)) = (pods, nodes) {
         let checker = AgentChecker::new(input, &nodes, &pods);
         let mut problems = Vec::new();
         for (plugin, daemon_set) in &agents {
-            problems.extend(checker.check_daemon_set(&mut draft, *plugin, daemon_set));
+            problems.extend(checker.check_daemon_set(&mut check, *plugin, daemon_set));
         }
         problems.extend(checker.taints());
         if input.settings.network_agent.pod_cidrs_must_agree && input.moment != Moment::Verify {
             let because = "[network_agent] pod_cidrs_must_agree is set";
-            let listed = storage::required(&mut draft, SourceId::CiliumNodes, &input.facts.cilium_nodes, because);
+            let listed = storage::required(&mut check, SourceId::CiliumNodes, &input.facts.cilium_nodes, because);
             if let Some(listed) = listed {
                 problems.extend(checker.pod_cidrs(&listed.items));
             }
         } else if input.moment != Moment::Verify {
-            match uses_node_cidrs(&mut draft, input, &agents) {
+            match uses_node_cidrs(&mut check, input, &agents) {
                 Some(true) => {
-                    let listed = installed(input, &mut draft, SourceId::CiliumNodes, &input.facts.cilium_nodes);
+                    let listed = installed(input, &mut check, SourceId::CiliumNodes, &input.facts.cilium_nodes);
                     problems.extend(checker.foreign_pod_cidrs(&listed.unwrap_or_default()));
                 }
                 Some(false) => {}
                 None => note = "; pod CIDRs were not evaluated (no ConfigMap cilium-config)",
             }
         }
-        checker.report(&mut draft, problems);
+        checker.report(&mut check, problems);
     }
     let mut names: Vec<&str> = agents.iter().map(|(plugin, _)| plugin.name).collect();
     names.dedup();
     let names = names.join(", ");
-    draft.finish(match input.moment {
+    check.finish(match input.moment {
         Moment::Verify => format!("the {names} agent on {} is Ready", input.target),
         Moment::Handover => format!("the {names} agents are Ready on all other nodes"),
         _ => format!("the {names} agents are Ready on all nodes{note}"),
@@ -116,12 +116,12 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// Whether Cilium takes its pod CIDRs from the Nodes (IPAM mode `kubernetes`). `None` if its ConfigMap was not read.
 fn uses_node_cidrs<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     agents: &[(Plugin, &DaemonSet)],
 ) -> Option<bool> {
     let Some((_, cilium)) = agents.iter().find(|(_, set)| is_cilium(set)) else { return Some(false) };
-    let Read::Known(configs) = draft.read(SourceId::CiliumConfig, &input.facts.cilium_config) else { return None };
+    let Read::Known(configs) = check.read(SourceId::CiliumConfig, &input.facts.cilium_config) else { return None };
     let mut own = configs.into_iter().filter(|config| config.namespace == cilium.metadata.namespace);
     Some(own.any(|config| config.ipam.as_deref() == Some("kubernetes")))
 }
@@ -136,7 +136,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut problems = checker.taints();
     let mut values = BTreeSet::new();
     for (plugin, daemon_set) in facts.daemon_sets.valid().filter_map(|set| Some((plugin_of(set)?, set))) {
-        problems.extend(checker.check_daemon_set(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
+        problems.extend(checker.check_daemon_set(&mut Check::new(GateId::NetworkAgent, input), plugin, daemon_set));
         values.extend(
             daemon_set.containers.iter().flat_map(|container| &container.env).filter_map(|(_, value)| value.as_ref()),
         );

@@ -16,7 +16,7 @@ use super::support::baseline::was_failing;
 use super::support::nodes;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::required;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::{Lease, Node, TriState};
 
@@ -41,11 +41,11 @@ pub(super) const GATE: GateSpec = GateSpec {
 const PRESSURES: [&str; 3] = ["MemoryPressure", "DiskPressure", "PIDPressure"];
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::NodesReady, input);
-    let all = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    // If Leases cannot be read, the draft records an unknown. The conditions are still checked.
-    let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
-    let Some(all) = all else { return draft.finish_early() };
+    let mut check = Check::new(GateId::NodesReady, input);
+    let all = required(&mut check, SourceId::Nodes, &input.facts.nodes);
+    // If Leases cannot be read, the check records an unknown. The conditions are still checked.
+    let leases = required(&mut check, SourceId::Leases, &input.facts.leases);
+    let Some(all) = all else { return check.finish_early() };
     let leases = leases.map(by_node);
 
     let mut checked = nodes::idle_others(input, &all);
@@ -64,12 +64,12 @@ fn check(input: &GateInput<'_>) -> Finding {
     let tolerated = u32::try_from(workers).unwrap_or(u32::MAX) < limit;
     for (node, problems) in failing {
         for problem in problems {
-            add(input, &mut draft, problem, (tolerated && !strict(node)).then_some(limit));
+            add(input, &mut check, problem, (tolerated && !strict(node)).then_some(limit));
         }
     }
     let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
     let (subject, verb) = (crate::text::count(count, noun), crate::text::plural(count, "is", "are"));
-    draft.finish(format!("{subject} {verb} Ready and healthy (Lease, conditions)"))
+    check.finish(format!("{subject} {verb} Ready and healthy (Lease, conditions)"))
 }
 
 /// Indexes Leases by node, to avoid a quadratic scan in large clusters.
@@ -81,15 +81,15 @@ fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
 /// The nodes that have at least one problem.
 fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let leases =
-        required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
+        required(&mut Check::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
     let unhealthy = input.facts.nodes.valid().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
     unhealthy.map(|node| node.metadata.name.as_str()).collect()
 }
 
 /// `tolerated` is the limit under which the problem only warns, if it does.
-fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: Option<u32>) {
+fn add(input: &GateInput<'_>, check: &mut Check<'_>, problem: Problem, tolerated: Option<u32>) {
     let was_failing = || problem.evidence.iter().any(|evidence| was_failing(input, GateId::NodesReady, evidence));
-    draft.push(if input.moment == Moment::Verify {
+    check.push(if input.moment == Moment::Verify {
         problem.excused(&format!("this does not keep {} cordoned, but no other run will start", input.target))
     } else if let Some(limit) = tolerated {
         problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))

@@ -30,7 +30,7 @@ pub(super) mod tests;
 
 use super::support::baseline::was_failing;
 use super::support::drain;
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Check, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::PodEntry;
 use crate::mutant;
@@ -89,45 +89,45 @@ enum Pods<'p, 'a> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Replacements, input);
+    let mut check = Check::new(GateId::Replacements, input);
     if input.moment == Moment::Start && input.scope.reboots {
-        announcers::check(&mut draft, input);
+        announcers::check(&mut check, input);
     }
     if input.strategy == Strategy::CordonOnly {
-        return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none needs a replacement");
+        return check.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none needs a replacement");
     }
-    mutant!(IgnoresReplacements => return draft.finish("not checked"));
-    control_loops::check(&mut draft, input);
+    mutant!(IgnoresReplacements => return check.finish("not checked"));
+    control_loops::check(&mut check, input);
     if input.moment == Moment::Start {
-        control_loops::check_scheduling(&mut draft, input);
+        control_loops::check_scheduling(&mut check, input);
     }
     if matches!(input.moment, Moment::Cordoned | Moment::Handover) {
-        return draft.finish("no control loop has stopped");
+        return check.finish("no control loop has stopped");
     }
-    let webhooks = admission::read(&mut draft, input);
-    let services = node_services::read(&mut draft, input);
-    let failing = if input.moment == Moment::Start { Failing::read(&mut draft, input) } else { Failing::default() };
+    let webhooks = admission::read(&mut check, input);
+    let services = node_services::read(&mut check, input);
+    let failing = if input.moment == Moment::Start { Failing::read(&mut check, input) } else { Failing::default() };
     if input.moment == Moment::Settle {
-        admission::check(&mut draft, input, &webhooks, Pods::Any);
-        node_services::check(&mut draft, input, &services, Pods::Any);
+        admission::check(&mut check, input, &webhooks, Pods::Any);
+        node_services::check(&mut check, input, &services, Pods::Any);
     } else if !(webhooks.is_empty() && services.is_empty() && failing.is_empty())
-        && let Some(view) = drain::classify_pods(&mut draft, input)
+        && let Some(view) = drain::classify_pods(&mut check, input)
     {
         let evicted: Vec<&PodEntry<'_>> = view.to_evict().filter(|entry| entry.pod.controller.is_some()).collect();
-        admission::check(&mut draft, input, &webhooks, Pods::Evicted(&evicted));
-        node_services::check(&mut draft, input, &services, Pods::Evicted(&evicted));
-        failing.check(&mut draft, input, &evicted);
+        admission::check(&mut check, input, &webhooks, Pods::Evicted(&evicted));
+        node_services::check(&mut check, input, &services, Pods::Evicted(&evicted));
+        failing.check(&mut check, input, &evicted);
     }
 
     if input.facts.is_shut_down(input.settings) {
-        return draft.finish("only the shutdown prevents new pods from starting");
+        return check.finish("only the shutdown prevents new pods from starting");
     }
-    draft.finish("no control loop, webhook or node service prevents new pods from starting")
+    check.finish("no control loop, webhook or node service prevents new pods from starting")
 }
 
 /// Without pod webhooks, incomplete node services or failing controllers, the finding is the same for every target.
 fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
-    let mut scratch = Draft::new(GateId::Replacements, no_target);
+    let mut scratch = Check::new(GateId::Replacements, no_target);
     let is_uniform = admission::read(&mut scratch, no_target).is_empty()
         && node_services::read(&mut scratch, no_target).is_empty()
         && announcers::down_to_one(no_target.facts).next().is_none()
@@ -136,10 +136,10 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
 }
 
 /// Adds a block, or a warning if the run is settling and the problem already existed at its start.
-fn block(draft: &mut Draft<'_>, input: &GateInput<'_>, reason: Reason, message: String, evidence: Evidence) {
+fn block(check: &mut Check<'_>, input: &GateInput<'_>, reason: Reason, message: String, evidence: Evidence) {
     if input.moment == Moment::Settle && was_failing(input, GateId::Replacements, &evidence) {
-        draft.warn(reason, format!("{message}; already the case before the run"), evidence);
+        check.warn(reason, format!("{message}; already the case before the run"), evidence);
     } else {
-        draft.block(reason, message, evidence);
+        check.block(reason, message, evidence);
     }
 }

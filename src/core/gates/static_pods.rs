@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use super::support::baseline::was_failing;
 use super::support::listing::{Listing, read_built_in};
 use super::support::reading::mirror_pods;
-use super::{Batch, Draft, GateInput, GateSpec, Options};
+use super::{Batch, Check, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::{Listed, Node, Pod, PodPhase};
@@ -50,31 +50,31 @@ pub(super) const GATE: GateSpec = GateSpec {
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::StaticPods, input);
-    let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let (Some(nodes), Some(mut pods)) = (nodes, read(&mut draft, input)) else { return draft.finish_early() };
+    let mut check = Check::new(GateId::StaticPods, input);
+    let nodes = read_built_in(&mut check, SourceId::Nodes, &input.facts.nodes);
+    let (Some(nodes), Some(mut pods)) = (nodes, read(&mut check, input)) else { return check.finish_early() };
     let (skipped, checked): (Vec<&Node>, Vec<&Node>) = nodes.items.iter().partition(|node| is_skipped(input, node));
     if pods.complete {
-        report_missing(&mut draft, input, &checked, &pods.items);
+        report_missing(&mut check, input, &checked, &pods.items);
     }
     let skipped: BTreeSet<&str> = skipped.iter().map(|node| node.metadata.name.as_str()).collect();
     pods.items.retain(|pod| !skipped.contains(node_of(pod)) && !is_completed(pod));
     for pod in pods.items.iter().filter(|pod| !pod.is_ready()) {
         let problem = format!("is not Ready: {}", pod.not_ready_reason());
-        report(&mut draft, input, node_of(pod), &pod.metadata.full_name(), &problem);
+        report(&mut check, input, node_of(pod), &pod.metadata.full_name(), &problem);
     }
     match pods.items.len() {
-        0 => draft.not_applicable(Reason::NotInstalled, "no static pods were found"),
-        1 => draft.finish("1 static pod is Ready"),
-        count => draft.finish(format!("{count} static pods are Ready")),
+        0 => check.not_applicable(Reason::NotInstalled, "no static pods were found"),
+        1 => check.finish("1 static pod is Ready"),
+        count => check.finish(format!("{count} static pods are Ready")),
     }
 }
 
-fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
+fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
     if input.moment != Moment::Verify {
-        return mirror_pods(draft, SourceId::StaticPods, &input.facts.static_pods);
+        return mirror_pods(check, SourceId::StaticPods, &input.facts.static_pods);
     }
-    let mut pods = read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
+    let mut pods = read_built_in(check, SourceId::TargetPods, &input.facts.target_pods)?;
     pods.items.retain(|pod| pod.is_static() && node_of(pod) == input.target);
     Some(pods)
 }
@@ -92,11 +92,11 @@ fn is_skipped(input: &GateInput<'_>, node: &Node) -> bool {
     node.metadata.name != input.target && (is_under_maintenance || node.is_down() || node.is_ignored(input.settings))
 }
 
-fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node], pods: &[&Pod]) {
+fn report_missing(check: &mut Check<'_>, input: &GateInput<'_>, nodes: &[&Node], pods: &[&Pod]) {
     if input.moment == Moment::Verify {
         let expected = input.run.iter().flat_map(|run| &run.static_pods);
         for name in expected.filter(|name| pods.iter().all(|pod| pod.metadata.full_name() != **name)) {
-            report(draft, input, input.target, name, "is missing: it was Ready before the run");
+            report(check, input, input.target, name, "is missing: it was Ready before the run");
         }
         return;
     }
@@ -106,12 +106,12 @@ fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node],
         let expected = nodes.iter().filter(|node| node.is_control_plane()).map(|node| node.metadata.name.as_str());
         for node in expected.filter(|node| !hosts.is_empty() && !hosts.contains(node)) {
             let name = format!("kube-system/{component}-{node}");
-            report(draft, input, node, &name, "is missing: other control-plane nodes run this component");
+            report(check, input, node, &name, "is missing: other control-plane nodes run this component");
         }
     }
 }
 
-fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, problem: &str) {
+fn report(check: &mut Check<'_>, input: &GateInput<'_>, node: &str, pod: &str, problem: &str) {
     let message = format!("static pod {pod} {problem}");
     let evidence = Evidence::new(Subject::new("Pod", pod), "status.conditions[Ready]", "not True", "True");
     let exemption = match input.moment {
@@ -121,8 +121,8 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
         _ => (node == input.target).then_some("it runs on the target node"),
     };
     match exemption {
-        Some(exemption) => draft.warn(Reason::StaticPodNotReady, format!("{message}; {exemption}"), evidence),
-        None => draft.block(Reason::StaticPodNotReady, message, evidence),
+        Some(exemption) => check.warn(Reason::StaticPodNotReady, format!("{message}; {exemption}"), evidence),
+        None => check.block(Reason::StaticPodNotReady, message, evidence),
     }
 }
 

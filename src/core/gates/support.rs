@@ -3,9 +3,9 @@
 pub(crate) mod accepted;
 pub(super) mod baseline;
 pub(super) mod batch;
+pub(super) mod check;
 pub(crate) mod clocks;
 pub(super) mod dns;
-pub(super) mod draft;
 pub(super) mod drain;
 pub(super) mod flight;
 pub(super) mod listing;

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{document, node_exists, required};
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, RunContext};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Part, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::facts::{Lease, Node};
@@ -56,66 +56,66 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 const SHOWN_NODES: usize = 10;
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Target, input);
+    let mut check = Check::new(GateId::Target, input);
     let name = input.target;
-    let Some(all) = required(&mut draft, SourceId::Nodes, &input.facts.nodes) else {
-        return draft.finish_early();
+    let Some(all) = required(&mut check, SourceId::Nodes, &input.facts.nodes) else {
+        return check.finish_early();
     };
     let Some(node) = all.iter().find(|node| node.metadata.name == name) else {
         // A node that exists but is malformed is already recorded as an unknown.
         if !node_exists(input, name) {
-            not_found(&mut draft, name, &all);
+            not_found(&mut check, name, &all);
         }
-        return draft.finish_early();
+        return check.finish_early();
     };
     match input.moment {
         Moment::Start => {
-            check_ready(&mut draft, node);
-            check_cordon_at_start(input, &mut draft, node);
-            draft.finish(format!("node {name} is Ready and has no other cordon"))
+            check_ready(&mut check, node);
+            check_cordon_at_start(input, &mut check, node);
+            check.finish(format!("node {name} is Ready and has no other cordon"))
         }
         Moment::Cordoned | Moment::Handover => {
-            check_cordon_owned(input, &mut draft, node);
-            draft.finish(format!("node {name} is still cordoned for this run"))
+            check_cordon_owned(input, &mut check, node);
+            check.finish(format!("node {name} is still cordoned for this run"))
         }
         Moment::Verify | Moment::Settle => {
-            check_ready(&mut draft, node);
-            let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
+            check_ready(&mut check, node);
+            let leases = required(&mut check, SourceId::Leases, &input.facts.leases);
             if let Some(leases) = leases {
-                check_lease(input, &mut draft, node, &leases);
+                check_lease(input, &mut check, node, &leases);
             }
             let boot = if input.scope.reboots { ", with a new boot ID" } else { "" };
-            check_rebooted(input, &mut draft, node);
-            check_addresses(input, &mut draft, node);
-            draft.finish(format!("node {name} is Ready and its kubelet is reporting{boot}"))
+            check_rebooted(input, &mut check, node);
+            check_addresses(input, &mut check, node);
+            check.finish(format!("node {name} is Ready and its kubelet is reporting{boot}"))
         }
     }
 }
 
-fn not_found(draft: &mut Draft<'_>, name: &str, all: &[&Node]) {
+fn not_found(check: &mut Check<'_>, name: &str, all: &[&Node]) {
     let mut known: Vec<&str> = all.iter().map(|node| node.metadata.name.as_str()).collect();
     known.sort_unstable();
     let more = known.len().saturating_sub(SHOWN_NODES);
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
     known.truncate(SHOWN_NODES);
-    draft.block(
+    check.block(
         Reason::TargetNotFound,
         format!("node {name} not found; known nodes: {}{more}", known.join(", ")),
         Evidence::new(Subject::node(name), "metadata.name", "not found", "an existing node"),
     );
 }
 
-fn check_ready(draft: &mut Draft<'_>, node: &Node) {
+fn check_ready(check: &mut Check<'_>, node: &Node) {
     if let Some((message, since, evidence)) = nodes::not_ready(node) {
         let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
-        draft.push(Problem::block(Reason::TargetNotReady, format!("{message}{since_text}"), evidence).since(since));
+        check.push(Problem::block(Reason::TargetNotReady, format!("{message}{since_text}"), evidence).since(since));
     }
 }
 
 /// Reads the owner annotation. An invalid one is an unknown, because it may belong to this run.
-fn owner(draft: &mut Draft<'_>, node: &Node) -> Option<Owner> {
+fn owner(check: &mut Check<'_>, node: &Node) -> Option<Owner> {
     let text = node.metadata.annotations.get(ANNOTATION_OWNER)?;
-    document(draft, &Subject::node(&node.metadata.name), &owner_field(), text)
+    document(check, &Subject::node(&node.metadata.name), &owner_field(), text)
 }
 
 fn owner_field() -> String {
@@ -126,8 +126,8 @@ fn manager(node: &Node) -> String {
     node.unschedulable_manager.as_ref().map_or_else(|| "an unknown field manager".to_owned(), Clone::clone)
 }
 
-fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
-    let is_own = owner(draft, node).zip(input.run).is_some_and(|(owner, run)| run.maintenance_uid == owner.maintenance);
+fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {
+    let is_own = owner(check, node).zip(input.run).is_some_and(|(owner, run)| run.maintenance_uid == owner.maintenance);
     let name = &node.metadata.name;
     let object = Subject::node(name);
     let (state, advice, evidence) = if let Some((why, field, value)) = node.departure() {
@@ -147,19 +147,19 @@ fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &No
     match input.trigger {
         Trigger::Unattended => {
             let advice = advice.map_or_default(|advice| format!(": {advice}"));
-            draft.block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
+            check.block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
         }
         Trigger::Manual => {
             let message = format!("node {name} is {state}; a manual run continues and leaves this cordon in place");
-            draft.warn(Reason::TargetCordonedByOther, message, evidence);
+            check.warn(Reason::TargetCordonedByOther, message, evidence);
         }
     }
 }
 
-fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
-    let Some(run) = require_run(input, draft) else { return };
-    let owner = owner(draft, node);
-    if draft.is_blocking() {
+fn check_cordon_owned(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {
+    let Some(run) = require_run(input, check) else { return };
+    let owner = owner(check, node);
+    if check.is_blocking() {
         return;
     }
     let name = &node.metadata.name;
@@ -181,10 +181,10 @@ fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node)
     } else {
         return;
     };
-    draft.block(Reason::CordonRemoved, message, evidence);
+    check.block(Reason::CordonRemoved, message, evidence);
 }
 
-fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node, leases: &[&Lease]) {
+fn check_lease(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node, leases: &[&Lease]) {
     let lease = nodes::lease_of(leases, input.target);
     let Some(Problem { status, reason, message, evidence, .. }) = nodes::lease_problem(input, node, lease) else {
         return;
@@ -194,19 +194,19 @@ fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node, leases
         (Status::Block, _) => (Reason::TargetNotReady, format!("the kubelet is not reporting: {message}")),
         _ => (Reason::TargetNotReady, message),
     };
-    draft.push(Problem::new(status, reason, message, evidence));
+    check.push(Problem::new(status, reason, message, evidence));
 }
 
-fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+fn check_rebooted(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {
     if !input.scope.reboots {
         return;
     }
-    let Some(run) = require_run(input, draft) else { return };
+    let Some(run) = require_run(input, check) else { return };
     let name = &node.metadata.name;
     let evidence =
         |value: &str, expected: &str| Evidence::new(Subject::node(name), "status.nodeInfo.bootID", value, expected);
     let Some(before) = run.boot_id_before.as_deref().filter(|before| !before.is_empty()) else {
-        draft.unknown(
+        check.unknown(
             Reason::NodeDidNotReboot,
             format!("cannot verify that node {name} rebooted: the previous boot ID was not recorded"),
             evidence(&node.boot_id, "a new boot ID"),
@@ -215,16 +215,16 @@ fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     };
     if node.boot_id.is_empty() {
         let message = format!("cannot verify that node {name} rebooted: its boot ID is empty");
-        draft.unknown(Reason::NodeDidNotReboot, message, evidence("", &format!("a boot ID other than {before}")));
+        check.unknown(Reason::NodeDidNotReboot, message, evidence("", &format!("a boot ID other than {before}")));
     } else if node.boot_id == before {
         let message = format!("node {name} did not reboot: its boot ID is unchanged");
-        draft.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("a boot ID other than {before}")));
+        check.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("a boot ID other than {before}")));
     }
 }
 
 /// A changed address can explain why a tunnel or an etcd member does not recover (k3s#519, k3s#1170). It only warns,
 /// because leased addresses change legitimately and other gates detect any resulting failure.
-fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+fn check_addresses(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {
     let Some(run) = input.run else { return };
     let now = node.addresses();
     if run.addresses_before.iter().all(|address| now.contains(address)) {
@@ -234,13 +234,13 @@ fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let now = if now.is_empty() { "none".to_owned() } else { now.join(", ") };
     let message = format!("the addresses of node {name} changed from {before} to {now}");
     let evidence = Evidence::new(Subject::node(name), "status.addresses", now, before);
-    draft.warn(Reason::NodeAddressChanged, message, evidence);
+    check.warn(Reason::NodeAddressChanged, message, evidence);
 }
 
 /// Returns the run, or records an unknown if there is none.
-fn require_run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a RunContext> {
+fn require_run<'a>(input: &GateInput<'a>, check: &mut Check<'_>) -> Option<&'a RunContext> {
     if input.run.is_none() {
-        draft.unknown(
+        check.unknown(
             Reason::ObservationFailed,
             format!("cannot evaluate moment {} without a run", input.moment),
             Evidence::new(Part::Run, "the run", "none", "the Maintenance of this run"),

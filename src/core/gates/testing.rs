@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::corrupt::mutations;
 pub(crate) use self::longhorn::{longhorn_engine, longhorn_replica, longhorn_volume};
-pub(crate) use super::support::draft::main_message;
+pub(crate) use super::support::check::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};

@@ -31,7 +31,7 @@ use std::collections::BTreeSet;
 
 use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;
-use super::{Batch, Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job, Listed, Observation};
@@ -74,52 +74,52 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Upgrades, input);
+    let mut check = Check::new(GateId::Upgrades, input);
     if input.moment == Moment::Settle {
-        return charts::check_system(draft, input);
+        return charts::check_system(check, input);
     }
 
-    draft.extend(servers::problem(input));
+    check.extend(servers::problem(input));
 
     let mut installed = false;
-    let mut plans = match draft.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {
+    let mut plans = match check.read(SourceId::UpgradePlans, &input.facts.upgrade_plans) {
         Read::Known(plans) => {
             installed = true;
             plans
         }
-        // If Plans are unreadable, the draft records an unknown. Jobs are still checked.
+        // If Plans are unreadable, the check records an unknown. Jobs are still checked.
         Read::Unreadable | Read::Absent => Vec::new(),
         Read::NotQueried if may_be_a_dump(input) => {
-            return draft.not_applicable(Reason::NotAsked, "the input does not include upgrade plans");
+            return check.not_applicable(Reason::NotAsked, "the input does not include upgrade plans");
         }
-        Read::NotQueried => not_queried(&mut draft, SourceId::UpgradePlans).unwrap_or_default(),
+        Read::NotQueried => not_queried(&mut check, SourceId::UpgradePlans).unwrap_or_default(),
     };
     plans.retain(|plan| !plan.metadata.is_untrusted);
     for plan in &plans {
-        check_plan(&mut draft, input, plan);
+        check_plan(&mut check, input, plan);
     }
-    let jobs = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
+    let jobs = read_built_in(&mut check, SourceId::Jobs, &input.facts.jobs);
     let jobs = jobs.map_or_default(|listing| listing.items);
     let may_have_plans = !matches!(input.facts.upgrade_plans, Observation::Absent { .. });
     for job in jobs.iter().filter(|job| !job.metadata.is_untrusted) {
         let is_upgrade = may_have_plans && resembles_upgrade_job(job, &input.facts.upgrade_plans);
         if is_upgrade || resembles_helm_job(job) {
             installed = true;
-            check_job(&mut draft, input, job, is_upgrade, &plans);
+            check_job(&mut check, input, job, is_upgrade, &plans);
         }
     }
     if !installed {
         let message = "neither system-upgrade-controller nor a Helm Job of k3s or RKE2 was found";
-        return draft.not_applicable(Reason::NotInstalled, message);
+        return check.not_applicable(Reason::NotInstalled, message);
     }
     let checked = match plans.len() {
         0 => String::new(),
         count => format!(" ({} checked)", crate::text::count(count, "plan")),
     };
-    draft.finish(format!("no upgrade or chart installation is in progress{checked}"))
+    check.finish(format!("no upgrade or chart installation is in progress{checked}"))
 }
 
-fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
+fn check_plan(check: &mut Check<'_>, input: &GateInput<'_>, plan: &Plan) {
     let (name, complete) = (plan.metadata.full_name(), plan.complete());
     let object = Subject::new("Plan", &name);
     let since = complete.and_then(|complete| complete.last_transition);
@@ -138,7 +138,7 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
         let problem = Problem::new(status, Reason::UpgradeApplying, message, evidence).since(since);
 
         // The controller creates a Job only when the Plan changes.
-        draft.push(if has_failed && !has_job {
+        check.push(if has_failed && !has_job {
             problem.lasting().needs("the failed Job to be deleted, and then a change of the Plan")
         } else {
             problem
@@ -151,7 +151,7 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
             format!("upgrade plan {name} is not complete and may {verb} nodes {when}{}", format_cause(complete));
         let value = complete.map_or("missing", |complete| complete.status.as_str());
         let evidence = Evidence::new(&object, "status.conditions[Complete]", value, "True");
-        draft.push(Problem::warn(Reason::UpgradePending, message, evidence).since(since));
+        check.push(Problem::warn(Reason::UpgradePending, message, evidence).since(since));
     }
 
     if plan.cordons && plan.concurrency > 0 {
@@ -159,7 +159,7 @@ fn check_plan(draft: &mut Draft<'_>, input: &GateInput<'_>, plan: &Plan) {
             "upgrade plan {name} takes nodes down without maint's gates, also during a run; for one that does not, see {}",
             Command::explain(Reason::UpgradeNotGated).code()
         );
-        draft.warn(
+        check.warn(
             Reason::UpgradeNotGated,
             message,
             Evidence::new(object, "spec.cordon or spec.drain", "set", "not set"),
@@ -180,7 +180,7 @@ fn is_of(job: &Job, plan: &Plan) -> bool {
         && plan.metadata.namespace == job.metadata.namespace
 }
 
-fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
+fn check_job<'a>(check: &mut Check<'a>, input: &GateInput<'a>, job: &Job, is_upgrade: bool, plans: &[&Plan]) {
     let name = job.metadata.full_name();
     let label = |key: &str| job.metadata.labels.get(key).map(String::as_str);
     let owner = plans.iter().find(|plan| is_upgrade && is_of(job, plan));
@@ -189,7 +189,7 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
         let message =
             format!("system-upgrade-controller can uncordon {} until its completed Job {name} is gone", input.target);
         let evidence = Evidence::new(Subject::new("Job", &name), "existence", "present", "deleted");
-        draft.push(Problem::block(Reason::UpgradeJobRemains, message, evidence).since(job.started));
+        check.push(Problem::block(Reason::UpgradeJobRemains, message, evidence).since(job.started));
     }
     if !job.is_in_progress() {
         return;
@@ -206,16 +206,16 @@ fn check_job<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job, is_upg
         (Reason::UpgradeApplying, format!("Job {name} of upgrade plan {plan} is upgrading {node}"))
     } else {
         let chart = charts::name_of(job);
-        if charts::is_stuck_application(draft, input, job) {
+        if charts::is_stuck_application(check, input, job) {
             let message =
                 format!("Job {name} for chart {chart} has not finished in over an hour; runs do not wait for it");
-            draft.push(Problem::warn(Reason::HelmJobRunning, message, evidence).since(job.started));
+            check.push(Problem::warn(Reason::HelmJobRunning, message, evidence).since(job.started));
             return;
         }
         (Reason::HelmJobRunning, format!("Job {name} is running for chart {chart}{}", charts::version_skew(input, job)))
     };
     let only_waits = is_upgrade && label(LABEL_NODE).is_some_and(|node| input.facts.is_away(node, input.settings));
-    draft.push(
+    check.push(
         Problem::new(if only_waits { Status::Warn } else { Status::Block }, reason, message, evidence)
             .since(job.started),
     );

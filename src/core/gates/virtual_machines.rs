@@ -23,7 +23,7 @@
 pub(super) mod tests;
 
 use super::support::storage::{NodeIndex, required};
-use super::{Draft, GateInput, GateSpec, Options, Problem, Read};
+use super::{Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
@@ -55,19 +55,19 @@ pub(super) const GATE: GateSpec = GateSpec {
 const LABEL_SCHEDULABLE: &str = "kubevirt.io/schedulable";
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::VirtualMachines, input);
+    let mut check = Check::new(GateId::VirtualMachines, input);
     if input.strategy == Strategy::CordonOnly {
-        return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so virtual machines are not moved");
+        return check.not_applicable(Reason::Passed, "cordon-only evicts no pods, so virtual machines are not moved");
     }
-    let instances = match draft.read(SourceId::VirtualMachineInstances, &input.facts.virtual_machine_instances) {
+    let instances = match check.read(SourceId::VirtualMachineInstances, &input.facts.virtual_machine_instances) {
         Read::Known(instances) => instances,
-        Read::Unreadable => return draft.finish_early(),
+        Read::Unreadable => return check.finish_early(),
         Read::NotQueried => {
-            return draft.not_applicable(Reason::NotAsked, "the input does not include virtual machines");
+            return check.not_applicable(Reason::NotAsked, "the input does not include virtual machines");
         }
         Read::Absent => {
             let message = "KubeVirt is not installed (no virtualmachineinstances.kubevirt.io)";
-            return draft.not_applicable(Reason::NotInstalled, message);
+            return check.not_applicable(Reason::NotInstalled, message);
         }
     };
     let affected: Vec<&Instance> = instances
@@ -78,19 +78,19 @@ fn check(input: &GateInput<'_>) -> Finding {
         .collect();
     let target = input.target;
     if affected.is_empty() {
-        return draft.finish(format!("no virtual machine is on {target}"));
+        return check.finish(format!("no virtual machine is on {target}"));
     }
     let count = affected.len();
     if input.moment == Moment::Handover {
         for instance in affected {
-            report_remaining(&mut draft, input, instance);
+            report_remaining(&mut check, input, instance);
         }
-    } else if let Some(checker) = EvictionChecker::read(&mut draft, input, &affected) {
+    } else if let Some(checker) = EvictionChecker::read(&mut check, input, &affected) {
         for instance in affected {
-            checker.check(&mut draft, instance);
+            checker.check(&mut check, instance);
         }
     }
-    draft.finish(format!("{} on {target} can migrate", crate::text::count(count, "virtual machine")))
+    check.finish(format!("{} on {target} can migrate", crate::text::count(count, "virtual machine")))
 }
 
 /// Whether the instance is on the target. A scheduled instance without a node name is assumed to be.
@@ -108,16 +108,16 @@ fn object(instance: &Instance) -> Subject {
     instance.metadata.subject("VirtualMachineInstance")
 }
 
-fn report_remaining(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) {
+fn report_remaining(check: &mut Check<'_>, input: &GateInput<'_>, instance: &Instance) {
     let (name, target) = (instance.metadata.full_name(), input.target);
     if is_on_target(input, instance) {
         let message = format!("virtual machine {name} is still on {target}");
         let evidence = Evidence::new(object(instance), "status.nodeName", target, "another node, or none");
-        draft.block(Reason::VirtualMachineOnTarget, message, evidence);
+        check.block(Reason::VirtualMachineOnTarget, message, evidence);
     } else {
         let message = format!("virtual machine {name} is migrating to {target}");
         let evidence = Evidence::new(object(instance), "status.migrationState.targetNode", target, "another node");
-        draft.block(Reason::VirtualMachineMigrating, message, evidence);
+        check.block(Reason::VirtualMachineMigrating, message, evidence);
     }
 }
 
@@ -125,7 +125,7 @@ fn report_remaining(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Ins
 struct EvictionChecker<'a> {
     input: &'a GateInput<'a>,
     migrations: Vec<&'a Migration>,
-    /// The cluster's default eviction strategy. `None` if no instance needs it, or if it is unknown, which the draft
+    /// The cluster's default eviction strategy. `None` if no instance needs it, or if it is unknown, which the check
     /// records.
     default_strategy: Option<&'a str>,
     /// Whether another node can accept a virtual machine.
@@ -133,14 +133,14 @@ struct EvictionChecker<'a> {
 }
 
 impl<'a> EvictionChecker<'a> {
-    fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>, instances: &[&Instance]) -> Option<Self> {
+    fn read(check: &mut Check<'a>, input: &'a GateInput<'a>, instances: &[&Instance]) -> Option<Self> {
         let facts = input.facts;
         let because = "there are virtual machines";
-        let nodes = NodeIndex::read(draft, input);
+        let nodes = NodeIndex::read(check, input);
         let list = &facts.virtual_machine_migrations;
-        let migrations = required(draft, SourceId::VirtualMachineMigrations, list, because);
+        let migrations = required(check, SourceId::VirtualMachineMigrations, list, because);
         let needs_default = instances.iter().any(|instance| instance.eviction_strategy.is_none());
-        let default_strategy = if needs_default { default_strategy(draft, input) } else { None };
+        let default_strategy = if needs_default { default_strategy(check, input) } else { None };
         let (nodes, migrations) = (nodes?, migrations?);
         let is_destination = |node: &crate::facts::Node| {
             let name = node.metadata.name.as_str();
@@ -151,17 +151,17 @@ impl<'a> EvictionChecker<'a> {
         Some(Self { input, migrations: migrations.items, default_strategy, has_destination })
     }
 
-    fn check(&self, draft: &mut Draft<'_>, instance: &Instance) {
-        if !self.report_migration(draft, instance)
+    fn check(&self, check: &mut Check<'_>, instance: &Instance) {
+        if !self.report_migration(check, instance)
             && is_on_target(self.input, instance)
-            && !report_transition(draft, self.input, instance)
+            && !report_transition(check, self.input, instance)
         {
-            self.check_eviction(draft, instance);
+            self.check_eviction(check, instance);
         }
     }
 
     /// Blocks and returns true if a migration is pending or in progress.
-    fn report_migration(&self, draft: &mut Draft<'_>, instance: &Instance) -> bool {
+    fn report_migration(&self, check: &mut Check<'_>, instance: &Instance) -> bool {
         let (name, metadata) = (instance.metadata.full_name(), &instance.metadata);
         let request = self.migrations.iter().find(|migration| {
             !migration.is_finished()
@@ -186,18 +186,18 @@ impl<'a> EvictionChecker<'a> {
                  migration ends"
         );
         let evidence = vec![Evidence::new(object, field, value, "finished")];
-        draft.push(Problem::block(Reason::VirtualMachineMigrating, message, evidence).since(since));
+        check.push(Problem::block(Reason::VirtualMachineMigrating, message, evidence).since(since));
         true
     }
 
     /// Checks what an eviction would do to the instance.
-    fn check_eviction(&self, draft: &mut Draft<'_>, instance: &Instance) {
+    fn check_eviction(&self, check: &mut Check<'_>, instance: &Instance) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let Some(strategy) = instance.eviction_strategy.as_deref().or(self.default_strategy) else { return };
         let field = "spec.evictionStrategy";
         match strategy {
-            "None" => self.warn_will_stop(draft, instance, strategy),
-            "LiveMigrateIfPossible" if !instance.can_migrate() => self.warn_will_stop(draft, instance, strategy),
+            "None" => self.warn_will_stop(check, instance, strategy),
+            "LiveMigrateIfPossible" if !instance.can_migrate() => self.warn_will_stop(check, instance, strategy),
             "LiveMigrate" if !instance.can_migrate() => {
                 let migratable = format_migratable(instance);
                 let message = format!(
@@ -205,7 +205,7 @@ impl<'a> EvictionChecker<'a> {
                      LiveMigratable is {migratable}"
                 );
                 let evidence = Evidence::new(object(instance), "status.conditions[LiveMigratable]", migratable, "True");
-                draft.block(Reason::VirtualMachineCannotMove, message, evidence);
+                check.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
             "LiveMigrate" | "LiveMigrateIfPossible" if !self.has_destination => {
                 let message = format!(
@@ -214,7 +214,7 @@ impl<'a> EvictionChecker<'a> {
                 );
                 let expected = format!("another Ready, schedulable node labeled {LABEL_SCHEDULABLE}=true");
                 let evidence = Evidence::new(object(instance), "status.nodeName", target, expected);
-                draft.block(Reason::VirtualMachineCannotMove, message, evidence);
+                check.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
             "LiveMigrate" | "LiveMigrateIfPossible" => {}
             "External" => {
@@ -223,29 +223,29 @@ impl<'a> EvictionChecker<'a> {
                          (evictionStrategy is External)"
                 );
                 let evidence = Evidence::new(object(instance), field, strategy, "LiveMigrate");
-                draft.warn(Reason::VirtualMachineMovedByOthers, message, evidence);
+                check.warn(Reason::VirtualMachineMovedByOthers, message, evidence);
             }
             other => {
                 let message = format!("virtual machine {name} has unrecognized evictionStrategy `{other}`");
                 let evidence = Evidence::new(object(instance), field, other, "a known strategy");
-                draft.unknown(Reason::ObservationMalformed, message, evidence);
+                check.unknown(Reason::ObservationMalformed, message, evidence);
             }
         }
     }
 
-    fn warn_will_stop(&self, draft: &mut Draft<'_>, instance: &Instance, strategy: &str) {
+    fn warn_will_stop(&self, check: &mut Check<'_>, instance: &Instance, strategy: &str) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let message =
             format!("virtual machine {name} will be stopped when {target} is drained (evictionStrategy is {strategy})");
         let evidence =
             Evidence::new(object(instance), "spec.evictionStrategy", strategy, "LiveMigrate on a migratable instance");
-        draft.warn(Reason::VirtualMachineStops, message, evidence);
+        check.warn(Reason::VirtualMachineStops, message, evidence);
     }
 }
 
 /// Blocks and returns true if the instance is starting or terminating, because the effect of an eviction is not yet
 /// known.
-fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) -> bool {
+fn report_transition(check: &mut Check<'_>, input: &GateInput<'_>, instance: &Instance) -> bool {
     let (name, target) = (instance.metadata.full_name(), input.target);
     let (state, field, value, since) = match instance.metadata.deletion_timestamp {
         Some(at) => ("terminating", "metadata.deletionTimestamp", at.to_string(), Some(at)),
@@ -257,7 +257,7 @@ fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &In
     };
     let message = format!("virtual machine {name} is {state} on {target}");
     let evidence = vec![Evidence::new(object(instance), field, value, "Running")];
-    draft.push(Problem::block(Reason::VirtualMachineInTransition, message, evidence).since(since));
+    check.push(Problem::block(Reason::VirtualMachineInTransition, message, evidence).since(since));
     true
 }
 
@@ -270,9 +270,9 @@ fn format_migratable(instance: &Instance) -> String {
 }
 
 /// The eviction strategy for instances that set none. A cluster has exactly one KubeVirt object.
-fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<&'a str> {
+fn default_strategy<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<&'a str> {
     let because = "there are virtual machines";
-    let list = required(draft, SourceId::KubeVirts, &input.facts.kubevirts, because)?;
+    let list = required(check, SourceId::KubeVirts, &input.facts.kubevirts, because)?;
     match list.items.as_slice() {
         [resource] => Some(&resource.eviction_strategy),
         [] if !list.complete => None,
@@ -281,7 +281,7 @@ fn default_strategy<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Opti
             let message =
                 format!("cannot determine the default eviction strategy: expected 1 KubeVirt object, found {found}");
             let evidence = Evidence::new(SourceId::KubeVirts, "objects", found, "1");
-            draft.unknown(Reason::ObservationMalformed, message, evidence);
+            check.unknown(Reason::ObservationMalformed, message, evidence);
             None
         }
     }

@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use super::support::batch::nodes_that;
 use super::support::clocks;
 use super::support::reading::installed;
-use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options, Problem};
+use super::{Batch, Check, GateInput, GateSpec, HardStop, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Part, Phase, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::MaintenanceSummary;
@@ -77,48 +77,48 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 pub(crate) const MAX_RUNS_PER_NODE: usize = 3;
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Window, input);
+    let mut check = Check::new(GateId::Window, input);
     if input.trigger == Trigger::Manual {
-        return draft.not_applicable(Reason::Passed, "windows do not apply to manual runs");
+        return check.not_applicable(Reason::Passed, "windows do not apply to manual runs");
     }
     if input.settings.are_assumed {
-        return draft.not_applicable(Reason::NotInstalled, "maint's settings were not found, so no window is known");
+        return check.not_applicable(Reason::NotInstalled, "maint's settings were not found, so no window is known");
     }
     let stop = input.run.and_then(|run| run.hard_stop.as_ref());
     let pass = match (input.moment, stop) {
-        (Moment::Cordoned | Moment::Handover, Some(stop)) => hard_stop(input, &mut draft, stop),
-        _ if input.settings.windows.is_empty() => no_window(input, &mut draft),
-        _ => in_window(input, &mut draft),
+        (Moment::Cordoned | Moment::Handover, Some(stop)) => hard_stop(input, &mut check, stop),
+        _ if input.settings.windows.is_empty() => no_window(input, &mut check),
+        _ => in_window(input, &mut check),
     };
     if stop.is_some() || !input.settings.windows.is_empty() {
-        clocks::compare(input, &mut draft);
+        clocks::compare(input, &mut check);
     }
-    draft.finish(pass)
+    check.finish(pass)
 }
 
-fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
+fn no_window(input: &GateInput<'_>, check: &mut Check<'_>) -> String {
     // Mode observe starts no runs, so a missing window should not hide the other findings.
     let observe_only = input.settings.mode == Mode::Observe && input.run.is_none();
     let status = if observe_only { Status::Warn } else { Status::Block };
     let message = "no window is configured, so no unattended run can start".to_owned();
     let evidence = Evidence::new(Part::Configuration, "[[windows]]", "missing", "at least one entry");
-    draft.push(Problem::new(status, Reason::NoWindowConfigured, message, evidence));
+    check.push(Problem::new(status, Reason::NoWindowConfigured, message, evidence));
     String::new()
 }
 
-fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
+fn in_window<'a>(input: &GateInput<'a>, check: &mut Check<'a>) -> String {
     match fleet::schedule_of(input.facts, input.settings, input.target).state(input.now) {
         WindowState::Closed(closed) => {
             mutant!(StartsAnytime => return String::new());
-            report_closed(input, draft, &closed);
+            report_closed(input, check, &closed);
             String::new()
         }
         WindowState::Open(open) => {
             if input.moment == Moment::Start {
-                check_time_left(input, draft, &open);
-                check_earlier_runs(input, draft, &open);
-                if !draft.is_blocking() {
-                    deleted::check_backoff(input, draft);
+                check_time_left(input, check, &open);
+                check_earlier_runs(input, check, &open);
+                if !check.is_blocking() {
+                    deleted::check_backoff(input, check);
                 }
             }
             let (occurrence, zone) = (&open.occurrence, &open.occurrence.zone);
@@ -149,7 +149,7 @@ fn blackout_problem(blackout: &BlackoutPeriod, consequence: &str) -> Problem {
     Problem::block(Reason::OutsideWindow, message, evidence).since(*starts_at)
 }
 
-fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) {
+fn report_closed(input: &GateInput<'_>, check: &mut Check<'_>, closed: &Closed) {
     let schedule = fleet::schedule_of(input.facts, input.settings, input.target);
     let current = schedule.blackout_at(input.now);
     let opens = closed.next.as_ref().map_or_else(
@@ -172,13 +172,13 @@ fn report_closed(input: &GateInput<'_>, draft: &mut Draft<'_>, closed: &Closed) 
         let evidence = Evidence::new(Part::Configuration, "window", "closed", "open");
         Problem::block(Reason::OutsideWindow, message, evidence).since(since)
     };
-    draft.push(match &closed.next {
+    check.push(match &closed.next {
         Some(next) => problem.until(Some(next.starts_at)),
         None => problem.lasting(),
     });
 }
 
-fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
+fn check_time_left(input: &GateInput<'_>, check: &mut Check<'_>, open: &Open) {
     mutant!(IgnoresRoom => return);
     if input.now <= open.latest_start {
         return;
@@ -200,27 +200,27 @@ fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
         expected.to_string(),
         format!("at most {left} (the seconds left)"),
     );
-    draft.push(Problem::block(Reason::WindowTooShort, message, evidence).since(open.latest_start));
+    check.push(Problem::block(Reason::WindowTooShort, message, evidence).since(open.latest_start));
 }
 
 /// Checks the earlier runs: whether any failed, and how many nodes were started in this window occurrence.
-fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &Open) {
-    let Some(mut maintenances) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else {
+fn check_earlier_runs<'a>(input: &GateInput<'a>, check: &mut Check<'a>, open: &Open) {
+    let Some(mut maintenances) = installed(input, check, SourceId::Maintenances, &input.facts.maintenances) else {
         return;
     };
-    deleted::add(input, draft, &mut maintenances);
+    deleted::add(input, check, &mut maintenances);
     let id = open.occurrence.id();
-    check_failed_runs(input, draft, open, &maintenances);
+    check_failed_runs(input, check, open, &maintenances);
     let runs: Vec<&MaintenanceSummary> =
         maintenances.into_iter().filter(|maintenance| maintenance.occurrence.as_deref() == Some(id.as_str())).collect();
-    check_repeated_runs(input, draft, &id, &runs);
+    check_repeated_runs(input, check, &id, &runs);
     let fleet = Fleet::from_facts(input.facts, input.settings);
     let own_pool = fleet.topology(input.target).pool;
     let started = fleet.started(own_pool, &id);
     let is_reached = |limit: &u32| u32::try_from(started.len()).unwrap_or(u32::MAX) >= *limit;
     let Some(limit) = fleet.nodes_per_window(own_pool).filter(is_reached) else {
-        if let Some(own_pool) = own_pool.filter(|_| !draft.is_blocking()) {
-            pool::check(input, draft, &fleet, own_pool, &id);
+        if let Some(own_pool) = own_pool.filter(|_| !check.is_blocking()) {
+            pool::check(input, check, &fleet, own_pool, &id);
         }
         return;
     };
@@ -232,12 +232,12 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, open: &O
         format!("{started_text}{of_pool} already started in window {id} (limit {limit}): {}", names.join(", "));
     let evidence =
         Evidence::new(Part::Configuration, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
-    draft.push(Problem::block(Reason::WindowFull, message, evidence));
+    check.push(Problem::block(Reason::WindowFull, message, evidence));
 }
 
 /// A failed or Held run blocks the rest of the window, even if it has resumed by itself. The same cause could affect
 /// the next node, so the user should investigate first. A node whose run was cancelled waits for the next window.
-fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, runs: &[&MaintenanceSummary]) {
+fn check_failed_runs(input: &GateInput<'_>, check: &mut Check<'_>, open: &Open, runs: &[&MaintenanceSummary]) {
     let id = open.occurrence.id();
     for maintenance in runs {
         let is_of_occurrence = maintenance.occurrence.as_deref() == Some(id.as_str());
@@ -261,18 +261,18 @@ fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open, 
             };
             let message = format!("{object} on {} was {what}{consequence}", maintenance.node_name);
             let evidence = Evidence::new(&object, "status.phase", what, "no failed or Held run in this window");
-            draft.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.troubled_at()));
+            check.push(Problem::block(Reason::WindowStopped, message, evidence).since(maintenance.troubled_at()));
         } else if maintenance.node_name == input.target && failures::was_cancelled_in(maintenance, &id) {
             let message =
                 format!("{object} was cancelled in window {id}{outcome}; the next attempt is in the next window");
             let evidence =
                 Evidence::new(&object, "status.phase", maintenance.phase.as_str(), "no earlier attempt in this window");
-            draft.push(Problem::block(Reason::WindowTried, message, evidence));
+            check.push(Problem::block(Reason::WindowTried, message, evidence));
         }
     }
 }
 
-fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&MaintenanceSummary]) {
+fn check_repeated_runs(input: &GateInput<'_>, check: &mut Check<'_>, id: &str, runs: &[&MaintenanceSummary]) {
     let node = input.target;
     let count = runs.iter().filter(|run| run.node_name == node && run.phase == Phase::Succeeded).count();
     if count >= MAX_RUNS_PER_NODE {
@@ -280,17 +280,17 @@ fn check_repeated_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, r
             format!("{node} was already maintained {count} times in window {id}; the next run is in the next window");
         let expected = format!("fewer than {MAX_RUNS_PER_NODE}");
         let evidence = Evidence::new(Subject::node(node), "runs in this window", count.to_string(), expected);
-        draft.push(Problem::block(Reason::WindowTried, message, evidence));
+        check.push(Problem::block(Reason::WindowTried, message, evidence));
     }
 }
 
-fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> String {
+fn hard_stop(input: &GateInput<'_>, check: &mut Check<'_>, stop: &HardStop) -> String {
     let schedule = input.settings.schedule();
     let zone = schedule.zone_of(&stop.occurrence).cloned().unwrap_or(Zone::UTC);
     let occurrence = &stop.occurrence;
     mutant!(IgnoresHardStop => return String::new());
     if let Some(blackout) = schedule.blackout_at(input.now) {
-        draft.push(blackout_problem(&blackout, &format!(" and has closed window {occurrence}")));
+        check.push(blackout_problem(&blackout, &format!(" and has closed window {occurrence}")));
         return String::new();
     }
     match stop.at {
@@ -300,12 +300,12 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
         Some(at) => {
             let message = format!("window {occurrence} closed {}", local_and_utc(at, &zone));
             let evidence = Evidence::new(Subject::verbatim(occurrence), "hard stop", at.to_string(), "not passed");
-            draft.push(Problem::block(Reason::OutsideWindow, message, evidence).since(at));
+            check.push(Problem::block(Reason::OutsideWindow, message, evidence).since(at));
             String::new()
         }
         None => {
             let message = format!("cannot read the end of window {occurrence} from the Maintenance status");
-            draft.block(
+            check.block(
                 Reason::OutsideWindow,
                 message,
                 Evidence::new(Subject::verbatim(occurrence), "hard stop", "unreadable", "a time"),

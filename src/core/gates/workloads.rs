@@ -69,7 +69,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::support::drain;
 use super::support::listing::read_built_in;
-use super::{Draft, GateInput, GateSpec, Options, Problem};
+use super::{Check, GateInput, GateSpec, Options, Problem};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
 use crate::drain::{DrainPlan, Warning, WarningKind, allow_eviction};
 use crate::facts::{Item, Listed, Pod};
@@ -179,47 +179,47 @@ const BEFORE_ACTION: &[SourceId] = &[
 pub const MAX_DAEMON_SETS: usize = 100;
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut draft = Draft::new(GateId::Workloads, input);
+    let mut check = Check::new(GateId::Workloads, input);
     if matches!(input.moment, Moment::Start | Moment::Handover) {
-        earlier_runs::check(&mut draft, input);
+        earlier_runs::check(&mut check, input);
     }
     if input.moment == Moment::Start {
-        last_daemon_pod::check(&mut draft, input);
+        last_daemon_pod::check(&mut check, input);
     }
     match (input.moment, input.strategy) {
-        (Moment::Verify, _) => return check_daemon_sets(draft, input),
+        (Moment::Verify, _) => return check_daemon_sets(check, input),
         (Moment::Settle, _) => {
-            recovery::check(&mut draft, input);
-            return draft.finish(format!("the workloads of {} have recovered", input.target));
+            recovery::check(&mut check, input);
+            return check.finish(format!("the workloads of {} have recovered", input.target));
         }
         (_, Strategy::CordonOnly) => {
             if input.scope.reboots
-                && let Some(view) = drain::classify_pods(&mut draft, input)
+                && let Some(view) = drain::classify_pods(&mut check, input)
             {
-                obstacles::report(&mut draft, input, &view);
+                obstacles::report(&mut check, input, &view);
                 if input.moment == Moment::Start {
-                    volume_servers::report(&mut draft, input, &view);
+                    volume_servers::report(&mut check, input, &view);
                 }
-                obstacles::require_sources(&mut draft, input, &view);
+                obstacles::require_sources(&mut check, input, &view);
             }
-            return draft.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none is lost");
+            return check.not_applicable(Reason::Passed, "cordon-only evicts no pods, so none is lost");
         }
         _ => {}
     }
-    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish_early() };
+    let Some(view) = drain::classify_pods(&mut check, input) else { return check.finish_early() };
     if input.moment == Moment::Handover {
         for entry in view.to_evict() {
             let name = entry.pod.metadata.full_name();
             let evidence =
                 Evidence::new(Subject::new("Pod", &name), "spec.nodeName", input.target, "another node, or deleted");
-            draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
+            check.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
         }
-        left_running::check_handover(&mut draft, input, &view);
-        obstacles::report(&mut draft, input, &view);
-        obstacles::require_sources(&mut draft, input, &view);
-        return draft.finish(format!("no pods are left to evict on {}", input.target));
+        left_running::check_handover(&mut check, input, &view);
+        obstacles::report(&mut check, input, &view);
+        obstacles::require_sources(&mut check, input, &view);
+        return check.finish(format!("no pods are left to evict on {}", input.target));
     }
-    obstacles::report(&mut draft, input, &view);
+    obstacles::report(&mut check, input, &view);
     let plan = DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds);
     for pod in &plan.never {
         if matches!(pod.reason, Reason::PodWithoutController | Reason::PodSkippedWithKured) {
@@ -231,24 +231,24 @@ fn check(input: &GateInput<'_>) -> Finding {
             let value = if pod.reason == Reason::PodWithoutController { "none" } else { "skipped" };
             let evidence = Evidence::new(Subject::new("Pod", &name), field, value, expected);
             let fix = (pod.reason == Reason::PodWithoutController).then(|| allow_eviction(&pod.namespace, &pod.name));
-            draft.push(
+            check.push(
                 Problem::block(pod.reason, format!("pod {name} {}", pod.why), evidence).advising(&pod.remedy, fix),
             );
         }
     }
-    left_running::check_start(&mut draft, input, &view, &plan);
+    left_running::check_start(&mut check, input, &view, &plan);
     for warning in &plan.warnings {
-        warn(&mut draft, input, warning);
+        warn(&mut check, input, warning);
     }
-    volume_servers::report(&mut draft, input, &view);
-    members::check(&mut draft, input, &view);
-    let note = if impact::report(&mut draft, input, &view) { "" } else { "; capacity on other nodes was not checked" };
-    obstacles::require_sources(&mut draft, input, &view);
-    draft.finish(format!("no pod on {} would be lost{note}", input.target))
+    volume_servers::report(&mut check, input, &view);
+    members::check(&mut check, input, &view);
+    let note = if impact::report(&mut check, input, &view) { "" } else { "; capacity on other nodes was not checked" };
+    obstacles::require_sources(&mut check, input, &view);
+    check.finish(format!("no pod on {} would be lost{note}", input.target))
 }
 
 /// Reports a drain plan warning, except for the routine kinds that most drains produce.
-fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
+fn warn(check: &mut Check<'_>, input: &GateInput<'_>, warning: &Warning) {
     let (reason, field, value, expected) = match warning.kind {
         WarningKind::Pinned => (Reason::PodPinnedToNode, "eligible nodes", input.target, "at least one other node"),
         WarningKind::LongGrace => {
@@ -268,7 +268,7 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
         | WarningKind::JobInterrupted
         | WarningKind::SurgeFailed => return,
     };
-    draft.warn(
+    check.warn(
         reason,
         format!("{} {}", warning.object, warning.message),
         Evidence::new(Subject::verbatim(&warning.object), field, value, expected),
@@ -276,12 +276,12 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
 }
 
 /// Checks that each DaemonSet that had a Ready pod on the node has one again.
-fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
-    let Some(pods) = read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) else {
-        return draft.finish_early();
+fn check_daemon_sets<'a>(mut check: Check<'a>, input: &'a GateInput<'a>) -> Finding {
+    let Some(pods) = read_built_in(&mut check, SourceId::TargetPods, &input.facts.target_pods) else {
+        return check.finish_early();
     };
-    let Some(daemon_sets) = read_built_in(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
-        return draft.finish_early();
+    let Some(daemon_sets) = read_built_in(&mut check, SourceId::DaemonSets, &input.facts.daemon_sets) else {
+        return check.finish_early();
     };
     let expected = input.run.map_or_default(|run| run.daemon_sets.as_slice());
     let ready = ready_daemon_sets(pods.items.iter().copied(), input.target);
@@ -298,13 +298,13 @@ fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Find
         }
         let message = format!("DaemonSet {name} had a Ready pod on {} at the start and has none now", input.target);
         let evidence = Evidence::new(Subject::new("DaemonSet", name), "Ready pods on the node", "0", "1");
-        draft.block(Reason::DaemonSetPodNotReady, message, evidence);
+        check.block(Reason::DaemonSetPodNotReady, message, evidence);
     }
     if input.run.is_some_and(|run| run.was_unschedulable) {
-        recovery::check(&mut draft, input);
+        recovery::check(&mut check, input);
     }
     let count = expected.len();
-    draft.finish(match count {
+    check.finish(match count {
         0 => format!("no DaemonSet had a Ready pod on {} at the start", input.target),
         1 => "the DaemonSet that had a Ready pod on the node at the start has one again".to_owned(),
         _ => format!("all {count} DaemonSets that had a Ready pod on the node at the start have one again"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Health, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use super::{Health, HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::{Explanation, Finding, NextStep, Phase, Reason};
 use crate::command;
 use crate::preview::{Blocker, Forecast};
@@ -13,7 +13,7 @@ use crate::text::{list, uppercase_first};
 type Blocked<'a> = (&'a str, Reason, Explanation);
 
 /// What the requests have recorded. It can be ten minutes old, so it only warns.
-pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let mut blocked = Vec::new();
     for request in input.maintenances.iter().filter(|request| request.phase() == Phase::Pending) {
         let mut findings = request.status.iter().flat_map(|status| &status.findings);
@@ -26,7 +26,7 @@ pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<Problem> {
     by_reason(blocked, Level::Warning)
 }
 
-fn by_reason(blocked: Vec<Blocked<'_>>, level: Level) -> Vec<Problem> {
+fn by_reason(blocked: Vec<Blocked<'_>>, level: Level) -> Vec<HealthEntry> {
     let mut groups: BTreeMap<Reason, (Explanation, Vec<&str>)> = BTreeMap::new();
     for (node, reason, explanation) in blocked {
         groups.entry(reason).or_insert((explanation, Vec::new())).1.push(node);
@@ -36,9 +36,9 @@ fn by_reason(blocked: Vec<Blocked<'_>>, level: Level) -> Vec<Problem> {
     for (reason, (explanation, nodes)) in groups {
         let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
         let summary = format!("BLOCKED {}: {reason}", list(&nodes, MAX_NAMES));
-        let problem = Problem::new(ProblemKind::WaitsForUser, level, summary, next).explained(Some(explanation));
+        let problem = HealthEntry::new(ProblemKind::WaitsForUser, level, summary, next).explained(Some(explanation));
         let blocked = nodes.into_iter().map(|node| (node.to_owned(), reason)).collect();
-        problems.push(Problem { blocked, ..problem });
+        problems.push(HealthEntry { blocked, ..problem });
     }
     problems
 }
@@ -71,7 +71,7 @@ impl Health {
         if !without_window.is_empty() {
             let summary = format!("BLOCKED {}: no window allows a run", list(without_window, MAX_NAMES));
             let next = NextStep::required("Add or correct a window; see", command!("maint windows"));
-            problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Broken, summary, next));
+            problems.push(HealthEntry::new(ProblemKind::WaitsForUser, Level::Broken, summary, next));
         }
         problems.append(&mut self.problems);
         Self::from_problems(problems)
@@ -92,7 +92,7 @@ impl Health {
     }
 }
 
-impl Problem {
+impl HealthEntry {
     /// Whether it is a failed run, and the finding is about a pod that did not leave in its drain.
     fn has_failed_for(&self, finding: &Finding) -> bool {
         finding.evidence.first().is_some_and(|evidence| self.undrained.iter().any(|pod| *pod == evidence.object))

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{DAY, HealthInput, Level, MINUTE, Problem, ProblemKind};
+use super::{DAY, HealthEntry, HealthInput, Level, MINUTE, ProblemKind};
 use crate::api::v1alpha1::{OutboxEntry, PendingDelivery};
 use crate::api::{NextStep, Verdict};
 use crate::command;
@@ -16,9 +16,10 @@ use crate::text::count;
 /// How long a new notification may take, including its first two retries.
 const GRACE_SECONDS: i64 = MINUTE;
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let keys = ReceiverKeys::from_facts(input.facts, input.settings);
-    let mut problems: Vec<Problem> = keys.as_ref().and_then(|keys| unloadable(&keys.receivers)).into_iter().collect();
+    let mut problems: Vec<HealthEntry> =
+        keys.as_ref().and_then(|keys| unloadable(&keys.receivers)).into_iter().collect();
     problems.extend(undelivered(input, keys.as_ref().and_then(|keys| keys.result.as_ref())));
     problems
 }
@@ -27,16 +28,16 @@ fn next() -> NextStep {
     NextStep::required("Fix the receiver, then test it", command!("maint notify test"))
 }
 
-fn unloadable(receivers: &[ReceiverState]) -> Option<Problem> {
+fn unloadable(receivers: &[ReceiverState]) -> Option<HealthEntry> {
     let describe = |receiver: &ReceiverState| Some(format!("{}: {}", receiver.name, receiver.error.as_ref()?));
     let details: Vec<String> = receivers.iter().filter_map(describe).collect();
     let level = if details.len() == receivers.len() { Level::Broken } else { Level::Warning };
     let summary = format!("CANNOT NOTIFY: the leader cannot load {}", count(details.len(), "receiver"));
     (!details.is_empty())
-        .then(|| Problem { details, ..Problem::new(ProblemKind::NotDelivered, level, summary, next()) })
+        .then(|| HealthEntry { details, ..HealthEntry::new(ProblemKind::NotDelivered, level, summary, next()) })
 }
 
-fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Problem> {
+fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<HealthEntry> {
     // Each notification, and whether its subject is unresolved.
     let mut entries: Vec<(&OutboxEntry, bool)> = Vec::new();
     for maintenance in input.maintenances {
@@ -82,7 +83,7 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Proble
         let summary = format!("NOT DELIVERED: {}", count(lost.len(), "critical notification"));
         // A receiver gets a run's notifications in order, so the error may be that of an earlier one.
         let error = lost.iter().chain(failing.values()).map(|entry| &entry.last_error).find(|error| !error.is_empty());
-        let problem = Problem::new(ProblemKind::NotDelivered, Level::Broken, summary, next());
+        let problem = HealthEntry::new(ProblemKind::NotDelivered, Level::Broken, summary, next());
         return vec![
             problem.detail(error.map_or("no receiver was tried", String::as_str)).since(first.created_at.instant()),
         ];
@@ -91,7 +92,7 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Proble
         let summary = format!("NOT DELIVERED: receiver {receiver} fails");
         let own = entry.pending.iter().find(|pending| pending.receiver == receiver);
         let error = own.map_or("", |pending| &pending.last_error);
-        Problem::new(ProblemKind::NotDelivered, Level::Warning, summary, next()).detail(error)
+        HealthEntry::new(ProblemKind::NotDelivered, Level::Warning, summary, next()).detail(error)
     };
     failing.into_iter().map(problem).collect()
 }

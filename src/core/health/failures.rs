@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use super::{HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::v1alpha1::OpenCalls;
 use crate::api::{NextStep, Outcome, Phase, Reason, SourceId};
 use crate::facts::{HarmKind, RunRecord};
@@ -45,10 +45,10 @@ pub(super) fn find(input: &HealthInput<'_>) -> Failures {
 #[derive(Default)]
 pub(super) struct FailureProblems {
     /// The applications that are down.
-    pub down: Vec<Problem>,
-    pub others: Vec<Problem>,
+    pub down: Vec<HealthEntry>,
+    pub others: Vec<HealthEntry>,
     /// What a user has accepted.
-    pub accepted: Vec<Problem>,
+    pub accepted: Vec<HealthEntry>,
 }
 
 pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> FailureProblems {
@@ -85,17 +85,17 @@ fn is_held_for_absence(input: &HealthInput<'_>, node: &str) -> bool {
 }
 
 /// One problem for all of them, because they have one cause, which follows.
-fn waiting_for_runs(down: &[&Failure]) -> Option<Problem> {
+fn waiting_for_runs(down: &[&Failure]) -> Option<HealthEntry> {
     let first = down.first()?;
     let summary = format!("DOWN: {}", list(down.iter().map(|failure| failure.full_name()), MAX_NAMES));
     let next = NextStep { required: false, ..first.next.clone() };
-    Some(Problem {
+    Some(HealthEntry {
         details: down.iter().map(|failure| failure.cause.clone()).collect(),
-        ..Problem::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next)
+        ..HealthEntry::new(ProblemKind::RunLeftProblem, Level::Attention, summary, next)
     })
 }
 
-fn problem(failure: &Failure, is_called: bool) -> Problem {
+fn problem(failure: &Failure, is_called: bool) -> HealthEntry {
     let of_machine = if is_called { Level::Attention } else { Level::Warning };
     let (kind, level) = match (&failure.object, &failure.record) {
         (Object::Node(_), _) => (ProblemKind::NodeUnavailable, of_machine),
@@ -119,11 +119,11 @@ fn problem(failure: &Failure, is_called: bool) -> Problem {
     };
 
     let next = NextStep { required: failure.accepted.is_none(), ..failure.next.clone() };
-    let problem = Problem::new(kind, level, format!("{label}: {}", failure.headline()), next)
+    let problem = HealthEntry::new(kind, level, format!("{label}: {}", failure.headline()), next)
         .detail(&failure.cause)
         .detail(failure.excuse().unwrap_or_default())
         .since(failure.since);
-    Problem { accept: failure.way_out(), is_cause: failure.is_machine() || failure.holds_run(), ..problem }
+    HealthEntry { accept: failure.way_out(), is_cause: failure.is_machine() || failure.holds_run(), ..problem }
 }
 
 /// An exemption or a policy has excused a regression. What cannot be checked again may be over.

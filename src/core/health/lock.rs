@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::{DAY, HOUR, HealthInput, Level, Problem, ProblemKind};
+use super::{DAY, HOUR, HealthEntry, HealthInput, Level, ProblemKind};
 use crate::api::NextStep;
 use crate::command;
 use crate::facts::MaintenanceSummary;
@@ -27,7 +27,7 @@ pub fn holder_level(holder: &Holder, maintenances: &[&MaintenanceSummary], now: 
     }
 }
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let facts = input.facts;
     // Without the nodes and the runs, every holder would appear to be gone.
     let (LockLocations::Found(locations), Some(_), Some(_)) =
@@ -45,7 +45,7 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             _ => format!(" --daemon-set {}", quoted(&format!("{}/{}", location.namespace, location.name))),
         };
         let problem = |level, summary: String, next| {
-            Problem::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
+            HealthEntry::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
         };
         if observed.parse_error.is_some() || !location.format_matches() {
             let command = command!("maint lock release --garbage --yes{which}");
@@ -63,7 +63,9 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
             };
             let label = if level == Level::Broken { "STUCK" } else { "LOCKED" };
             let summary = format!("{label}: kured's lock is held by {}{gone}", holder.name);
-            problems.extend((level > Level::Ok).then(|| problem(level, summary, next).since(holder.created)));
+            if level > Level::Ok {
+                problems.push(problem(level, summary, next).since(holder.created));
+            }
         }
     }
     problems

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{HealthInput, Level, MAX_NAMES, MINUTE, Problem, ProblemKind};
+use super::{HealthEntry, HealthInput, Level, MAX_NAMES, MINUTE, ProblemKind};
 use crate::api::NextStep;
 use crate::command;
 use crate::facts::Node;
@@ -17,7 +17,7 @@ use crate::text::{list, quoted};
 /// How long after kured took its lock a node that is not Ready counts as rebooting.
 const REBOOT_SECONDS: i64 = 30 * MINUTE;
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     // Without the runs, the cordon of a run would appear to be left over.
     if input.facts.maintenances.known().is_none() {
         return Vec::new();
@@ -40,8 +40,8 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         // Parallel runs can tolerate an unavailable worker.
         let effect = if input.settings.is_parallel() { "other nodes may wait" } else { "other nodes wait" };
         let summary = format!("{label} {}: {what}{effect}", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
-        let problem = Problem::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
-        Some(Problem { is_cause: state == State::NotReady, ..problem })
+        let problem = HealthEntry::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
+        Some(HealthEntry { is_cause: state == State::NotReady, ..problem })
     };
     groups.into_iter().filter_map(problem).collect()
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::{DAY, HealthInput, Level, Problem, ProblemKind};
+use super::{DAY, HealthEntry, HealthInput, Level, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, Regression};
 use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::gates::{self, COMMON_REASONS, GateSpec, NO_NODE};
@@ -71,11 +71,11 @@ fn is_about_workload(regression: &Regression) -> bool {
 }
 
 /// One problem for each run that has a lasting regression.
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let HealthInput { facts, settings, now, .. } = *input;
     let request = PostCheckInput { facts, settings, nodes: &[], is_dump: false, now };
     let mut findings = BTreeMap::new();
-    let mut by_run: BTreeMap<&str, Problem> = BTreeMap::new();
+    let mut by_run: BTreeMap<&str, HealthEntry> = BTreeMap::new();
     for entry in open(input.maintenances) {
         let finding = gate_of(entry.regression).and_then(|gate| {
             findings.entry(gate.id).or_insert_with(|| evaluate_at_settle(&request, gate.id, NO_NODE)).as_ref()
@@ -83,7 +83,8 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
         let Some(current) = current(input, &entry, finding) else { continue };
         let problem = by_run.entry(entry.maintenance.name()).or_insert_with(|| {
             let summary = format!("DEGRADED since the run of {}", entry.maintenance.spec.node_name);
-            Problem::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step()).since(entry.ended)
+            HealthEntry::new(ProblemKind::RunLeftProblem, Level::Warning, summary, current.next_step())
+                .since(entry.ended)
         });
         problem.details.push(current.to_string());
     }

@@ -1,7 +1,7 @@
 //! Requests without a Maintenance: those that are held back, and triggers that no action can serve, that outlived a
 //! reboot, or that cannot be read.
 
-use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use super::{HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::host::REBOOT_REQUIRED;
 use crate::api::{NextStep, RequestCause};
 use crate::command;
@@ -10,11 +10,11 @@ use crate::scheduling::requests::{HeldBack, NodeTrigger, due, held_back, spent_t
 use crate::text::command::Command;
 use crate::text::{list, quoted};
 
-pub(super) fn problems(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     [without_action(input), spent(input), unread(input), in_backoff(input)].into_iter().flatten().collect()
 }
 
-fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
+fn in_backoff(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let nodes = held_back(input.facts, input.settings, input.now).into_iter();
     // The forecast names the next attempt, which a window or a failure can delay beyond the end of the backoff.
     let describe = |held: HeldBack| {
@@ -30,10 +30,10 @@ fn in_backoff(input: &HealthInput<'_>) -> Option<Problem> {
         list(requests.iter().map(|request| &request.0), MAX_NAMES)
     );
     let details = requests.iter().map(|(node, request)| format!("{node}: requested {request}")).collect();
-    Some(Problem { details, ..Problem::new(ProblemKind::RequestHeldBack, Level::Warning, summary, next) })
+    Some(HealthEntry { details, ..HealthEntry::new(ProblemKind::RequestHeldBack, Level::Warning, summary, next) })
 }
 
-fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
+fn without_action(input: &HealthInput<'_>) -> Option<HealthEntry> {
     // Unreadable DaemonSets are a problem of their own.
     input.facts.daemon_sets.known()?;
     let due = due(input.facts, input.settings, input.now);
@@ -46,10 +46,10 @@ fn without_action(input: &HealthInput<'_>) -> Option<Problem> {
     let why = causes.into_iter().next()?;
     let next = NextStep::required("Enable an action; see", command!("maint plan {}", quoted(names.first()?)));
     let summary = format!("NO ACTION can reboot {}", list(&names, MAX_NAMES));
-    Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))
+    Some(HealthEntry::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(why))
 }
 
-fn spent(input: &HealthInput<'_>) -> Option<Problem> {
+fn spent(input: &HealthInput<'_>) -> Option<HealthEntry> {
     // A reporter needs a moment after the boot, and the run lasts longer than that.
     let settled = input.facts.nodes.valid().filter(|node| node.owner().is_none());
     let found: Vec<(&str, NodeTrigger)> = settled
@@ -68,14 +68,14 @@ fn spent(input: &HealthInput<'_>) -> Option<Problem> {
         let next = NextStep::optional("Clear it; to see the node", command!("kubectl describe node {}", quoted(node)));
         (next, format!("{} on {node} requests no other reboot until it is cleared and set again", trigger.name))
     };
-    Some(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(detail))
+    Some(HealthEntry::new(ProblemKind::WaitsForUser, Level::Warning, summary, next).detail(detail))
 }
 
-fn unread(input: &HealthInput<'_>) -> Option<Problem> {
+fn unread(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let hosts = Some(unread_hosts(input.facts, input.settings)).filter(|hosts| !hosts.is_empty())?;
     let summary = format!("NOT CHECKED on {}: {REBOOT_REQUIRED}", list(hosts.iter().map(|(node, _)| node), MAX_NAMES));
     let next = NextStep::required("No update leads to a reboot there; to find the cause", command!("maint doctor"));
 
     let details = hosts.iter().take(MAX_NAMES).map(|(node, why)| format!("{node}: {why}")).collect();
-    Some(Problem { details, ..Problem::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
+    Some(HealthEntry { details, ..HealthEntry::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::nodes::is_on_hold;
-use super::{DAY, HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use super::{DAY, HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus, SkippedCheck};
 use crate::api::{Explanation, NextStep, Outcome, Phase, Time, Trigger, accept_command};
 use crate::config::{Mode, WhenHealed};
@@ -19,12 +19,12 @@ use crate::text::command::Command;
 use crate::text::{about, count, list, quoted};
 use crate::{code, command};
 
-pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<HealthEntry> {
     let mut by_node: BTreeMap<&str, Vec<&Maintenance>> = BTreeMap::new();
     for maintenance in input.maintenances {
         by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance);
     }
-    let mut problems: Vec<Problem> =
+    let mut problems: Vec<HealthEntry> =
         input.maintenances.iter().filter_map(|run| unfinished(input, run, failures)).collect();
     problems.extend(by_node.values().filter_map(|maintenances| failed(input, maintenances)));
     problems.extend(overdue(input));
@@ -40,7 +40,7 @@ fn show(maintenance: &Maintenance) -> NextStep {
     NextStep::required("For details", command!("maint show {}", quoted(maintenance.name())))
 }
 
-fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> Problem {
+fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> HealthEntry {
     let (mut steps, mut explanation) = (maintenance.next_steps(), maintenance.explain());
     // Each workload that a failed run has left down is a problem of its own, which offers to accept it.
     if kind == ProblemKind::RunFailed
@@ -65,8 +65,8 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
             }
         }
     });
-    let problem = Problem::new(kind, level, summary, next).explained(shown).detail(run).since(entered(maintenance));
-    Problem { explanation, ..problem }
+    let problem = HealthEntry::new(kind, level, summary, next).explained(shown).detail(run).since(entered(maintenance));
+    HealthEntry { explanation, ..problem }
 }
 
 /// `HELD n1: it did not come back`
@@ -76,7 +76,7 @@ fn summary(label: &str, maintenance: &Maintenance) -> String {
     format!("{label} {node}: {}", headline.as_deref().unwrap_or("it needs you"))
 }
 
-fn unfinished(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> Option<Problem> {
+fn unfinished(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> Option<HealthEntry> {
     let node = &maintenance.spec.node_name;
     match maintenance.phase() {
         Phase::Held => Some(held(input, maintenance, failures)),
@@ -88,7 +88,7 @@ fn unfinished(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Fai
 }
 
 /// A workload that holds the run is a problem of its own, with the cause and the remedy. That leaves only the effect.
-fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> Problem {
+fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures) -> HealthEntry {
     let whole = of_run(ProblemKind::RunHeld, Level::Attention, summary("HELD", maintenance), maintenance);
     let is_for_workloads = maintenance.status.as_ref().is_some_and(|status| status.is_stopped_by_workloads(&[]));
     let awaited = failures.open().filter(|failure| failure.holds_run() && failure.is_of_run(maintenance.name()));
@@ -103,7 +103,7 @@ fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures)
         format!("After the recovery, run {}.", code!("maint resume {}", quoted(maintenance.name())))
     };
     let effect = whole.explanation.iter().map(|explanation| format!("{}.", explanation.effect));
-    Problem {
+    HealthEntry {
         summary: format!("HELD {}: its run waits for {awaited}", maintenance.spec.node_name),
         details: effect.chain([afterward]).collect(),
         next: show(maintenance),
@@ -112,16 +112,16 @@ fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures)
 }
 
 /// A run that has left its hold, and that the same cause blocks again.
-fn held_cause_returned(maintenance: &Maintenance) -> Option<Problem> {
+fn held_cause_returned(maintenance: &Maintenance) -> Option<HealthEntry> {
     let hold = maintenance.status.as_ref().filter(|_| maintenance.has_left_hold())?.last_hold()?;
     let finding = blockers(maintenance).find(|finding| finding.reason.as_str() == hold.reason)?;
     let summary = format!("STILL FAILING {}: {}", maintenance.spec.node_name, finding.reason);
     let next = NextStep::required("Fix the cause; see", Command::explain(&finding.reason));
-    Some(Problem::new(ProblemKind::RunHeld, Level::Attention, summary, next).detail(&finding.message))
+    Some(HealthEntry::new(ProblemKind::RunHeld, Level::Attention, summary, next).detail(&finding.message))
 }
 
 /// The failure of a node's latest run, while it counts.
-fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> {
+fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<HealthEntry> {
     if of_node.iter().any(|maintenance| maintenance.phase().is_in_flight()) {
         return None;
     }
@@ -142,12 +142,15 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<Problem> 
         let status = latest.status.as_ref()?;
         let summary = format!("{name} was not maintained in its last run: {}", status.failure());
         let next = NextStep { required: false, ..show(latest) };
-        return Some(Problem::new(ProblemKind::RunFailed, Level::Warning, summary, next).since(entered(latest)));
+        return Some(HealthEntry::new(ProblemKind::RunFailed, Level::Warning, summary, next).since(entered(latest)));
     }
 
     let pods = latest.status.as_ref()?.drain.iter().flat_map(|drain| &drain.pods);
     let undrained = pods.map(|pod| format!("Pod {}", pod.name)).collect();
-    Some(Problem { undrained, ..of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest) })
+    Some(HealthEntry {
+        undrained,
+        ..of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest)
+    })
 }
 
 /// Whether a failed run has left nothing down or cordoned, and no longer stops its window.
@@ -157,7 +160,7 @@ fn is_over(input: &HealthInput<'_>, run: &Maintenance) -> bool {
 }
 
 /// The checks that a run in flight, a run of the last day or the latest successful run went without.
-pub(super) fn skipped_checks(input: &HealthInput<'_>) -> Option<Problem> {
+pub(super) fn skipped_checks(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let succeeded = input.maintenances.iter().filter(|run| run.phase() == Phase::Succeeded);
     let latest = succeeded.filter_map(entered).max();
     let counts = |run: &&Maintenance| {
@@ -173,7 +176,7 @@ pub(super) fn skipped_checks(input: &HealthInput<'_>) -> Option<Problem> {
     let summary = format!("NOT CHECKED on {}: {}", nodes_of(&runs), SkippedCheck::names(&checks));
     let next = NextStep::optional("To find the cause", command!("maint doctor"));
     let details = checks_of(newest).into_iter().flatten().map(|skipped| skipped.message).collect();
-    Some(Problem { details, ..Problem::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
+    Some(HealthEntry { details, ..HealthEntry::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
 }
 
 fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {
@@ -186,7 +189,7 @@ fn nodes_of(maintenances: &[&Maintenance]) -> String {
     list(nodes.filter(|node| named.insert(*node)), MAX_NAMES)
 }
 
-fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
+fn overdue(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let (days, first) = (input.settings.monitor.overdue_days, FirstRequests::from_runs(input.maintenances));
     let mut late: Vec<&Maintenance> =
         input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending).collect();
@@ -205,5 +208,5 @@ fn overdue(input: &HealthInput<'_>) -> Option<Problem> {
     let summary = format!("OVERDUE {}: no reboot for more than {}", nodes_of(&late), count(days, "day"));
     let plan = command!("maint plan {}", quoted(&oldest.spec.node_name));
     let next = NextStep::required("To see what it waits for", plan);
-    Some(Problem::new(ProblemKind::RebootOverdue, level, summary, next).since(first.since(oldest)))
+    Some(HealthEntry::new(ProblemKind::RebootOverdue, level, summary, next).since(first.since(oldest)))
 }

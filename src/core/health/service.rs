@@ -1,6 +1,6 @@
 //! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
 
-use super::{HealthInput, Level, MINUTE, Problem, ProblemKind, read_error};
+use super::{HealthEntry, HealthInput, Level, MINUTE, ProblemKind, read_error};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, Verdict, names};
 use crate::facts::working::{Fault, Patience};
@@ -18,16 +18,16 @@ const START_SECONDS: i64 = 5 * MINUTE;
 const FIRST_STATUS_SECONDS: i64 = MINUTE;
 
 /// `names_broken` is whether the list of failures has a workload for which a post-check waits.
-pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<Problem> {
+pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<HealthEntry> {
     let reports = input.facts.maintenance_reports.valid();
-    let mut problems: Vec<Problem> = reports.filter_map(|report| failed_check(report, names_broken)).collect();
+    let mut problems: Vec<HealthEntry> = reports.filter_map(|report| failed_check(report, names_broken)).collect();
     problems.extend(shut_down(input));
     if let Ok(Restriction::Active(halt)) = input.facts.user_halt(input.settings, input.now) {
         let summary = format!("HALTED by {}: {}", halt.author(), halt.reason);
         let next = NextStep::optional("To continue", command!("maint unhalt"));
         let until = halt.until.map_or_default(|until| format!("until {}", input.settings.local_time(until)));
         problems.push(
-            Problem::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
+            HealthEntry::new(ProblemKind::Halted, Level::Warning, summary, next).detail(until).since(Some(halt.since)),
         );
     }
     problems.extend(no_leader(input).or_else(|| untouched_request(input)));
@@ -35,7 +35,7 @@ pub(super) fn problems(input: &HealthInput<'_>, names_broken: bool) -> Vec<Probl
     problems
 }
 
-fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
+fn shut_down(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let Restriction::Active(shutdown) = input.facts.shutdown(input.settings) else { return None };
 
     // The service stores a deadline when no node runs in its old boot any longer.
@@ -88,7 +88,7 @@ fn shut_down(input: &HealthInput<'_>) -> Option<Problem> {
         }
     };
 
-    let problem = Problem::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
+    let problem = HealthEntry::new(ProblemKind::ShutDown, Level::Broken, summary, next).since(Some(shutdown.since));
     Some(problem.detail(booted.map_or_default(|status| status.message.clone())).detail(alternative))
 }
 
@@ -108,7 +108,7 @@ pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
     }
 }
 
-fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
+fn no_leader(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let (level, detail, since) = match input.lease {
         Observation::Absent { .. } => (Level::Broken, "the Lease does not exist".to_owned(), None),
         Observation::Known { value: lease, .. } => {
@@ -126,12 +126,12 @@ fn no_leader(input: &HealthInput<'_>) -> Option<Problem> {
     };
     let next =
         NextStep::required("Check the replicas", command!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
-    let problem = Problem::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
+    let problem = HealthEntry::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
     Some(problem.detail(detail).since(since))
 }
 
 /// A request without a status, although a replica leads and is not working through other requests.
-fn untouched_request(input: &HealthInput<'_>) -> Option<Problem> {
+fn untouched_request(input: &HealthInput<'_>) -> Option<HealthEntry> {
     input.lease.known()?;
     let entered = |run: &Maintenance| run.status.as_ref()?.step_started_at.as_ref()?.instant();
     let is_recent = |at| !input.is_older(Some(at), FIRST_STATUS_SECONDS);
@@ -144,14 +144,18 @@ fn untouched_request(input: &HealthInput<'_>) -> Option<Problem> {
     let (label, value) = names::LABEL_OWN_PODS;
     let logs = command!("kubectl -n {} logs -l {label}={value} --tail 50", quoted(&input.settings.namespace));
     let summary = format!("STALLED: the leader has not evaluated the request for {}", oldest.spec.node_name);
-    let problem =
-        Problem::new(ProblemKind::RequestUntouched, Level::Broken, summary, NextStep::required("Read its log", logs))
-            .detail(format!("{} warns of times that keep it from writing", code!("maint config check FILE")))
-            .since(oldest.created());
+    let problem = HealthEntry::new(
+        ProblemKind::RequestUntouched,
+        Level::Broken,
+        summary,
+        NextStep::required("Read its log", logs),
+    )
+    .detail(format!("{} warns of times that keep it from writing", code!("maint config check FILE")))
+    .since(oldest.created());
     input.is_older(oldest.created(), FIRST_STATUS_SECONDS).then_some(problem)
 }
 
-fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
+fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<HealthEntry> {
     if !pod.is_live() {
         return None;
     }
@@ -165,7 +169,7 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
         let next = NextStep::required("Read its log", kubectl("logs --previous"));
         let exit = diagnosis.exit.map(|exit| format!("exit code {}: {}", exit.code, exit.cause));
         return Some(
-            Problem::new(ProblemKind::ReplicaUnhealthy, level, summary, next).detail(exit.unwrap_or_default()),
+            HealthEntry::new(ProblemKind::ReplicaUnhealthy, level, summary, next).detail(exit.unwrap_or_default()),
         );
     }
     let ready = pod.conditions.iter().find(|condition| condition.kind == "Ready");
@@ -178,18 +182,18 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<Problem> {
         None => return None,
     };
     let next = NextStep::required("Read its events", kubectl("describe pod"));
-    let problem = Problem::new(ProblemKind::ReplicaUnhealthy, level, format!("NOT READY: replica {name}"), next);
+    let problem = HealthEntry::new(ProblemKind::ReplicaUnhealthy, level, format!("NOT READY: replica {name}"), next);
     Some(problem.detail(pod.not_ready_reason()).since(since))
 }
 
-fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Problem> {
+fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<HealthEntry> {
     if !report.is_open() {
         return None;
     }
     let command = command!("maint report {}", quoted(&report.metadata.name));
     if let (Some(message), None) = (&report.away_from_data, &report.accepted_by) {
         let (summary, next) = ("AWAY FROM ITS DATA: a pod has moved", NextStep::required("For the faults", command));
-        let problem = Problem::new(ProblemKind::CheckFailed, Level::Broken, summary, next);
+        let problem = HealthEntry::new(ProblemKind::CheckFailed, Level::Broken, summary, next);
         return Some(problem.detail(message).since(Some(report.created)));
     }
     if report.verdict.is_none() {
@@ -205,12 +209,13 @@ fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Proble
     };
     let what = if report.kind == ReportKind::Dns.as_str() { "DNS check" } else { &report.kind };
     let summary = format!("UNHEALTHY: the {what} failed");
-    let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
+    let problem =
+        HealthEntry::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
     Some(problem.detail(&report.message).detail(accepted).since(Some(report.created)))
 }
 
 /// A disk or the pod network that fails a post-check, long before its deadline.
-fn early_fault(report: &MaintenanceReport, command: Command) -> Option<Problem> {
+fn early_fault(report: &MaintenanceReport, command: Command) -> Option<HealthEntry> {
     let (summary, message) = match (&report.lost_disk, &report.lossy_network) {
         _ if report.accepted_by.is_some() => return None,
         (Some(message), _) => ("UNHEALTHY: a disk is not back from the boot", message),
@@ -219,12 +224,13 @@ fn early_fault(report: &MaintenanceReport, command: Command) -> Option<Problem> 
     };
 
     let level = if report.has_confirmed_fault { Level::Broken } else { Level::Warning };
-    let problem = Problem::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
+    let problem =
+        HealthEntry::new(ProblemKind::CheckFailed, level, summary, NextStep::required("For the faults", command));
     Some(problem.detail(message).since(Some(report.created)))
 }
 
 /// The workloads for which a post-check waits, long before its deadline makes it fail.
-fn awaited_workloads(report: &MaintenanceReport, command: Command) -> Option<Problem> {
+fn awaited_workloads(report: &MaintenanceReport, command: Command) -> Option<HealthEntry> {
     let message = report.unrecovered.as_ref().filter(|_| report.accepted_by.is_none() && !report.routine)?;
     let (level, summary, next) = if report.has_broken_workload {
         (
@@ -239,5 +245,5 @@ fn awaited_workloads(report: &MaintenanceReport, command: Command) -> Option<Pro
             NextStep::optional("To follow it", command),
         )
     };
-    Some(Problem::new(ProblemKind::CheckFailed, level, summary, next).detail(message).since(Some(report.created)))
+    Some(HealthEntry::new(ProblemKind::CheckFailed, level, summary, next).detail(message).since(Some(report.created)))
 }

@@ -1,7 +1,7 @@
 //! What keeps unattended requests from starting until the user acts, and nodes whose runs do not help.
 
 use super::nodes::is_on_hold;
-use super::{HealthInput, Level, MAX_NAMES, Problem, ProblemKind};
+use super::{HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{NextStep, Phase, approve_command};
 use crate::command;
@@ -10,8 +10,9 @@ use crate::scheduling::repeats::Repeats;
 use crate::text::{list, quoted};
 
 /// The circuit breaker, if it blocks.
-pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<Problem> {
-    let problem = |level, summary: &str| Problem::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step());
+pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<HealthEntry> {
+    let problem =
+        |level, summary: &str| HealthEntry::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step());
     match Breaker::from_facts(input.facts, input.settings, input.now) {
         Ok(state) => state.is_open().then(|| {
             problem(Level::Broken, "BREAKER OPEN: no unattended run starts")
@@ -25,7 +26,7 @@ pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<Problem> {
 }
 
 /// The requests that wait for the end of a hold or for an approval, and the nodes that repeat.
-pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
+pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let pending = || input.maintenances.iter().filter(|maintenance| maintenance.phase() == Phase::Pending);
     let node_of = |maintenance: &Maintenance| maintenance.spec.node_name.clone();
     let (on_hold, free): (Vec<&Maintenance>, Vec<&Maintenance>) =
@@ -37,12 +38,12 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
     if let Some(first) = on_hold.first() {
         let summary = format!("ON HOLD {}: the request does not start during the hold", list(&on_hold, MAX_NAMES));
         let next = NextStep::optional("When it may be maintained", command!("maint release {}", quoted(first)));
-        problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
+        problems.push(HealthEntry::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
     }
     if !unapproved.is_empty() {
         let summary = format!("WAITING for your approval: {}", list(&unapproved, MAX_NAMES));
         let next = NextStep::required("To approve", approve_command(&unapproved));
-        problems.push(Problem::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
+        problems.push(HealthEntry::new(ProblemKind::WaitsForUser, Level::Warning, summary, next));
     }
     let repeats = Repeats::from_facts(input.facts, input.now);
     let repeating: Vec<(String, String)> =
@@ -50,9 +51,9 @@ pub(super) fn warnings(input: &HealthInput<'_>) -> Vec<Problem> {
     if !repeating.is_empty() {
         let summary =
             format!("REPEATING {}: other nodes go first", list(repeating.iter().map(|entry| &entry.0), MAX_NAMES));
-        let problem = Problem::new(ProblemKind::NodeRepeats, Level::Warning, summary, Repeats::next_step());
+        let problem = HealthEntry::new(ProblemKind::NodeRepeats, Level::Warning, summary, Repeats::next_step());
         let details = repeating.iter().take(MAX_NAMES).map(|(node, why)| format!("{node} {why}")).collect();
-        problems.push(Problem { details, ..problem });
+        problems.push(HealthEntry { details, ..problem });
     }
     problems
 }

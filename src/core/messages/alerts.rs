@@ -102,7 +102,7 @@ pub(crate) enum Alert {
     /// The user has not been told this.
     New(Notification, Repeat),
     /// It lasts, and the user has been told.
-    Known(Notification, Repeat),
+    Notified(Notification, Repeat),
     /// It has ended. Only a user who was told of it is told so.
     Ended(Notification),
 }
@@ -121,12 +121,12 @@ impl Alert {
 
         let due = match self {
             Self::New(news, repeat) if has_room || !matches!(repeat, Repeat::Since(_)) => news,
-            Self::New(again, Repeat::Since(_)) | Self::Known(again, Repeat::Since(_))
+            Self::New(again, Repeat::Since(_)) | Self::Notified(again, Repeat::Since(_))
                 if !again.content.needs_action =>
             {
                 return None;
             }
-            Self::New(again, repeat) | Self::Known(again, repeat) => {
+            Self::New(again, repeat) | Self::Notified(again, repeat) => {
                 repeat.reminder(open.last().copied(), || Some(again), settings, now)?
             }
             Self::Ended(_) if open.is_empty() => return None,
@@ -174,11 +174,11 @@ mod tests {
         let up = || Alert::Ended(Notification::new(MessageKind::Dns, Severity::Info, "up"));
         assert_eq!(sent(outbox, 0, up()), "");
         assert_eq!(sent(outbox, 0, Alert::New(down(), repeat)), "down");
-        assert_eq!(sent(outbox, 99, Alert::Known(down(), repeat)), "");
-        assert_eq!(sent(outbox, 100, Alert::Known(down(), Repeat::Never)), "");
-        assert_eq!(sent(outbox, 100, Alert::Known(down().needs_action(false), repeat)), "");
-        assert_eq!(sent(outbox, 100, Alert::Known(down(), repeat)), "down (reminder)");
-        assert_eq!(sent(outbox, 101, Alert::Known(down(), Repeat::Now(Timestamp::UNIX_EPOCH))), "down (reminder)");
+        assert_eq!(sent(outbox, 99, Alert::Notified(down(), repeat)), "");
+        assert_eq!(sent(outbox, 100, Alert::Notified(down(), Repeat::Never)), "");
+        assert_eq!(sent(outbox, 100, Alert::Notified(down().needs_action(false), repeat)), "");
+        assert_eq!(sent(outbox, 100, Alert::Notified(down(), repeat)), "down (reminder)");
+        assert_eq!(sent(outbox, 101, Alert::Notified(down(), Repeat::Now(Timestamp::UNIX_EPOCH))), "down (reminder)");
         assert_eq!(open_entries(outbox).count(), 1);
         assert_eq!(sent(outbox, 102, up()), "up");
         assert_eq!(sent(outbox, 103, up()), "");

@@ -58,7 +58,7 @@ impl ProblemKey {
 
 /// The earlier notifications whose problems may still last.
 #[derive(Debug, Default)]
-pub(crate) struct Calls<'a> {
+pub(crate) struct EarlierNotifications<'a> {
     open: Vec<&'a OutboxEntry>,
     /// Those of window reports, newest first. Nothing resolves them: a problem has ended when a report lacks it.
     windows: Vec<&'a OutboxEntry>,
@@ -66,20 +66,20 @@ pub(crate) struct Calls<'a> {
     ends: Vec<&'a OutboxEntry>,
 }
 
-impl<'a> Calls<'a> {
+impl<'a> EarlierNotifications<'a> {
     pub(crate) fn of_reports(reports: &'a [MaintenanceReport]) -> Self {
-        let mut calls = Self::default();
+        let mut sent = Self::default();
         for report in reports {
             let Some(status) = &report.status else { continue };
             if report.spec.window.is_some() {
-                calls.windows.extend(&status.outbox);
+                sent.windows.extend(&status.outbox);
             } else {
-                calls.open.extend(open_entries(&status.outbox));
+                sent.open.extend(open_entries(&status.outbox));
             }
         }
 
-        calls.windows.sort_by_cached_key(|entry| Reverse(entry.created_at.instant()));
-        calls
+        sent.windows.sort_by_cached_key(|entry| Reverse(entry.created_at.instant()));
+        sent
     }
 
     pub(crate) fn and(mut self, outbox: &'a [OutboxEntry]) -> Self {
@@ -111,7 +111,7 @@ impl<'a> Calls<'a> {
 /// A window report that only repeated a call does not count, or nightly reports would put off the reminder for ever.
 fn was_recently_called(receiver: &String, entries: &[&OutboxEntry], now: Timestamp) -> bool {
     entries.iter().any(|entry| {
-        let only_repeated = entry.kind == MessageKind::Report.as_str() && entry.is_known_to(receiver);
+        let only_repeated = entry.kind == MessageKind::Report.as_str() && entry.has_already_notified(receiver);
         let is_recent = entry.created_at.instant() > Some(after(now, -RECENT_SECONDS));
         is_recent && !only_repeated && entry.delivered_to.contains(receiver)
     })
@@ -128,18 +128,19 @@ impl Notification {
     }
 
     /// Notes the receivers that need no further call. For one whose call was long ago, it is a reminder.
-    pub(crate) fn following(mut self, calls: &Calls<'_>, now: Timestamp) -> Self {
-        let earlier: Vec<_> = self.content.problems.iter().map(|problem| calls.about(problem, self.severity)).collect();
+    pub(crate) fn unless_notified(mut self, sent: &EarlierNotifications<'_>, now: Timestamp) -> Self {
+        let earlier: Vec<_> = self.content.problems.iter().map(|problem| sent.about(problem, self.severity)).collect();
         if !self.content.needs_action || self.content.reminder || earlier.iter().any(Vec::is_empty) {
             return self;
         }
 
-        let mut told: BTreeSet<&String> = earlier.iter().flatten().flat_map(|entry| &entry.delivered_to).collect();
-        told.retain(|name| earlier.iter().all(|entries| entries.iter().any(|entry| entry.delivered_to.contains(name))));
+        let mut notified: BTreeSet<&String> = earlier.iter().flatten().flat_map(|entry| &entry.delivered_to).collect();
+        notified
+            .retain(|name| earlier.iter().all(|entries| entries.iter().any(|entry| entry.delivered_to.contains(name))));
         let is_recent = |name: &String| earlier.iter().all(|entries| was_recently_called(name, entries, now));
-        let (recent, due): (Vec<String>, Vec<String>) = told.into_iter().cloned().partition(is_recent);
+        let (recent, due): (Vec<String>, Vec<String>) = notified.into_iter().cloned().partition(is_recent);
 
-        self.content.known_to = recent;
+        self.content.already_notified = recent;
         match earlier.iter().flatten().filter_map(|entry| entry.created_at.instant()).min() {
             Some(since) if !due.is_empty() => self.reminder(since, now),
             _ => self,

@@ -194,7 +194,9 @@ impl Failures {
         let (also_down, listed): (Vec<&Failure>, Vec<&Failure>) =
             shown.iter().copied().filter(|one| !is_told(one)).partition(|one| one.is_down() && one.accepted.is_none());
         let mut others: Vec<String> = also_down.into_iter().map(Failure::subject).collect();
-        others.extend((lead.is_some() && subject.is_none()).then(|| own.subject.clone()));
+        if lead.is_some() && subject.is_none() {
+            others.push(own.subject.clone());
+        }
         others.extend(unlisted.map(|other| other.subject));
         others.extend(listed.into_iter().map(Failure::statement_in_list));
 

@@ -79,11 +79,17 @@ pub(crate) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdi
     if parts.is_empty() {
         parts.push("no maintenance was requested".to_owned());
     }
-    parts.extend(results.is_shut_down.then(|| SHUT_DOWN.to_owned()));
-    parts.extend(results.is_starting.then(|| STARTING.to_owned()));
+    if results.is_shut_down {
+        parts.push(SHUT_DOWN.to_owned());
+    }
+    if results.is_starting {
+        parts.push(STARTING.to_owned());
+    }
     parts.extend(unread(results));
     let new_problems = regressions(results).count();
-    parts.extend((new_problems > 0).then(|| count(new_problems, "new problem")));
+    if new_problems > 0 {
+        parts.push(count(new_problems, "new problem"));
+    }
     parts.extend(results.downtime().and_then(|downtime| downtime.summary()));
     let mode = match (verdict, results.skipped.first()) {
         (WindowVerdict::Observed, None) => "observe mode started no run; ".to_owned(),
@@ -266,7 +272,9 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
     if result == NodeResult::Verified {
         parts.extend(status.kernel_change());
         parts.extend(status.kubelet_change());
-        parts.extend((!status.warnings.is_empty()).then(|| count(status.warnings.len(), "warning")));
+        if !status.warnings.is_empty() {
+            parts.push(count(status.warnings.len(), "warning"));
+        }
     }
     if let Some(jobs) = status.drain.as_ref().and_then(crate::api::v1alpha1::DrainStatus::interrupted_jobs) {
         parts.push(format!("interrupted {jobs}"));

@@ -76,7 +76,9 @@ impl Canaries {
                 let pod = NodePod { name: pod_name(node, record), node: node.metadata.name.clone() };
                 current.insert(pod.name.clone());
                 effects.is_urgent |= record.is_due && record.outcome.is_none();
-                effects.create.extend(can_create(&pod, node, input).then_some(pod));
+                if can_create(&pod, node, input) {
+                    effects.create.push(pod);
+                }
             }
         }
 
@@ -120,7 +122,9 @@ impl Canaries {
             } else if record.boot_id != node.boot_id {
                 record.enter_boot(node);
                 record.is_due = !node.is_verified();
-                booted.extend(record.is_due.then_some(node));
+                if record.is_due {
+                    booted.push(node);
+                }
             } else if !node.is_ready() {
                 record.started_at = None;
             } else if let Some(outcome) = self.outcome(node, &record, input) {

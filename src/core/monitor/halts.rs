@@ -9,7 +9,7 @@ use crate::messages::monitor::{EndedBy, halted, unhalted};
 
 pub(super) fn watch(input: &Input<'_>) -> Condition {
     let stored = input.stored(ReportKind::Halt);
-    let since = stored.told.first().and_then(|since| Time::from(since.as_str()).instant());
+    let since = stored.notified.first().and_then(|since| Time::from(since.as_str()).instant());
     let by = match input.facts.user_halt(input.settings, input.now) {
         // A halt that may exist is neither announced nor ended.
         Err(_) => return Condition::Unknown,

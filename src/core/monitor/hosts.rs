@@ -95,7 +95,9 @@ impl Examinations {
             if record.status.started_at.is_some() {
                 let name = pod_name(node, &record.status);
                 effects.is_urgent |= is_compared(&record, node);
-                effects.create.extend(can_create(&name, node, input).then(|| host_pod(&name, node)));
+                if can_create(&name, node, input) {
+                    effects.create.push(host_pod(&name, node));
+                }
                 current.insert(name);
             }
             records.0.insert(node.metadata.name.clone(), record);

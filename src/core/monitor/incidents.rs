@@ -82,7 +82,7 @@ impl Incidents {
         let since = |failure: &Failure| self.seen.get(&failure.object).map_or(now, |at| now.min(*at));
         self.seen = failures.open().map(|failure| (failure.object.clone(), since(failure))).collect();
 
-        let earlier = &input.stored(ReportKind::Incident).told;
+        let earlier = &input.stored(ReportKind::Incident).notified;
         let mut named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).collect();
         self.follow_recoveries(&named, input);
         named.retain(|key| Object::of_key(key).is_none_or(|object| !self.recovered.contains(&object)));

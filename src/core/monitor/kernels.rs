@@ -23,9 +23,9 @@ pub(super) fn watch(input: &Input<'_>) -> (Condition, Option<String>) {
 
     // A node that waits for its reboot may have its update already, and becomes overdue otherwise.
     let waits = |name: &String| facts.maintenances.valid().any(|run| run.node_name == *name && !run.is_finished());
-    let told = &input.stored(ReportKind::Kernel).told;
+    let notified = &input.stored(ReportKind::Kernel).notified;
     let mut old: Vec<&Node> = kernels.old(facts, now).into_iter().map(|(node, _)| node).collect();
-    old.retain(|node| told.contains(&node.metadata.name) || (node.is_ready() && !waits(&node.metadata.name)));
+    old.retain(|node| notified.contains(&node.metadata.name) || (node.is_ready() && !waits(&node.metadata.name)));
     if old.is_empty() {
         return (Condition::Fine(no_old_kernel()), record);
     }

@@ -22,10 +22,15 @@ pub(super) fn watch(input: &Input<'_>) -> Condition {
     }
     let late: Vec<Late<'_>> =
         backlog::overdue(facts, settings, now).into_iter().map(|wait| explain(input, wait)).collect();
-    let told = &input.stored(ReportKind::Overdue).told;
-    let mut known: Vec<String> = told.iter().filter(|node| is_between_requests(input, node)).cloned().collect();
+    let notified = &input.stored(ReportKind::Overdue).notified;
+    let mut already_notified: Vec<String> =
+        notified.iter().filter(|node| is_between_requests(input, node)).cloned().collect();
     let Some(oldest) = late.first() else {
-        return if known.is_empty() { Condition::Fine(none_overdue()) } else { Condition::Unsettled(known) };
+        return if already_notified.is_empty() {
+            Condition::Fine(none_overdue())
+        } else {
+            Condition::Unsettled(already_notified)
+        };
     };
 
     // If a window report or a run has asked the user for what a node needs, its alert counts as a reminder, which calls too.
@@ -33,15 +38,15 @@ pub(super) fn watch(input: &Input<'_>) -> Condition {
     for one in &late {
         let was_asked =
             one.skip.is_some_and(|skip| skip.needs_action) || stopping_run(input, one.wait.request).is_some();
-        if was_asked { &mut known } else { &mut keys }.push(one.wait.request.node_name.clone());
+        if was_asked { &mut already_notified } else { &mut keys }.push(one.wait.request.node_name.clone());
     }
-    let has_news = known.iter().any(|node| !told.contains(node));
+    let has_news = already_notified.iter().any(|node| !notified.contains(node));
     let repeat = if has_news { Repeat::Now(oldest.wait.since) } else { schedule(input, &late, oldest.wait.since) };
 
     let nodes = late.iter().map(|one| ProblemKey::overdue(&one.wait.request.node_name));
     let waits = late.iter().take(MAX_LISTED).filter_map(|one| last_wait(input, one));
     let alert = overdue(oldest, &late, settings.mode, now).about(nodes.chain(waits));
-    Condition::Wrong(AlertCause { known, repeat: Some(repeat), ..AlertCause::new(alert, keys) })
+    Condition::Wrong(AlertCause { already_notified, repeat: Some(repeat), ..AlertCause::new(alert, keys) })
 }
 
 fn explain<'a>(input: &Input<'a>, wait: Overdue<'a>) -> Late<'a> {

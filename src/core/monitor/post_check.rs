@@ -18,7 +18,7 @@ use crate::failures::{Failure, Record};
 use crate::kured::{Gating, gating};
 use crate::messages::alerts::Repeat;
 use crate::messages::post_check::{self as text, Fail, Loss, Pass};
-use crate::messages::{Calls, Notification, ProblemKey};
+use crate::messages::{EarlierNotifications, Notification, ProblemKey};
 use crate::post_check::{
     CheckEntry, Damage, PODS, PostCheck, PostCheckInput, broken_workloads, examine, not_checked, pods_away_from_data,
 };
@@ -86,8 +86,8 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update) {
     check.routine = is_first || (!check.all_nodes && !causes.has_restart());
     check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
     check.round += 1;
-    let known = Boots::collect(&check.boots);
-    let retained = input.facts.nodes.valid().filter(|node| known.has_boot(node));
+    let already_notified = Boots::collect(&check.boots);
+    let retained = input.facts.nodes.valid().filter(|node| already_notified.has_boot(node));
     let mut nodes: Vec<_> = causes.booted.iter().copied().chain(retained).chain(causes.new.iter().copied()).collect();
     nodes.truncate(MAX_BOOTS);
     check.boots = nodes.into_iter().map(digest).collect();
@@ -97,7 +97,7 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update) {
     }
     // Notify again, because the report now blocks runs.
     if report.acceptance().is_some() || was_routine {
-        check.told.clear();
+        check.notified.clear();
     }
     check.findings.clear();
     status.verdict.clear();
@@ -159,14 +159,14 @@ fn handle_success(input: &Input<'_>, update: &mut Update, found: &PostCheck, pas
     let is_kured_ungated =
         !check.rebooted_by_kured.is_empty() && gating(input.facts, input.settings, input.now).0 == Gating::NotGated;
     let passed = update.for_text(found).passed(pass, !status.outbox.is_empty(), notes, is_kured_ungated);
-    update.announce(passed.following(&Calls::default().and(&status.outbox), input.now), input);
+    update.announce(passed.unless_notified(&EarlierNotifications::default().and(&status.outbox), input.now), input);
 }
 
 /// Starts another round, which blocks runs again. The accepted workloads stay accepted.
 fn end_acceptance(input: &Input<'_>, update: &mut Update) {
     update.check.round += 1;
     update.check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
-    update.check.told.clear();
+    update.check.notified.clear();
     update.status.verdict.clear();
     update.describe("found a fault that was not accepted");
 }
@@ -222,12 +222,12 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
     update.describe(&format!("{}: {worst}. Nothing was restarted{}", fail.result(), fail.effect()));
 
     // Only the poll at which a round fails can bring news. Reminders and incidents tell the later changes.
-    let (mut keys, mut known) = (Vec::new(), update.check.told.clone());
+    let (mut keys, mut already_notified) = (Vec::new(), update.check.notified.clone());
     let reasons = || findings.iter().map(|finding| finding.reason.to_string());
-    if !was_failed && reasons().any(|reason| !known.contains(&reason)) {
+    if !was_failed && reasons().any(|reason| !already_notified.contains(&reason)) {
         keys.extend(reasons());
-        known.retain(|key| key.starts_with(CheckStatus::TOLD_AWAY));
-        known.extend(sweep::broken_paths(input));
+        already_notified.retain(|key| key.starts_with(CheckStatus::NOTIFIED_AWAY));
+        already_notified.extend(sweep::broken_paths(input));
     }
 
     let report = update.for_text(found);
@@ -237,7 +237,7 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
     let mut alert = report.failed(&fail, facts, settings, now).needs_action(!is_accepted);
     alert = alert.about(problems.into_iter().chain(report.lost()));
     if !keys.is_empty() && are_all_named {
-        alert = alert.following(&Calls::default().and(&update.status.outbox), now);
+        alert = alert.unless_notified(&EarlierNotifications::default().and(&update.status.outbox), now);
     }
 
     let of_worst: Vec<String> =
@@ -245,18 +245,25 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
     let is_subject = move |failure: &Failure| {
         away.is_empty() && (failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object)))
     };
-    update.alert(AlertCause { known, is_subject: Box::new(is_subject), ..AlertCause::new(alert, keys) }, input);
+    update.alert(
+        AlertCause { already_notified, is_subject: Box::new(is_subject), ..AlertCause::new(alert, keys) },
+        input,
+    );
 }
 
 /// An alert before the deadline. It has no reminders, because the failure of the post-check follows.
 fn early(alert: Notification, keys: Vec<String>, update: &Update) -> AlertCause {
-    AlertCause { known: update.check.told.clone(), repeat: Some(Repeat::Never), ..AlertCause::new(alert, keys) }
+    AlertCause {
+        already_notified: update.check.notified.clone(),
+        repeat: Some(Repeat::Never),
+        ..AlertCause::new(alert, keys)
+    }
 }
 
 /// Tells the user at once of each workload that is away from its data, because no wait brings it back.
 fn notify_of_moved_pods(input: &Input<'_>, update: &mut Update, away: &[AwayFromData]) {
     if let Some(alert) = text::moved(away, input.facts, input.settings, input.now) {
-        let keys = away.iter().map(|one| format!("{}{}", CheckStatus::TOLD_AWAY, one.workload)).collect();
+        let keys = away.iter().map(|one| format!("{}{}", CheckStatus::NOTIFIED_AWAY, one.workload)).collect();
         update.alert(early(alert, keys, update), input);
     }
 }
@@ -269,7 +276,7 @@ fn notify_of_confirmed_faults(input: &Input<'_>, update: &mut Update, found: &Po
     // One alert names all nodes of a check. Which of them lose queries changes with the place of the DNS pods.
     let parts: Vec<_> = faults.iter().filter(|(other, _)| other.id == line.id).map(|(_, part)| *part).collect();
     let alert = update.for_text(found).confirmed(&parts);
-    let key = format!("{}{}", CheckStatus::TOLD_CONFIRMED, line.id);
+    let key = format!("{}{}", CheckStatus::NOTIFIED_CONFIRMED, line.id);
     update.alert(early(alert, vec![key], update), input);
 }
 
@@ -280,7 +287,8 @@ fn notify_of_broken_workloads(input: &Input<'_>, update: &mut Update, is_only_fa
     let has_lasted = update.check.deadline.as_ref().and_then(Time::instant).is_some_and(|end| now >= after(end, left));
     let broken = if has_lasted { broken_workloads(facts, settings, is_only_failure, now) } else { Vec::new() };
     if !broken.is_empty() {
-        let problem = early(text::broken(&update.check, &broken), vec![CheckStatus::TOLD_BROKEN.to_owned()], update);
+        let problem =
+            early(text::broken(&update.check, &broken), vec![CheckStatus::NOTIFIED_BROKEN.to_owned()], update);
         let is_subject = Box::new(|failure: &Failure| failure.record == Some(Record::PostCheck));
         update.alert(AlertCause { is_subject, ..problem }, input);
     }

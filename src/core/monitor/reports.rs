@@ -39,7 +39,7 @@ pub(super) struct AlertCause {
     /// The keys of what the alert is about. A problem without any key is news when its verdict changes.
     pub keys: Vec<String>,
     /// Further keys to store, which are no news.
-    pub known: Vec<String>,
+    pub already_notified: Vec<String>,
     /// `None` for the usual reminders, which count from the creation of the report.
     pub repeat: Option<Repeat>,
     /// Whether the alert is about this failure, which then leads it.
@@ -58,7 +58,7 @@ impl AlertCause {
         Self {
             alert,
             keys,
-            known: Vec::new(),
+            already_notified: Vec::new(),
             repeat: None,
             is_subject: Box::new(|_| false),
             verdict: Verdict::Blocked,
@@ -138,7 +138,7 @@ pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) 
         Condition::Unknown => None,
         Condition::Unsettled(keys) => {
             let mut update = stored()?;
-            update.check.told = keys;
+            update.check.notified = keys;
             Some(update)
         }
         Condition::Fine(end) => {
@@ -151,7 +151,7 @@ pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) 
         Condition::Wrong(mut problem) => {
             let mut update = Update::begin(input, kind, problem.started);
             let Update { status, check, .. } = &mut update;
-            let is_changed = if problem.keys.is_empty() && problem.known.is_empty() {
+            let is_changed = if problem.keys.is_empty() && problem.already_notified.is_empty() {
                 status.verdict != problem.verdict.as_str()
             } else {
                 check.cause != problem.cause || check.deadline != problem.deadline
@@ -200,21 +200,22 @@ impl Update {
     }
 
     fn alert_if(&mut self, is_changed: bool, problem: AlertCause, input: &Input<'_>) {
-        let AlertCause { alert, keys, known, repeat, is_subject, .. } = problem;
-        let told = &mut self.check.told;
-        let new: Vec<String> = keys.iter().filter(|key| !told.contains(key)).cloned().collect();
+        let AlertCause { alert, keys, already_notified, repeat, is_subject, .. } = problem;
+        let notified = &mut self.check.notified;
+        let new: Vec<String> = keys.iter().filter(|key| !notified.contains(key)).cloned().collect();
         let is_new = is_changed || !new.is_empty();
         // The latest come first. The order of the others stays, so that a poll without news writes nothing.
-        let earlier = std::mem::take(told).into_iter().filter(|key| keys.contains(key) || known.contains(key));
-        for key in new.into_iter().chain(earlier).chain(known.iter().cloned()) {
-            if !told.contains(&key) {
-                told.push(key);
+        let earlier =
+            std::mem::take(notified).into_iter().filter(|key| keys.contains(key) || already_notified.contains(key));
+        for key in new.into_iter().chain(earlier).chain(already_notified.iter().cloned()) {
+            if !notified.contains(&key) {
+                notified.push(key);
             }
         }
 
         let created = self.report.metadata.creation_timestamp.as_ref().map_or(input.now, |created| created.0);
         let repeat = repeat.unwrap_or(Repeat::Since(created));
-        self.send(if is_new { Alert::New(alert, repeat) } else { Alert::Known(alert, repeat) }, is_subject, input);
+        self.send(if is_new { Alert::New(alert, repeat) } else { Alert::Notified(alert, repeat) }, is_subject, input);
     }
 
     /// Queues a notification that is never repeated. Like any other, it replaces the report's earlier ones.

@@ -60,7 +60,7 @@ impl Sweeps {
     /// Evaluates a sweep if one is due. Also returns the gate's finding.
     pub(super) fn watch(&mut self, input: &Input<'_>, post_check: Option<&Update>) -> (Condition, Option<Finding>) {
         let verified = verified_nodes(input, post_check);
-        let has_news = !verified.is_empty() && !input.stored(ReportKind::Sweep).told.is_empty();
+        let has_news = !verified.is_empty() && !input.stored(ReportKind::Sweep).notified.is_empty();
         let is_due = self.due_in(input.settings, input.now).is_some_and(|seconds| seconds == 0 || has_news);
         if !is_due || matches!(input.facts.matrix, Observation::NotQueried) {
             return (Condition::Unknown, None);
@@ -96,7 +96,7 @@ impl Sweeps {
             &self.broken,
             paths.iter().filter(|result| is_failed(result)).map(|result| path_name(result)),
         );
-        let (reported, unhealthy) = (&input.stored(ReportKind::Sweep).told, unhealthy_paths(input, matrix));
+        let (reported, unhealthy) = (&input.stored(ReportKind::Sweep).notified, unhealthy_paths(input, matrix));
         self.recovered =
             extend_streaks(&self.recovered, reported.iter().filter(|path| !unhealthy.contains(*path)).cloned());
         for path in paths.iter().filter(|path| verified.contains(path.node.as_str())) {
@@ -109,7 +109,7 @@ impl Sweeps {
         // A running post-check will report the paths that stay broken, and a failed one already has.
         let is_of_post_check = |path: &String| {
             post_check.is_some_and(|Update { status, check, .. }| {
-                (status.verdict.is_empty() && (check.all_nodes || !check.routine)) || check.told.contains(path)
+                (status.verdict.is_empty() && (check.all_nodes || !check.routine)) || check.notified.contains(path)
             })
         };
         let is_new = |path: &String| !reported.contains(path) && !is_of_post_check(path);

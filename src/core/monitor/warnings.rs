@@ -28,7 +28,7 @@ use crate::config::Mode;
 use crate::facts::Facts;
 use crate::messages::alerts::Repeat;
 use crate::messages::waiting::{Blocked, MAX_LISTED, Unblocked, blocked, unblocked};
-use crate::messages::{Calls, ProblemKey};
+use crate::messages::{EarlierNotifications, ProblemKey};
 use crate::preview::{Expectation, Forecast, Need, NodeForecast, needs_gates};
 use crate::scheduling::windows::{Schedule, WindowState};
 
@@ -106,13 +106,13 @@ impl Warnings {
         let mut causes: Vec<Blocked<'_>> = forecast.nodes.iter().filter_map(|node| cause_of(input, node)).collect();
         self.suspected = causes.iter().map(key).collect();
         causes.retain(|cause| before.contains(&key(cause)));
-        let mut known = input.stored(ReportKind::Forecast).told.clone();
+        let mut known = input.stored(ReportKind::Forecast).notified.clone();
         // A later request of a node that has rebooted is another case.
         known.retain(|key| forecast.node(parse_key(key).0).is_some_and(|node| node.need.is_some()));
 
         let is_new = |cause: &&Blocked<'_>| {
-            let mut told = known.iter().map(|key| parse_key(key));
-            !told.any(|(node, reason)| reason.is_some_and(|reason| cause.shares(node, reason)))
+            let mut notified = known.iter().map(|key| parse_key(key));
+            !notified.any(|(node, reason)| reason.is_some_and(|reason| cause.shares(node, reason)))
         };
         let new = causes.iter().find(is_new);
         if let Some(first) = new.or(causes.first()) {
@@ -121,12 +121,12 @@ impl Warnings {
             let object = object_of(first).to_owned();
             known.extend(causes.iter().map(key));
             return Condition::Wrong(AlertCause {
-                known,
+                already_notified: known,
                 repeat: Some(Repeat::Never),
                 is_subject: Box::new(move |failure| failure.is_machine() && failure.has_object_of(&object)),
                 findings: causes.iter().take(MAX_LISTED).map(|cause| FindingStatus::from(cause.finding)).collect(),
                 ..AlertCause::new(
-                    alert.following(&Calls::of_reports(input.reports), input.now),
+                    alert.unless_notified(&EarlierNotifications::of_reports(input.reports), input.now),
                     Vec::from_iter(new.map(key)),
                 )
             });
@@ -149,7 +149,8 @@ impl Warnings {
 }
 
 fn ended(input: &Input<'_>, why: Unblocked<'_>) -> Condition {
-    let nodes: BTreeSet<&str> = input.stored(ReportKind::Forecast).told.iter().map(|key| parse_key(key).0).collect();
+    let nodes: BTreeSet<&str> =
+        input.stored(ReportKind::Forecast).notified.iter().map(|key| parse_key(key).0).collect();
     Condition::Fine(unblocked(nodes, why))
 }
 
@@ -189,6 +190,6 @@ fn has_returned(input: &Input<'_>, key: &String) -> bool {
     reports::of_kind(input.reports, ReportKind::Forecast).flat_map(|report| &report.status).any(|status| {
         status.verdict == Verdict::Clear.as_str()
             && status.made_at.instant().is_some_and(|at| input.now < after(at, NOTICE_SECONDS))
-            && status.check.as_ref().is_some_and(|check| check.told.contains(key))
+            && status.check.as_ref().is_some_and(|check| check.notified.contains(key))
     })
 }

@@ -9,7 +9,7 @@ use crate::api::{Evidence, Policy, Reason, SourceId, Status, Subject, VerifiedBo
 use crate::code;
 use crate::facts::{DaemonSet, Facts, Lease, Node, Restriction};
 use crate::gates::reading::{document, require_readable, required};
-use crate::gates::{Draft, GateInput, Problem, clocks as compared, nodes as nodes_of};
+use crate::gates::{Check, GateInput, Problem, clocks as compared, nodes as nodes_of};
 
 /// Maximum number of names in a message.
 pub(crate) const SHOWN: usize = 5;
@@ -17,8 +17,8 @@ pub(crate) const SHOWN: usize = 5;
 const CONTROLLER_SECONDS: i64 = 40;
 
 /// The nodes to check: the selected nodes and all control-plane nodes, except ignored ones.
-pub(super) fn checked_nodes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Node>> {
-    let all = required(draft, SourceId::Nodes, &input.facts.nodes)?;
+pub(super) fn checked_nodes<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Node>> {
+    let all = required(check, SourceId::Nodes, &input.facts.nodes)?;
     Some(nodes_of::others(input, &all))
 }
 
@@ -29,9 +29,9 @@ pub(super) fn severity(input: &GateInput<'_>) -> Status {
 }
 
 /// Checks that no shutdown keeps the applications from starting.
-pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+pub(super) fn shutdown<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     // Dumps need not have maint's ConfigMaps.
-    require_readable(draft, SourceId::ConfigMaps, &input.facts.config_maps);
+    require_readable(check, SourceId::ConfigMaps, &input.facts.config_maps);
     let (object, field) = (Subject::new("ConfigMap", CONTROL_CONFIG_MAP), format!("data.{CONTROL_SHUTDOWN_KEY}"));
     let evidence = |value: &str| Evidence::new(&object, &field, value, "absent or ended");
     let start = code!("maint start");
@@ -39,11 +39,11 @@ pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input:
     match input.facts.shutdown(input.settings) {
         Restriction::Active(shutdown) => {
             let message = format!("{}; {start} lets the applications start now", shutdown.describe());
-            draft.push(Problem::block(Reason::ClusterShutDown, message, evidence("active")).since(shutdown.since));
+            check.push(Problem::block(Reason::ClusterShutDown, message, evidence("active")).since(shutdown.since));
         }
         Restriction::Unreadable { error, .. } => {
             let message = format!("the cluster may be shut down: {field} {error}; {start} removes it");
-            draft.unknown(Reason::ObservationMalformed, message, evidence("unreadable"));
+            check.unknown(Reason::ObservationMalformed, message, evidence("unreadable"));
         }
         Restriction::None | Restriction::Expired(_) => {}
     }
@@ -51,17 +51,17 @@ pub(super) fn shutdown<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input:
 }
 
 /// Checks that the named nodes exist and that the cluster has at least one node.
-pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    let Some(all) = required(draft, SourceId::Nodes, &request.facts.nodes) else { return String::new().into() };
+pub(super) fn nodes<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(all) = required(check, SourceId::Nodes, &request.facts.nodes) else { return String::new().into() };
     let names: Vec<&str> = all.iter().map(|node| node.metadata.name.as_str()).collect();
     for name in request.nodes.iter().filter(|name| !names.contains(&name.as_str())) {
         let message = format!("node {name} not found; existing nodes: {}", crate::text::list(&names, SHOWN));
         let evidence = Evidence::new(Subject::node(name), "metadata.name", "not found", "an existing node");
-        draft.block(Reason::TargetNotFound, message, evidence);
+        check.block(Reason::TargetNotFound, message, evidence);
     }
     if names.is_empty() {
         let evidence = Evidence::new(SourceId::Nodes, "count", "0", "at least one");
-        draft.unknown(Reason::ObservationFailed, "the API lists no nodes, so nothing can be verified", evidence);
+        check.unknown(Reason::ObservationFailed, "the API lists no nodes, so nothing can be verified", evidence);
     }
     let checked = nodes_of::others(input, &all);
     let checked: Vec<&str> = checked.iter().map(|node| node.metadata.name.as_str()).collect();
@@ -80,14 +80,14 @@ pub(super) fn nodes<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
 /// running. The policy of gate `workloads` sets the severity. Pods that fail regardless of the boot only warn,
 /// except Longhorn's. Gates `network-agent` and `replacements` block on those that other pods need.
 pub(super) fn daemon_sets<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     request: &PostCheckInput<'a>,
     input: &'a GateInput<'a>,
 ) -> PassResult {
-    let Some(all) = required(draft, SourceId::DaemonSets, &request.facts.daemon_sets) else {
+    let Some(all) = required(check, SourceId::DaemonSets, &request.facts.daemon_sets) else {
         return String::new().into();
     };
-    check_controller_manager(draft, request);
+    check_controller_manager(check, request);
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
     let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
     let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
@@ -110,7 +110,7 @@ pub(super) fn daemon_sets<'a>(
         let pods = set.pods_by_node(request.facts.workload_pods.valid());
         note.extend(pods.values().find_map(|pod| statuses.doubt_about(pod)).map(|doubt| format!("; {doubt}")));
         let is_excused = set.desired.saturating_sub(set.ready) <= excused + old + may_be_old;
-        daemon_set(draft, set, if is_excused { Status::Warn } else { severity(input) }, &note);
+        daemon_set(check, set, if is_excused { Status::Warn } else { severity(input) }, &note);
     }
     let pods: i64 = all.iter().map(|set| set.ready).sum();
     let (sets, pods) = (crate::text::count(all.len(), "DaemonSet"), crate::text::count(pods, "pod"));
@@ -125,26 +125,26 @@ fn ready_pods(set: &DaemonSet, facts: &Facts, statuses: &PodStatuses<'_>) -> i64
     set.ready.min(listed.max(set.ready) - unready)
 }
 
-fn daemon_set(draft: &mut Draft<'_>, set: &DaemonSet, severity: Status, note: &str) {
+fn daemon_set(check: &mut Check<'_>, set: &DaemonSet, severity: Status, note: &str) {
     let name = format!("{}/{}", set.metadata.namespace, set.metadata.name);
     let object = Subject::new("DaemonSet", &name);
     if set.ready < set.desired {
         let message = format!("DaemonSet {name} has {} of {} pods Ready{note}", set.ready, set.desired);
         let evidence = Evidence::new(object, "status.numberReady", set.ready.to_string(), set.desired.to_string());
-        draft.push(Problem::new(severity, Reason::DaemonSetPodNotReady, message, evidence));
+        check.push(Problem::new(severity, Reason::DaemonSetPodNotReady, message, evidence));
     } else if set.metadata.generation.is_some_and(|generation| generation > set.observed_generation) {
         let message =
             format!("the status of DaemonSet {name} is stale: its controller has not observed the latest change");
         let expected = set.metadata.generation.map_or_default(|generation| generation.to_string());
         let evidence =
             Evidence::new(object, "status.observedGeneration", set.observed_generation.to_string(), expected);
-        draft.unknown(Reason::ObservationStale, message, evidence);
+        check.unknown(Reason::ObservationStale, message, evidence);
     }
 }
 
 /// Checks that the controller manager is running, if it keeps a Lease (kubeadm, k3s and RKE2 do).
-fn check_controller_manager<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>) {
-    let Some(leases) = required(draft, SourceId::Leases, &request.facts.leases) else { return };
+fn check_controller_manager<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>) {
+    let Some(leases) = required(check, SourceId::Leases, &request.facts.leases) else { return };
     let is_its =
         |lease: &&&Lease| lease.metadata.namespace == "kube-system" && lease.metadata.name == "kube-controller-manager";
     let Some(lease) = leases.iter().find(is_its) else { return };
@@ -159,12 +159,12 @@ fn check_controller_manager<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<
     );
     let object = Subject::new("Lease", "kube-system/kube-controller-manager");
     let evidence = Evidence::new(object, "spec.renewTime", renewed_ago, format!("<= {CONTROLLER_SECONDS}s ago"));
-    draft.unknown(Reason::ObservationStale, message, evidence);
+    check.unknown(Reason::ObservationStale, message, evidence);
 }
 
 /// Checks that maint's clock agrees with the nodes' clocks.
-pub(super) fn clocks<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    compared::compare(input, draft);
+pub(super) fn clocks<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    compared::compare(input, check);
     match compared::uncompared(input).as_slice() {
         [] => "maint's clock agrees with the nodes' clocks".to_owned(),
         nodes => format!("not compared with {}, for lack of a current Lease", crate::text::list(nodes, SHOWN)),
@@ -174,8 +174,8 @@ pub(super) fn clocks<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &
 
 /// Reports which boots a run or post-check has verified. An unverified boot does not fail the check, because this check
 /// is what verifies it.
-pub(super) fn boots<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    let Some(checked) = checked_nodes(draft, input) else { return String::new().into() };
+pub(super) fn boots<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(checked) = checked_nodes(check, input) else { return String::new().into() };
     let field = "status.nodeInfo.bootID";
     let (mut boot_evidence, mut unverified) = (Vec::new(), Vec::new());
     for node in checked {
@@ -183,12 +183,12 @@ pub(super) fn boots<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'
         let object = Subject::node(name);
         if node.boot_id.is_empty() {
             let evidence = Evidence::new(object, field, "empty", "a boot ID");
-            draft.unknown(Reason::ObservationMalformed, format!("node {name} reports no boot ID"), evidence);
+            check.unknown(Reason::ObservationMalformed, format!("node {name} reports no boot ID"), evidence);
             continue;
         }
         let at = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
         let text = node.metadata.annotations.get(ANNOTATION_PROVEN);
-        let verified = text.and_then(|text| document::<VerifiedBoot>(draft, &object, &at, text));
+        let verified = text.and_then(|text| document::<VerifiedBoot>(check, &object, &at, text));
         if verified.as_ref().is_some_and(|verified| verified.boot_id == node.boot_id) {
             boot_evidence.push(Evidence::new(object, field, &node.boot_id, "the verified boot ID"));
         } else {

@@ -9,13 +9,13 @@ use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Constraints, MaintenanceSummary, Node, Pod, PodPhase, Taints};
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{check_devices, device_evidence};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::text::list;
 
-pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
+pub(super) fn devices<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(mut nodes) = checks::checked_nodes(check, input) else { return String::new().into() };
     nodes.retain(|node| node.is_ready());
-    require_readable(draft, SourceId::Maintenances, &input.facts.maintenances);
+    require_readable(check, SourceId::Maintenances, &input.facts.maintenances);
     let (runs, boots) = (last_runs(input), BootTimes::from_facts(input.facts));
     let zeroes = nodes.iter().flat_map(|node| node.devices.listed()).filter(|device| device.allocatable == 0);
     let zeroes: BTreeSet<&str> = zeroes.map(|device| device.name.as_str()).collect();
@@ -35,19 +35,19 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
         let name = &node.metadata.name;
         let before = runs.get(name.as_str()).map(|run| &run.reboot.devices_before);
         let mut lost: BTreeSet<&str> =
-            before.into_iter().flat_map(|before| check_devices(draft, node, before)).collect();
+            before.into_iter().flat_map(|before| check_devices(check, node, before)).collect();
         for pod in waiting.iter().filter(|pod| pod.node_name.as_ref() == Some(name)) {
             for device in &pod.devices {
                 if node.devices.allocatable(device) == 0 && lost.insert(device.as_str()) {
                     let problem = format!("offers no {device}, which its pod {} requests", pod.metadata.full_name());
-                    warn(draft, node, &problem, device_evidence(node, device, 1));
+                    warn(check, node, &problem, device_evidence(node, device, 1));
                 }
             }
         }
         for device in node.devices.listed().filter(|device| !lost.contains(device.name.as_str())) {
             if device.is_unhealthy() {
                 let problem = format!("offers only {} of its {} {}", device.allocatable, device.capacity, device.name);
-                warn(draft, node, &problem, device_evidence(node, &device.name, device.capacity));
+                warn(check, node, &problem, device_evidence(node, &device.name, device.capacity));
             } else if device.allocatable == 0 {
                 absent.push(format!("{} on {name}", device.name));
             }
@@ -55,7 +55,7 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
         reported.extend(lost);
     }
     for pod in waiting.iter().filter(|pod| pod.unschedulable().is_some()) {
-        check_unscheduled(draft, input, pod, &mut reported);
+        check_unscheduled(check, input, pod, &mut reported);
     }
     match absent.as_slice() {
         [] => "no device is known to be missing".to_owned(),
@@ -65,19 +65,19 @@ pub(super) fn devices<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: 
     .into()
 }
 
-fn warn(draft: &mut Draft<'_>, node: &Node, problem: &str, evidence: Evidence) {
-    draft.warn(Reason::DeviceMissing, format!("node {} {problem}; {}", node.metadata.name, onset::UNKNOWN), evidence);
+fn warn(check: &mut Check<'_>, node: &Node, problem: &str, evidence: Evidence) {
+    check.warn(Reason::DeviceMissing, format!("node {} {problem}; {}", node.metadata.name, onset::UNKNOWN), evidence);
 }
 
 /// Warns once about each device that no node offers to the pod.
-fn check_unscheduled<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &'a Pod, reported: &mut BTreeSet<&'a str>) {
+fn check_unscheduled<'a>(check: &mut Check<'_>, input: &GateInput<'_>, pod: &'a Pod, reported: &mut BTreeSet<&'a str>) {
     let (constraints, name) = (Constraints::for_pod(pod, input.facts), pod.metadata.full_name());
     for device in &pod.devices {
         let offers = |node: &Node| node.devices.allocatable(device) > 0 && constraints.allow(node, Taints::Lasting);
         if !input.facts.nodes.valid().any(offers) && reported.insert(device.as_str()) {
             let message = format!("no node offers {device} to pod {name}; {}", onset::UNKNOWN);
             let evidence = Evidence::new(Subject::new("Pod", &name), format!("nodes with {device}"), "0", ">= 1");
-            draft.warn(Reason::DeviceMissing, message, evidence);
+            check.warn(Reason::DeviceMissing, message, evidence);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::config::Settings;
 use crate::drain::data_paths;
 use crate::facts::{Facts, Pod};
 use crate::failures::host_data::{AwayFromData, Comparison, Place};
-use crate::gates::{Draft, GateInput, Problem, earlier_runs};
+use crate::gates::{Check, GateInput, Problem, earlier_runs};
 
 /// The record of the last shutdown applies until a post-check has passed or was accepted.
 pub(crate) fn pods_away_from_data(facts: &Facts, settings: &Settings) -> Vec<AwayFromData> {
@@ -41,17 +41,17 @@ fn may_use_host_path(pod: &Pod, facts: &Facts) -> bool {
     has_unread_volume || !data_paths(pod, facts).is_empty()
 }
 
-pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>) {
+pub(super) fn check(check: &mut Check<'_>, input: &GateInput<'_>) {
     for away in pods_away_from_data(input.facts, input.settings) {
         let NextStep { advice, command, .. } = away.remedy(input.facts, input.settings, input.now);
         let message = format!("{away}. What it has written since is on {}. {advice}: {}", away.node(), command.code());
 
         let object = away.pod.metadata.subject("Pod");
         let evidence = Evidence::new(object, "spec.nodeName", away.node(), &away.data_node);
-        draft.push(Problem::new(checks::severity(input), Reason::PodAwayFromData, message, evidence));
+        check.push(Problem::new(checks::severity(input), Reason::PodAwayFromData, message, evidence));
     }
 
     for (run, entry) in input.facts.moved_by_runs() {
-        draft.push(earlier_runs::problem(checks::severity(input), run, entry));
+        check.push(earlier_runs::problem(checks::severity(input), run, entry));
     }
 }

@@ -8,14 +8,14 @@ use crate::api::{Evidence, GateId, HostRecord, Policy, Reason, SourceId, Subject
 use crate::facts::Node;
 use crate::gates::canary::has_run;
 use crate::gates::host::{GATE, compare, pods, why_disabled};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::text::list;
 
 /// The reports in a row after which a disk is not just slow to mount. They take about half a minute.
 const LASTING_REPORTS: i64 = 3;
 
-pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    let Some(mut nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
+pub(super) fn hosts<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(mut nodes) = checks::checked_nodes(check, input) else { return String::new().into() };
     nodes.retain(|node| node.is_ready() && !node.is_verified());
     if nodes.is_empty() {
         return "no host is on an unverified boot".to_owned().into();
@@ -25,21 +25,21 @@ pub(super) fn hosts<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inp
     }
 
     if GATE.policy(input.settings) == Policy::Require {
-        return compare_all(draft, &nodes, request, input);
+        return compare_all(check, &nodes, request, input);
     }
-    let mut required = Draft::new(GateId::Host, input);
+    let mut required = Check::new(GateId::Host, input);
     let summary = compare_all(&mut required, &nodes, request, input);
     if let Some(finding) = required.into_problems()
         && let Some(evidence) = finding.evidence.first().cloned()
     {
-        draft.warn(finding.reason, finding.message, evidence);
+        check.warn(finding.reason, finding.message, evidence);
     }
     summary
 }
 
 /// Returns which hosts were examined, and why the others were not.
 fn compare_all<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     nodes: &[&Node],
     request: &PostCheckInput<'_>,
     input: &GateInput<'a>,
@@ -52,13 +52,13 @@ fn compare_all<'a>(
         let is_awaited = |record: &HostRecord| record.lacks_report_of(&node.boot_id) && !has_run(node, input.facts);
         match records.of(node).filter(|record| record.boot_id == node.boot_id || is_awaited(record)) {
             None => others.entry("the service has no report").or_default().push(name),
-            Some(record) if record.lacks_report_of(&node.boot_id) => report_missing(draft, name, record),
+            Some(record) if record.lacks_report_of(&node.boot_id) => report_missing(check, name, record),
             Some(record) => match (record.reports(), record.status.skipped.as_str()) {
                 (Some((before, after)), _) => {
-                    draft.set_host(name);
+                    check.set_host(name);
                     let is_lasting = record.status.retries >= LASTING_REPORTS;
-                    draft.check_lasting_if(is_lasting, |draft| compare(draft, name, &record.status, before, after));
-                    pods::check(draft, name, &record.status, (SourceId::WorkloadPods, &input.facts.workload_pods));
+                    check.check_lasting_if(is_lasting, |check| compare(check, name, &record.status, before, after));
+                    pods::check(check, name, &record.status, (SourceId::WorkloadPods, &input.facts.workload_pods));
                     examined.push(name);
                 }
                 (None, "") => others.entry("there is no report from before the boot").or_default().push(name),
@@ -81,12 +81,12 @@ fn compare_all<'a>(
     PassResult { is_skipped, ..summary.into() }
 }
 
-fn report_missing(draft: &mut Draft<'_>, node: &str, record: &HostRecord) {
+fn report_missing(check: &mut Check<'_>, node: &str, record: &HostRecord) {
     let message = match record.status.error.as_str() {
         "" => format!("the host of node {node} has not been examined since its boot"),
         error => format!("cannot examine the host of node {node}: {error}"),
     };
-    draft.unknown(
+    check.unknown(
         Reason::HostNotExamined,
         message,
         Evidence::new(Subject::node(node), "examination", "none", "a report"),

@@ -5,17 +5,17 @@ use super::{PassResult, PostCheckInput, onset};
 use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Observation, Service};
 use crate::gates::other_pods::is_small_cluster;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 pub(super) fn load_balancers<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     _: &PostCheckInput<'a>,
     input: &'a GateInput<'a>,
 ) -> PassResult {
     let services = &input.facts.load_balancers;
     if let Observation::Failed { kind, detail, .. } = services {
         let evidence = Evidence::new(SourceId::LoadBalancers, "read", kind.as_str(), "a list");
-        draft.warn(Reason::ObservationFailed, format!("the Services were not checked ({kind}): {detail}"), evidence);
+        check.warn(Reason::ObservationFailed, format!("the Services were not checked ({kind}): {detail}"), evidence);
     }
 
     let lacks_address = |service: &&Service| service.awaits_address && service.metadata.deletion_timestamp.is_none();
@@ -23,7 +23,7 @@ pub(super) fn load_balancers<'a>(
         let message = format!("Service {name} of type LoadBalancer has no address; {}", onset::UNKNOWN);
         let evidence =
             Evidence::new(Subject::new("Service", &name), "status.loadBalancer.ingress", "empty", "an address");
-        draft.warn(Reason::LoadBalancerWithoutAddress, message, evidence);
+        check.warn(Reason::LoadBalancerWithoutAddress, message, evidence);
     }
 
     if !services.is_complete() || !is_small_cluster(input.facts, input.settings) {

@@ -7,17 +7,17 @@ use crate::api::{Evidence, Reason, SelfResolving, Subject};
 use crate::facts::{Facts, Node};
 use crate::gates::canary::records::{CanaryRecord, CanaryRecords, Network, why_not_between_runs};
 use crate::gates::canary::{Protocol, describe_denial, describe_fault, has_run};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::list;
 
-pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+pub(super) fn pod_network<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let GateInput { facts, settings, .. } = *input;
     let records = CanaryRecords::stored(facts, settings);
     let no_service = records.0.is_empty().then_some("the service has run no canary");
     if let Some(why) = why_not_between_runs(facts, settings).or(no_service) {
         return PassResult::skipped(format!("pod network not checked ({why})"));
     }
-    let Some(checked) = checks::checked_nodes(draft, input) else { return String::new().into() };
+    let Some(checked) = checks::checked_nodes(check, input) else { return String::new().into() };
 
     let (mut summary, mut pending) = (Summary::default(), Vec::new());
     for node in with_peers(checked, &records, facts) {
@@ -38,11 +38,11 @@ pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, inp
             }
             Network::Loses(result) => {
                 let problem = fault(Reason::CanaryFailed, name, describe_fault(name, result));
-                draft.push(problem.needs("working routes and firewall rules between the nodes").lasting_if(is_lasting));
+                check.push(problem.needs("working routes and firewall rules between the nodes").lasting_if(is_lasting));
             }
             Network::TimedOut(why) => {
                 let message = format!("the canary has timed out on node {name}: {why}");
-                draft.push(fault(Reason::CanaryTimedOut, name, message).needs("the node to be able to run pods"));
+                check.push(fault(Reason::CanaryTimedOut, name, message).needs("the node to be able to run pods"));
             }
             Network::Pending => pending.push(name),
             Network::NotChecked(why) => summary.skip(&format!("the canary cannot run: {why}"), name),
@@ -51,10 +51,10 @@ pub(super) fn pod_network<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, inp
     }
 
     // Beside a fault, the other nodes are asked again and again.
-    if !draft.is_blocking() {
+    if !check.is_blocking() {
         for name in pending {
             let message = format!("the service has not finished testing the pod network of node {name}");
-            draft.unknown(Reason::PodNetworkNotTested, message, evidence(name, "no result"));
+            check.unknown(Reason::PodNetworkNotTested, message, evidence(name, "no result"));
         }
     }
     summary.finish()

@@ -16,7 +16,7 @@ use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::reading::require_readable;
 use crate::gates::recovery::{self, Key, Workload};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::{count, list};
 
 /// What is known of the time before the boots.
@@ -40,8 +40,8 @@ impl<'a> Before<'a> {
     }
 }
 
-pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    if checks::checked_nodes(draft, input).is_none() {
+pub(super) fn pods<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    if checks::checked_nodes(check, input).is_none() {
         return String::new().into();
     }
     if !is_small_cluster(input.facts, input.settings) {
@@ -49,16 +49,16 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
             "pods were not checked, because the cluster has more nodes than capacity_max_nodes",
         );
     }
-    require_readable(draft, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
-    let read = if request.is_dump { read_dump(draft, input) } else { recovery::read(draft, input) };
+    require_readable(check, SourceId::WorkloadDeployments, &input.facts.workload_deployments);
+    let read = if request.is_dump { read_dump(check, input) } else { recovery::read(check, input) };
     let Some(workloads) = read else { return String::new().into() };
 
-    host_data::check(draft, input);
+    host_data::check(check, input);
 
     let before = Before::from_input(input);
     let mut excused = Vec::new();
     for (object, workload) in with_bare_pods(workloads, input.facts) {
-        if is_excused(draft, input, &before, &Subject::verbatim(&object), &workload) {
+        if is_excused(check, input, &before, &Subject::verbatim(&object), &workload) {
             excused.push(object);
         }
     }
@@ -77,8 +77,8 @@ pub(super) fn pods<'a>(draft: &mut Draft<'a>, request: &PostCheckInput<'a>, inpu
 }
 
 /// Counts the pods of all workloads for a record. `None` if they could not be read, as in a large cluster.
-pub(super) fn sample<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Sample> {
-    let workloads = recovery::read(draft, input).filter(|_| is_small_cluster(input.facts, input.settings))?;
+pub(super) fn sample<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Sample> {
+    let workloads = recovery::read(check, input).filter(|_| is_small_cluster(input.facts, input.settings))?;
     let (mut working, mut crashing) = (Vec::new(), Vec::new());
     for (object, workload) in with_bare_pods(workloads, input.facts) {
         match workload.count(|pod| is_known_to_work(pod, input.now)) {
@@ -108,22 +108,22 @@ pub(crate) fn with_bare_pods<'a>(
 }
 
 /// Reads the workloads of a dump, which need not have their controllers or all pods.
-fn read_dump<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
+fn read_dump<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let Facts { workload_pods: pods, replica_sets, stateful_sets, .. } = input.facts;
-    require_readable(draft, SourceId::WorkloadPods, pods);
-    require_readable(draft, SourceId::ReplicaSets, replica_sets);
-    require_readable(draft, SourceId::StatefulSets, stateful_sets);
+    require_readable(check, SourceId::WorkloadPods, pods);
+    require_readable(check, SourceId::ReplicaSets, replica_sets);
+    require_readable(check, SourceId::StatefulSets, stateful_sets);
     if pods.known().is_none() {
         let evidence = Evidence::new(SourceId::WorkloadPods, "read", "incomplete", "a list");
-        draft.warn(Reason::NotAsked, "pods were not checked, because the dump does not have all of them", evidence);
+        check.warn(Reason::NotAsked, "pods were not checked, because the dump does not have all of them", evidence);
         return None;
     }
-    recovery::read_rollbacks(draft, input.facts).then(|| recovery::group(pods.valid().collect(), input.facts))
+    recovery::read_rollbacks(check, input.facts).then(|| recovery::group(pods.valid().collect(), input.facts))
 }
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.
 fn is_excused(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     input: &GateInput<'_>,
     before: &Before<'_>,
     object: &Subject,
@@ -140,7 +140,7 @@ fn is_excused(
     }
     let mut report = |status, message: String| {
         let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
-        draft.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
+        check.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
         false
     };
 

@@ -6,10 +6,10 @@ use super::{PassResult, PostCheckInput, checks};
 use crate::api::{Evidence, GateId, Part, Policy, Reason, Subject};
 use crate::config::Settings;
 use crate::facts::{Facts, Node, Pod, cnpg, longhorn};
-use crate::gates::{Draft, GateInput, is_instance_manager, spec_of};
+use crate::gates::{Check, GateInput, is_instance_manager, spec_of};
 
-pub(super) fn statuses<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    let Some(nodes) = checks::checked_nodes(draft, input) else { return String::new().into() };
+pub(super) fn statuses<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    let Some(nodes) = checks::checked_nodes(check, input) else { return String::new().into() };
     let (facts, settings) = (input.facts, input.settings);
     let statuses = PodStatuses::from_facts(facts, settings);
     let is_required = |gate| spec_of(gate).is_some_and(|gate| gate.policy(settings) == Policy::Require);
@@ -24,7 +24,7 @@ pub(super) fn statuses<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input:
 
     for writer in writers {
         let message = format!("{writer} is not Ready in this boot, so its statuses may predate the power-off");
-        draft.unknown(Reason::ObservationStale, message, Evidence::new(writer, "Ready pods", "0", ">= 1"));
+        check.unknown(Reason::ObservationStale, message, Evidence::new(writer, "Ready pods", "0", ">= 1"));
     }
     "no status is known to be from an earlier boot".to_owned().into()
 }

@@ -15,7 +15,7 @@ use crate::facts::cnpg::Cluster;
 use crate::facts::longhorn::Volume;
 use crate::facts::{Exit, Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::text::{list, plural};
 
 /// How long before the time of a boot its effects may be dated. The nodes' clocks differ, and so do their starts.
@@ -112,8 +112,8 @@ impl Damage {
     }
 }
 
-pub(super) fn unclean_stop<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
-    if checks::checked_nodes(draft, input).is_none() {
+pub(super) fn unclean_stop<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
+    if checks::checked_nodes(check, input).is_none() {
         return String::new().into();
     }
     if !is_small_cluster(input.facts, input.settings) {
@@ -125,14 +125,14 @@ pub(super) fn unclean_stop<'a>(draft: &mut Draft<'a>, _: &PostCheckInput<'a>, in
         let message = format!("volume {volume} faulted after an unclean stop, so its last writes may be missing");
         let evidence =
             Evidence::new(Subject::new("Volume", &volume), "status.remountRequestedAt", "after the boot", "before it");
-        draft.warn(Reason::UncleanStop, message, evidence);
+        check.warn(Reason::UncleanStop, message, evidence);
     }
     for database in databases {
         let message =
             format!("database {database} changed its primary near an unclean stop, so its last commits may be missing");
         let evidence =
             Evidence::new(Subject::new("Cluster", &database), "status.currentPrimary", "changed", "unchanged");
-        draft.warn(Reason::UncleanStop, message, evidence);
+        check.warn(Reason::UncleanStop, message, evidence);
     }
     "no unclean stop is known to have faulted a volume or changed a primary".to_owned().into()
 }

@@ -189,10 +189,10 @@ pub fn queued<'a>(
 pub fn as_sent(entry: &OutboxEntry, receiver: &str, subscription: Subscription) -> OutboxEntry {
     let mut sent = entry.clone();
     let Some(content) = &mut sent.content else { return sent };
-    content.known_to.retain(|name| name == receiver);
-    content.quiet &= !entry.is_routine() && (!content.needs_action || entry.is_known_to(receiver));
+    content.already_notified.retain(|name| name == receiver);
+    content.quiet &= !entry.is_routine() && (!content.needs_action || entry.has_already_notified(receiver));
 
-    if matches!(subscription, Subscription::Chat(_)) && entry.is_known_to(receiver) {
+    if matches!(subscription, Subscription::Chat(_)) && entry.has_already_notified(receiver) {
         (content.needs_action, content.attention) = (false, Attention::Never.into());
         sent.severity = Severity::Info.to_string();
         sent.text = entry.text.replacen(&format!("\n{ACTION_NEEDED}"), "", 1);

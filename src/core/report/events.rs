@@ -213,27 +213,12 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
         return None;
     }
     let (reason, warning) = match (report.spec.kind.parse().ok()?, verdict) {
-        (
-            ReportKind::Window
-            | ReportKind::Night
-            | ReportKind::Halt
-            | ReportKind::Dns
-            | ReportKind::Breaker
-            | ReportKind::Forecast
-            | ReportKind::Overdue
-            | ReportKind::Incident
-            | ReportKind::Kernel
-            | ReportKind::Kured
-            | ReportKind::Shutdown,
-            _,
-        ) => {
-            return None;
-        }
         (ReportKind::PostCheck, None) => (EventReason::PostCheckStarted, false),
         (ReportKind::PostCheck, Some(Verdict::Clear)) => (EventReason::PostCheckPassed, false),
         (ReportKind::PostCheck, Some(_)) => (EventReason::PostCheckFailed, true),
         (ReportKind::Sweep, Some(Verdict::Clear)) => (EventReason::MatrixHealed, false),
         (ReportKind::Sweep, _) => (EventReason::MatrixBroken, true),
+        _ => return None,
     };
     let regarding = Subject {
         api_version: "maint.dev/v1alpha1",

@@ -60,7 +60,9 @@ pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec
     };
     let mut lines: Vec<String> = groups.iter().take(max).filter_map(line).collect();
     let more = groups.iter().skip(max).map(Vec::len).sum::<usize>() + left_out;
-    lines.extend((more > 0).then(|| format!("and {more} more")));
+    if more > 0 {
+        lines.push(format!("and {more} more"));
+    }
     lines
 }
 

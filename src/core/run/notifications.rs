@@ -16,7 +16,7 @@ use crate::facts::{Item, Observation};
 use crate::failures::{Object, State};
 use crate::messages::alerts::Repeat;
 use crate::messages::run::{Ending, GoesDown, SLOW_CLOSING};
-use crate::messages::{Calls, Notification, ProblemKey};
+use crate::messages::{EarlierNotifications, Notification, ProblemKey};
 use crate::scheduling::repeats::Repeats;
 
 impl Run<'_> {
@@ -119,7 +119,7 @@ impl Run<'_> {
         if let Some(since) = repeats_since {
             held = held.reminder(since, self.input.now);
         } else if self.status.heard_resume.is_none() {
-            held = held.following(&Calls::default().and(&self.status.outbox), self.input.now);
+            held = held.unless_notified(&EarlierNotifications::default().and(&self.status.outbox), self.input.now);
         }
         self.notify(held);
     }
@@ -181,8 +181,9 @@ impl Run<'_> {
                 self.is_routine() && self.status.warnings.is_empty() && self.status.skipped_checks.is_empty();
         }
 
-        let ended =
-            ended.about(self.problems_left(phase)).following(&Calls::default().and(&self.status.outbox), input.now);
+        let ended = ended
+            .about(self.problems_left(phase))
+            .unless_notified(&EarlierNotifications::default().and(&self.status.outbox), input.now);
         self.notify(ended.resolves(open_entries(&self.status.outbox).filter(|entry| !alerts.contains(entry))));
     }
 

@@ -109,7 +109,9 @@ fn in_vain(mut maintenances: Vec<&MaintenanceSummary>, now: Timestamp) -> Vec<&M
             if is_recovered || next > after(ended, SOON_SECONDS) {
                 break;
             }
-            found.extend(maintenance.is_unattended_run().then_some(maintenance));
+            if maintenance.is_unattended_run() {
+                found.push(maintenance);
+            }
         }
         next = maintenance.created.unwrap_or(next);
         is_next_by_user =

@@ -27,7 +27,7 @@ use crate::scheduling::requests::talos_reboot;
 use crate::state::trust;
 use crate::text;
 
-pub use crate::report::obstacles::{BlockingObject, Obstacle};
+pub use crate::preview::obstacles::{BlockingObject, Obstacle};
 pub use image::{Image, InvalidImage};
 pub use monitoring::Prometheus;
 pub use obstacles::{Review, review};

@@ -214,7 +214,9 @@ pub(super) fn overview(text: &mut Text, report: &PlanReport, mut rows: Vec<[Stri
         ["action".to_owned(), format!("{acts}: {}", report.acts.reason)],
         ["duration".to_owned(), takes],
     ]);
-    rows.extend((!report.is_confirmation).then(|| ["request".to_owned(), request]));
+    if !report.is_confirmation {
+        rows.push(["request".to_owned(), request]);
+    }
     rows.extend(image_problems(report).map(|problem| ["image".to_owned(), problem.clone()]));
     text.table(rows);
 }

@@ -19,7 +19,11 @@ fn line(id: &str, status: Status, reason: Reason, message: &str) -> CheckEntry {
         status,
         reason,
         message: message.to_owned(),
-        evidence: if passing { vec![] } else { vec![Evidence::new("Node a", "status.x", "1", "2")] },
+        evidence: if passing {
+            vec![]
+        } else {
+            vec![Evidence::new(maint_core::api::Subject::node("a"), "status.x", "1", "2")]
+        },
         evidence_left_out: 0,
         since: None,
         until: None,

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use maint_core::api::{NextStep, Phase, Reason, Status};
 use maint_core::config::Zone;
 use maint_core::gates::replace_node_name;
-use maint_core::health::Problem;
+use maint_core::health::HealthEntry;
 use maint_core::preview::{Blocker, Expectation, LeftOutCause, NodeForecast};
 use maint_core::text::{duration, list};
 use maint_core::{code, command};
@@ -43,7 +43,7 @@ impl Explained {
     }
 
     /// Whether the notes explain the blocker of every node that a problem is about.
-    pub fn covers(&self, problem: &Problem) -> bool {
+    pub fn covers(&self, problem: &HealthEntry) -> bool {
         !problem.blocked.is_empty() && problem.blocked.iter().all(|(node, reason)| self.has(node, *reason))
     }
 }

@@ -463,7 +463,7 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         status: Status::Block,
         reason: Reason::NodeOnHold,
         message: "worker2 is on hold".into(),
-        evidence: vec![Evidence::new(object, field, "set", "absent")],
+        evidence: vec![Evidence::new(maint_core::api::Subject::verbatim(object), field, "set", "absent")],
         evidence_left_out: 0,
         explanation: None,
         problems: Vec::new(),

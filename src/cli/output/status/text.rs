@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::{Finding, Phase, Reason, Status};
-use maint_core::health::{Level, Problem, ProblemKind};
+use maint_core::health::{HealthEntry, Level, ProblemKind};
 use maint_core::preview::NodeForecast;
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list};
@@ -38,7 +38,7 @@ pub(super) fn render(report: &StatusReport, style: Style, limit: usize) -> Text 
         return problems;
     }
     // The rest would repeat the error, or describe a part of the cluster as if it were all.
-    if health.problems.iter().any(Problem::is_failed_request) && !terminal::is_verbose() {
+    if health.problems.iter().any(HealthEntry::is_failed_request) && !terminal::is_verbose() {
         problems.line(source);
         return problems;
     }

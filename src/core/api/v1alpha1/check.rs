@@ -80,19 +80,19 @@ pub struct CheckStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingStatus>,
     /// What was already reported in a notification: reasons, paths as `server -> node`, or the start of the halt.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub told: Vec<String>,
+    #[serde(rename = "told", skip_serializing_if = "Vec::is_empty")]
+    pub notified: Vec<String>,
 }
 
 impl CheckStatus {
     /// The most nodes in `rebooted`.
     pub const MAX_REBOOTED: usize = 100;
     /// The entry in `told` for the notification of the workloads that a boot has broken.
-    pub const TOLD_BROKEN: &'static str = "broken workloads";
+    pub const NOTIFIED_BROKEN: &'static str = "broken workloads";
     /// The start of the entry in `told` for a check whose fault repeated tests have confirmed.
-    pub const TOLD_CONFIRMED: &'static str = "confirmed: ";
+    pub const NOTIFIED_CONFIRMED: &'static str = "confirmed: ";
     /// The start of the entry in `told` for a workload that is away from its data.
-    pub const TOLD_AWAY: &'static str = "away from its data: ";
+    pub const NOTIFIED_AWAY: &'static str = "away from its data: ";
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -104,8 +104,8 @@ impl OutboxEntry {
     }
 
     /// Whether an earlier notification has called the receiver for all the problems of this one.
-    pub fn is_known_to(&self, receiver: &str) -> bool {
-        self.content.as_ref().is_some_and(|content| content.known_to.iter().any(|name| name == receiver))
+    pub fn has_already_notified(&self, receiver: &str) -> bool {
+        self.content.as_ref().is_some_and(|content| content.already_notified.iter().any(|name| name == receiver))
     }
 
     /// Whether it is the routine start or result of a run. A chat gets one message for the night instead.
@@ -151,8 +151,8 @@ pub struct Content {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
     /// The receivers that an earlier notification has recently called for all these problems.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub known_to: Vec<String>,
+    #[serde(rename = "knownTo", skip_serializing_if = "Vec::is_empty")]
+    pub already_notified: Vec<String>,
     /// Whether it is a window report with nothing new to say, or the routine start or result of a run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub quiet: bool,

@@ -107,7 +107,9 @@ fn http_problems(http: &HookHttp) -> Problems {
         let insecure = is_insecure.then(|| "uses http; use https or set `allow_insecure`".to_owned());
         found.extend(has_query.or_else(|| url_problem(url)).or(insecure).map(|problem| (vec!["url"], problem)));
     }
-    found.extend(has_two_credentials(&http.auth).then(|| (vec!["auth"], TWO_CREDENTIALS.to_owned())));
+    if has_two_credentials(&http.auth) {
+        found.push((vec!["auth"], TWO_CREDENTIALS.to_owned()));
+    }
     found
 }
 

@@ -67,7 +67,9 @@ fn problems(kind: ReceiverKind, receiver: &ReceiverSettings) -> Vec<(Option<&'st
         }
     }
     found.extend(receiver.url.as_deref().filter(|_| public_url).and_then(url_problem).map(|why| (Some("url"), why)));
-    found.extend(has_two_credentials(&receiver.auth).then(|| (Some("auth"), TWO_CREDENTIALS.to_owned())));
+    if has_two_credentials(&receiver.auth) {
+        found.push((Some("auth"), TWO_CREDENTIALS.to_owned()));
+    }
     found
 }
 

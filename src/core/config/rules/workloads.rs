@@ -11,7 +11,9 @@ pub(super) fn databases(s: &Settings) -> Violations {
             ("pods", database.pods.is_empty(), "is empty"),
             ("instances", database.instances == 0, "is 0"),
         ] {
-            violations.extend(wrong.then(|| (path(&["databases", &index.to_string(), key]), problem.to_owned())));
+            if wrong {
+                violations.push((path(&["databases", &index.to_string(), key]), problem.to_owned()));
+            }
         }
     }
     violations

@@ -26,11 +26,8 @@ pub fn accepting_rules(view: &DrainView<'_>) -> Vec<AcceptingRule> {
 }
 
 fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<AcceptingRule> {
-    let is_own_data = |loss: &Loss| {
-        matches!(loss, Loss::State(_) | Loss::PossibleState(_) | Loss::Certificates(_) | Loss::SystemData(_))
-    };
     let losses = match (&entry.disposition, &entry.cannot_stay) {
-        (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(is_own_data) => losses.clone(),
+        (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(Loss::is_own_data) => losses.clone(),
         (_, Some(why)) => {
             Some(move_cost::losses(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss, view.trigger)))?
         }

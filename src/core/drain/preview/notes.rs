@@ -204,7 +204,7 @@ fn left_behind<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<String>
     other_nodes(view, entry).next()?;
 
     let mut losses = move_cost::losses(view, entry);
-    losses.retain(|loss| matches!(loss, Loss::Dependencies(_) | Loss::SystemData(_) | Loss::Address(_)));
+    losses.retain(Loss::remains_on_node);
     (!losses.is_empty()).then(|| describe_losses(&losses))
 }
 

@@ -8,7 +8,7 @@ use crate::facts::backup::Progress;
 use crate::facts::longhorn::{AttachState, Attachment, Ticket, Volume};
 use crate::facts::{Facts, Metadata};
 use crate::gates::support::storage::required;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 /// The final states of a backup, including `Unknown` (`backupInFinalState` in longhorn-manager).
 const FINAL_STATES: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
@@ -37,10 +37,10 @@ struct Placement<'a> {
 }
 
 /// Checks Longhorn and returns whether it is installed.
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
     // Detect Longhorn by its volumes, which every release has. The other kinds were added in 1.3, 1.4 and 1.5.
-    let Some(volumes) = optional(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes) else { return false };
+    let Some(volumes) = optional(check, SourceId::LonghornVolumes, &facts.longhorn_volumes) else { return false };
     let because = "Longhorn is installed";
     let complete = facts.longhorn_volumes.known().is_some_and(|all| all.len() == volumes.len());
     let busy = busy_volumes(facts);
@@ -49,14 +49,14 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
         replicas: BTreeMap::new(),
         complete,
     };
-    if let Some(replicas) = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because) {
+    if let Some(replicas) = required(check, SourceId::LonghornReplicas, &facts.longhorn_replicas, because) {
         for replica in replicas.items.into_iter().filter(|replica| busy.contains(replica.volume.as_str())) {
             placement.replicas.entry(&replica.volume).or_default().insert(&replica.node);
         }
     }
-    check_engines(draft, input, &placement);
+    check_engines(check, input, &placement);
     let mut abandoned_backups = BTreeMap::new();
-    for backup in optional(draft, SourceId::LonghornBackups, &facts.longhorn_backups).unwrap_or_default() {
+    for backup in optional(check, SourceId::LonghornBackups, &facts.longhorn_backups).unwrap_or_default() {
         if !FINAL_STATES.contains(&backup.progress.phase.as_str()) && placement.involves_target(input, &backup.subject)
         {
             let about =
@@ -65,25 +65,25 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
             let last_success = abandoned::last_success(same.map(|other| &other.progress), "Completed");
             let job = job("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
             let job = Job { about, last_success, ..job };
-            job.report(draft, input.now);
+            job.report(check, input.now);
             if job.why_abandoned(input.now).is_some() {
                 abandoned_backups.insert(backup.subject.as_str(), &backup.metadata);
             }
         }
     }
-    check_tickets(draft, input, &placement, &abandoned_backups);
-    let system_backups = optional(draft, SourceId::LonghornSystemBackups, &facts.longhorn_system_backups);
-    let system_restores = optional(draft, SourceId::LonghornSystemRestores, &facts.longhorn_system_restores);
+    check_tickets(check, input, &placement, &abandoned_backups);
+    let system_backups = optional(check, SourceId::LonghornSystemBackups, &facts.longhorn_system_backups);
+    let system_restores = optional(check, SourceId::LonghornSystemRestores, &facts.longhorn_system_restores);
     if input.moment == Moment::Start {
         let works = |progress: &Progress| !SYSTEM_FINAL_STATES.contains(&progress.phase.as_str());
         for restore in system_restores.into_iter().flatten().filter(|other| works(&other.progress)) {
-            job("SystemRestore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(draft, input.now);
+            job("SystemRestore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(check, input.now);
         }
         let last_success =
             abandoned::last_success(facts.longhorn_system_backups.valid().map(|backup| &backup.progress), "Ready");
         for backup in system_backups.into_iter().flatten().filter(|other| works(&other.progress)) {
             let job = job("SystemBackup", &backup.metadata, &backup.progress, Reason::BackupRunning);
-            Job { last_success, ..job }.report(draft, input.now);
+            Job { last_success, ..job }.report(check, input.now);
         }
     }
     true
@@ -129,9 +129,9 @@ impl Placement<'_> {
 }
 
 /// Checks engines for backups that have no Backup object yet, and for snapshot purges.
-fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement: &Placement<'a>) {
+fn check_engines<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, placement: &Placement<'a>) {
     let because = "Longhorn is installed";
-    let Some(engines) = required(draft, SourceId::LonghornEngines, &input.facts.longhorn_engines, because) else {
+    let Some(engines) = required(check, SourceId::LonghornEngines, &input.facts.longhorn_engines, because) else {
         return;
     };
     for engine in engines.items {
@@ -142,12 +142,12 @@ fn check_engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, placement:
         if let Some(backup) = engine.backing_up.first() {
             let message = format!("the Longhorn engine of volume {} is creating backup {backup}", engine.volume);
             let evidence = Evidence::new(&object, "status.backupStatus", backup, "complete");
-            add_block(draft, Reason::BackupRunning, message, None, evidence);
+            add_block(check, Reason::BackupRunning, message, None, evidence);
         }
         if let Some(address) = engine.purging.first() {
             let message = format!("Longhorn is purging snapshots of volume {} at {address}", engine.volume);
             let evidence = Evidence::new(&object, "status.purgeStatus", address, "not purging");
-            add_block(draft, Reason::LonghornWorkOnTarget, message, None, evidence);
+            add_block(check, Reason::LonghornWorkOnTarget, message, None, evidence);
         }
     }
 }
@@ -164,12 +164,12 @@ fn leaves_with_pod(input: &GateInput<'_>, attachment: &Attachment, claim: Option
 
 /// Checks for operations for which Longhorn has attached a volume to the target. `abandoned_backups` is keyed by volume.
 fn check_tickets<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     placement: &Placement<'a>,
     abandoned_backups: &BTreeMap<&str, &Metadata>,
 ) {
-    let attachments = optional(draft, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
+    let attachments = optional(check, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
     for attachment in attachments.unwrap_or_default() {
         let volume = placement.volumes.get(attachment.volume.as_str());
         let claim = volume.and_then(|volume| volume.claim.as_deref());
@@ -198,7 +198,7 @@ fn check_tickets<'a>(
             let object = attachment.metadata.subject("VolumeAttachment");
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");
             let problem = Problem::block(Reason::LonghornWorkOnTarget, message, evidence);
-            draft.push(match abandoned {
+            check.push(match abandoned {
                 Some(backup) => problem.needs(format!("Backup {} to be deleted", backup.full_name())).lasting(),
                 None if permanent => {
                     problem.needs("the standby volume to be activated, deleted or attached to another node").lasting()

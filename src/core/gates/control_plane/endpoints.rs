@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use crate::api::{Evidence, Reason, Status, Subject};
 use crate::facts::{EndpointSlice, Node};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 /// Reports each node that should run an API server and is not in the slice. Without a slice it reports nothing.
-pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: impl Iterator<Item = &'a Node>) {
+pub(super) fn check<'a>(check: &mut Check<'_>, input: &GateInput<'_>, nodes: impl Iterator<Item = &'a Node>) {
     let slices: Vec<&EndpointSlice> =
         input.facts.endpoint_slices.valid().filter(|slice| slice.lists_api_servers()).collect();
     if slices.is_empty() {
@@ -38,6 +38,6 @@ pub(super) fn check<'a>(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: imp
         };
         let message = format!("API server {name} is missing from the EndpointSlice of Service kubernetes{note}");
         let evidence = Evidence::new(Subject::api_server(name), "endpoint", "missing", "listed and ready");
-        draft.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
+        check.push(Problem::new(status, Reason::APIServerNotReady, message, evidence));
     }
 }

@@ -7,7 +7,7 @@ use crate::drain::{DatabaseBaseline, has_successor, is_pinned};
 use crate::facts::cnpg::{self, Cluster, Database};
 use crate::facts::{Manager, Metadata, Pod, TriState};
 use crate::gates::support::baseline::{evidence_of, is_no_lower};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::quoted;
 use crate::{code, command};
 
@@ -48,7 +48,7 @@ impl<'a> ClusterCheck<'a> {
         self.cluster.metadata.full_name()
     }
 
-    pub(super) fn check(&self, draft: &mut Draft<'_>) {
+    pub(super) fn check(&self, check: &mut Check<'_>) {
         if self.cluster.hibernated && self.database.instances.is_empty() {
             return;
         }
@@ -60,49 +60,49 @@ impl<'a> ClusterCheck<'a> {
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), found.to_string());
             // Without reconciliation the status outlasts the pods. Only a block can be exempted.
             if self.cluster.reconciliation_disabled {
-                draft.block(Reason::DatabaseIncomplete, format!("{message}; its reconciliation is disabled"), evidence);
+                check.block(Reason::DatabaseIncomplete, format!("{message}; its reconciliation is disabled"), evidence);
             } else if self.input.facts.is_shut_down(self.input.settings) {
-                draft.block(Reason::DatabaseIncomplete, format!("{message}; the applications are shut down"), evidence);
+                check.block(Reason::DatabaseIncomplete, format!("{message}; the applications are shut down"), evidence);
             } else {
-                draft.unknown(Reason::ObservationMalformed, message, evidence);
+                check.unknown(Reason::ObservationMalformed, message, evidence);
             }
         }
         match self.input.moment {
-            Moment::Start => self.check_start(draft),
+            Moment::Start => self.check_start(check),
             // It has never had an instance, so no run can have harmed it.
             _ if self.cluster.current_primary.is_empty() && self.database.instances.is_empty() => {
-                self.check_transition(draft, Status::Warn);
+                self.check_transition(check, Status::Warn);
             }
-            Moment::Handover => self.check_handover(draft),
+            Moment::Handover => self.check_handover(check),
             _ => {
-                self.check_transition(draft, Status::Block);
-                self.check_instances(draft, self.cluster.instances, Status::Block);
+                self.check_transition(check, Status::Block);
+                self.check_instances(check, self.cluster.instances, Status::Block);
             }
         }
-        replication::check(draft, self.input, &self.database, &self.object, self.may_have_primary_on_target());
+        replication::check(check, self.input, &self.database, &self.object, self.may_have_primary_on_target());
     }
 
-    fn check_start(&self, draft: &mut Draft<'_>) {
+    fn check_start(&self, check: &mut Check<'_>) {
         let here = self.creating_on_target || self.has_instance_on_target();
         let status = if here { Status::Block } else { Status::Warn };
-        self.check_transition(draft, status);
-        self.check_instances(draft, self.cluster.instances, status);
+        self.check_transition(check, status);
+        self.check_instances(check, self.cluster.instances, status);
         let has_primary = self.may_have_primary_on_target();
         if here && self.cluster.reconciliation_disabled {
-            self.report_not_reconciled(draft, has_primary);
+            self.report_not_reconciled(check, has_primary);
         }
         if has_primary {
-            self.check_primary_can_move(draft);
+            self.check_primary_can_move(check);
         }
-        self.check_pinned(draft);
+        self.check_pinned(check);
         if here && !has_primary {
-            self.check_isolation(draft);
+            self.check_isolation(check);
         }
     }
 
     /// By default, a primary stops itself if it loses the API and any other instance (`probes/liveness.go` in the operator).
     /// A drain removes the standby first.
-    fn check_isolation(&self, draft: &mut Draft<'_>) {
+    fn check_isolation(&self, check: &mut Check<'_>) {
         let GateInput { facts, scope, strategy, target, .. } = *self.input;
         let servers: Vec<&str> =
             facts.nodes.valid().filter(|node| node.is_control_plane()).map(|node| &*node.metadata.name).collect();
@@ -112,13 +112,13 @@ impl<'a> ClusterCheck<'a> {
                 self.name()
             );
             let evidence = Evidence::new(&self.object, "standby on the only server", "stays", "evicted");
-            draft.warn(Reason::DatabaseGoesDown, message, evidence);
+            check.warn(Reason::DatabaseGoesDown, message, evidence);
         }
     }
 
     /// With a budget, the drain of the primary would hang. Nothing would replace an evicted instance, and the
     /// hand-over would then block.
-    fn report_not_reconciled(&self, draft: &mut Draft<'_>, has_primary: bool) {
+    fn report_not_reconciled(&self, check: &mut Check<'_>, has_primary: bool) {
         let (target, key) = (self.input.target, Cluster::RECONCILIATION_ANNOTATION);
         let (status, effect) = match (self.input.strategy, has_primary) {
             (Strategy::Drain, true) => (Status::Block, format!("its primary cannot leave {target}")),
@@ -133,7 +133,7 @@ impl<'a> ClusterCheck<'a> {
         let advice = format!("to enable it, run: {command}");
         let at_source = self.at_source(&format!("remove the annotation {key}"));
         let fix = Fix { purpose: "to enable the reconciliation", command, at_source };
-        draft.push(Problem::new(status, Reason::DatabaseNotReconciled, message, evidence).advising(&advice, Some(fix)));
+        check.push(Problem::new(status, Reason::DatabaseNotReconciled, message, evidence).advising(&advice, Some(fix)));
     }
 
     fn at_source(&self, change: &str) -> Option<String> {
@@ -141,7 +141,7 @@ impl<'a> ClusterCheck<'a> {
     }
 
     /// The hand-over tolerates one missing instance, and an instance that can run only on the target stays down.
-    fn check_pinned(&self, draft: &mut Draft<'_>) {
+    fn check_pinned(&self, check: &mut Check<'_>) {
         let (input, instances) = (self.input, self.cluster.instances);
         let here = self.database.instances.iter().filter(|pod| pod.node_name.as_deref() == Some(input.target));
         let pinned = here.filter(|pod| is_pinned(pod, input.target, input.facts)).count();
@@ -157,11 +157,11 @@ impl<'a> ClusterCheck<'a> {
         );
         let evidence =
             Evidence::new(&self.object, "status.readyInstances", left.to_string(), (instances - 1).to_string());
-        draft.block(Reason::DatabaseIncomplete, message, evidence);
+        check.block(Reason::DatabaseIncomplete, message, evidence);
     }
 
-    fn check_handover(&self, draft: &mut Draft<'_>) {
-        self.check_transition(draft, Status::Block);
+    fn check_handover(&self, check: &mut Check<'_>) {
+        self.check_transition(check, Status::Block);
         let single = self.cluster.instances == 1 && !self.cluster.budget;
         if self.input.strategy == Strategy::CordonOnly || single {
             return;
@@ -176,10 +176,10 @@ impl<'a> ClusterCheck<'a> {
                 self.input.target
             );
             let evidence = Evidence::new(&self.object, "status.currentPrimary", &pod.metadata.name, "on another node");
-            draft.block(Reason::DatabasePrimaryOnTarget, message, evidence);
+            check.block(Reason::DatabasePrimaryOnTarget, message, evidence);
         }
         if !baseline(self.input).outages.contains(&self.name()) {
-            self.check_instances(draft, self.cluster.instances - 1, Status::Block);
+            self.check_instances(check, self.cluster.instances - 1, Status::Block);
         }
     }
 
@@ -193,7 +193,7 @@ impl<'a> ClusterCheck<'a> {
     }
 
     /// Reports a switchover, fencing or hibernation in progress.
-    fn check_transition(&self, draft: &mut Draft<'_>, status: Status) {
+    fn check_transition(&self, check: &mut Check<'_>, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         let (now, wanted) = (or_none(&cluster.current_primary), or_none(&cluster.target_primary));
         let other_role = self.database.primary().filter(|pod| !cnpg::has_primary_role(pod)).and_then(cnpg::role);
@@ -211,7 +211,7 @@ impl<'a> ClusterCheck<'a> {
             let message = format!("PostgreSQL cluster {name} accepts no writes: its primary {now} has the role {role}");
             Some((message, Evidence::new(&self.object, "role of the primary", role, "primary")))
         } else if let Some(instance) = cluster.diverged.first() {
-            draft.push(self.diverged(status, instance));
+            check.push(self.diverged(status, instance));
             None
         } else if cluster.fenced {
             let field = "metadata.annotations.cnpg.io/fencedInstances";
@@ -225,7 +225,7 @@ impl<'a> ClusterCheck<'a> {
             None
         };
         if let Some((message, evidence)) = problem {
-            self.add(draft, status, Reason::DatabaseInTransition, message, evidence);
+            self.add(check, status, Reason::DatabaseInTransition, message, evidence);
         }
     }
 
@@ -243,7 +243,7 @@ impl<'a> ClusterCheck<'a> {
     }
 
     /// Checks the number of ready instances. Also checks the Ready condition if all instances are required.
-    fn check_instances(&self, draft: &mut Draft<'_>, wanted: i64, status: Status) {
+    fn check_instances(&self, check: &mut Check<'_>, wanted: i64, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         let ready = self.database.ready_instances();
         if ready < wanted {
@@ -252,7 +252,7 @@ impl<'a> ClusterCheck<'a> {
             let instances = crate::text::count(wanted, "instance");
             let message = format!("PostgreSQL cluster {name} has {ready} of {instances} ready ({phase})");
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), wanted.to_string());
-            self.add(draft, status, Reason::DatabaseIncomplete, message, evidence);
+            self.add(check, status, Reason::DatabaseIncomplete, message, evidence);
         }
         if wanted < cluster.instances || cluster.ready() == Some(TriState::True) {
             return;
@@ -260,17 +260,17 @@ impl<'a> ClusterCheck<'a> {
         let ready_status = cluster.ready().map_or("missing", TriState::as_str);
         let message = format!("PostgreSQL cluster {name} is not Ready: {} ({ready_status})", or_none(&cluster.phase));
         let evidence = Evidence::new(&self.object, "status.conditions[Ready]", ready_status, "True");
-        self.add(draft, status, Reason::DatabaseIncomplete, message, evidence);
+        self.add(check, status, Reason::DatabaseIncomplete, message, evidence);
     }
 
-    fn add(&self, draft: &mut Draft<'_>, status: Status, reason: Reason, message: String, evidence: Evidence) {
+    fn add(&self, check: &mut Check<'_>, status: Status, reason: Reason, message: String, evidence: Evidence) {
         let known = self.is_no_worse(&evidence);
         let (status, message) = if known {
             (Status::Warn, format!("{message} (already failing before the run)"))
         } else {
             (status, message)
         };
-        draft.push(Problem::new(status, reason, message, evidence));
+        check.push(Problem::new(status, reason, message, evidence));
     }
 
     /// Whether the problem was the same or worse at the start. This also applies at handover, for a cluster that only
@@ -281,7 +281,7 @@ impl<'a> ClusterCheck<'a> {
     }
 
     /// The operator also switches over the designated primary of a replica cluster (cloudnative-pg#8108).
-    fn check_primary_can_move(&self, draft: &mut Draft<'_>) {
+    fn check_primary_can_move(&self, check: &mut Check<'_>) {
         let (cluster, name, target) = (self.cluster, self.name(), &self.input.target);
         let GateInput { facts, settings, strategy, .. } = *self.input;
         if has_successor(&self.database, target, facts, settings, strategy == Strategy::Drain) {
@@ -299,7 +299,7 @@ impl<'a> ClusterCheck<'a> {
             Evidence::new(&self.object, "status.currentPrimary", format!("{primary} on {target}"), CANDIDATE);
         if !cluster.budget || self.input.strategy == Strategy::CordonOnly {
             let message = format!("PostgreSQL cluster {name} is {}: {why}", self.outage());
-            draft.warn(Reason::DatabaseGoesDown, message, evidence);
+            check.warn(Reason::DatabaseGoesDown, message, evidence);
             return;
         }
         let message = format!("{primary}, the primary of PostgreSQL cluster {name}, cannot leave {target}: {why}");
@@ -308,7 +308,7 @@ impl<'a> ClusterCheck<'a> {
 
         // With several instances, the lack of a successor may be brief, and `maint init` must not offer to remove the budget.
         let is_single = cluster.instances == 1;
-        draft.push(problem.advising(&advice, is_single.then_some(fix)).lasting_if(is_single));
+        check.push(problem.advising(&advice, is_single.then_some(fix)).lasting_if(is_single));
     }
 
     /// How long a cluster without a successor is down. An evicted primary may start on another node before the target is back.

@@ -8,18 +8,18 @@ use crate::facts::Pod;
 use crate::gates::support::baseline;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::scheduling::fleet::database_group;
 
 const READY: &str = "Ready instances";
 const ELSEWHERE: &str = "Ready instances on other nodes";
 
 /// Checks every configured database.
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     if input.settings.databases.is_empty() {
         return;
     }
-    let pods = read_built_in(draft, SourceId::DatabasePods, &input.facts.database_pods);
+    let pods = read_built_in(check, SourceId::DatabasePods, &input.facts.database_pods);
     let Some(pods) = pods.filter(|pods| pods.complete) else { return };
     let other_runs = OtherRuns::from_input(input);
     for database in &input.settings.databases {
@@ -35,16 +35,16 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         if !is_here && other_runs.members(&database_group(database)) > 0 {
             continue;
         }
-        check_database(draft, input, database, &instances.into_values().collect::<Vec<_>>());
+        check_database(check, input, database, &instances.into_values().collect::<Vec<_>>());
     }
 }
 
-fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
+fn check_database(check: &mut Check<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
     let (object, all) = (Subject::verbatim(database_group(database)), database.instances);
     if pods.is_empty() && input.moment == Moment::Start {
         // A typo in the labels would otherwise silently protect nothing.
         let message = format!("{object} matches no pods; check its entry under [[databases]]");
-        draft.unknown(Reason::DatabaseIncomplete, message, Evidence::new(&object, READY, "0", format!(">= {all}")));
+        check.unknown(Reason::DatabaseIncomplete, message, Evidence::new(&object, READY, "0", format!(">= {all}")));
         return;
     }
     let is_here = |pod: &&Pod| pod.node_name.as_deref() == Some(input.target);
@@ -54,7 +54,7 @@ fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Datab
     let mut report = |blocks: bool, reason, field: &str, count: usize, wanted: usize| {
         let message = format!("{object} has too few {field}: expected {wanted}, found {count}");
         let evidence = vec![Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"))];
-        draft.push(Problem::new(if blocks { Status::Block } else { Status::Warn }, reason, message, evidence));
+        check.push(Problem::new(if blocks { Status::Block } else { Status::Warn }, reason, message, evidence));
     };
     match input.moment {
         Moment::Start if ready < all => report(pods.iter().any(is_here), Reason::DatabaseIncomplete, READY, ready, all),

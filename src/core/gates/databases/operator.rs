@@ -11,7 +11,7 @@ use crate::facts::cnpg::{self, Cluster};
 use crate::facts::{Pod, ReplicaSet, Source as _};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::reading::require_readable;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 pub(crate) fn resembles_cnpg_operator(set: &ReplicaSet) -> bool {
     cnpg::is_operator(&set.metadata)
@@ -19,12 +19,12 @@ pub(crate) fn resembles_cnpg_operator(set: &ReplicaSet) -> bool {
 
 /// Reports an operator, or one of these plugins, without a Ready pod. An operator that lacks the standard label or is not
 /// trusted is not checked.
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, plugins: &BTreeSet<&String>) {
-    let Some(current) = current(draft, input) else { return };
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, plugins: &BTreeSet<&String>) {
+    let Some(current) = current(check, input) else { return };
     if current.ready_replicas > 0 {
-        check_plugins(draft, input, &current.metadata.namespace, plugins);
+        check_plugins(check, input, &current.metadata.namespace, plugins);
     } else {
-        report(draft, input, "the CloudNativePG operator", "it", evidence(current));
+        report(check, input, "the CloudNativePG operator", "it", evidence(current));
     }
 }
 
@@ -36,8 +36,8 @@ pub(super) fn has_moved_instance(input: &GateInput<'_>, cluster: &Cluster) -> bo
 }
 
 /// Keeps the node up while nothing could fail over such a database. The drain may have evicted the operator itself.
-pub(super) fn check_handover<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let Some(current) = current(draft, input).filter(|set| set.ready_replicas == 0) else { return };
+pub(super) fn check_handover<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
+    let Some(current) = current(check, input).filter(|set| set.ready_replicas == 0) else { return };
     let evidence = evidence(current);
     let message = format!(
         "the CloudNativePG operator ({}) has no Ready pod, so no database can fail over while {} is down",
@@ -48,16 +48,16 @@ pub(super) fn check_handover<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>
     let was_on_target = input.run.is_some_and(|run| run.workloads.iter().any(|one| one.to_string() == evidence.object));
     let is_pending = |pod: &&Pod| pod.metadata.namespace == current.metadata.namespace && pod.unschedulable().is_some();
     let waits_for_target = was_on_target
-        && read_built_in(draft, SourceId::CnpgOperatorPods, &input.facts.cnpg_operator_pods)
+        && read_built_in(check, SourceId::CnpgOperatorPods, &input.facts.cnpg_operator_pods)
             .is_some_and(|pods| pods.items.iter().any(is_pending));
 
     let problem = Problem::block(Reason::DatabaseOperatorNotReady, message, evidence);
-    draft.push(if waits_for_target { problem.excused("no other node takes its pod") } else { problem });
+    check.push(if waits_for_target { problem.excused("no other node takes its pod") } else { problem });
 }
 
 /// The operator's ReplicaSet with a Ready pod, or else the one that should have the most.
-fn current<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<&'a ReplicaSet> {
-    let listed = read_built_in(draft, SourceId::CnpgOperators, &input.facts.cnpg_operators)?;
+fn current<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<&'a ReplicaSet> {
+    let listed = read_built_in(check, SourceId::CnpgOperators, &input.facts.cnpg_operators)?;
     let sets = listed.items.into_iter().filter(|set| resembles_cnpg_operator(set) && !set.metadata.is_untrusted);
     sets.rev().max_by_key(|set| (set.ready_replicas > 0, set.replicas)).filter(|_| listed.complete)
 }
@@ -67,11 +67,11 @@ fn evidence(set: &ReplicaSet) -> Evidence {
 }
 
 /// A plugin has its Service in the operator's namespace. One without a Service runs in the operator's pod.
-fn check_plugins<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, namespace: &str, plugins: &BTreeSet<&String>) {
+fn check_plugins<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, namespace: &str, plugins: &BTreeSet<&String>) {
     if plugins.is_empty() {
         return;
     }
-    require_readable(draft, SourceId::CnpgPlugins, &input.facts.cnpg_plugins);
+    require_readable(check, SourceId::CnpgPlugins, &input.facts.cnpg_plugins);
 
     for plugin in plugins {
         let slices = || {
@@ -87,19 +87,19 @@ fn check_plugins<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, namespace:
                 "0",
                 ">= 1",
             );
-            report(draft, input, &format!("plugin {plugin}"), "the CloudNativePG operator", evidence);
+            report(check, input, &format!("plugin {plugin}"), "the CloudNativePG operator", evidence);
         }
     }
 }
 
-fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, part: &str, operator: &str, evidence: Evidence) {
+fn report(check: &mut Check<'_>, input: &GateInput<'_>, part: &str, operator: &str, evidence: Evidence) {
     let message = format!(
         "{part} ({}) has no Ready pod, so {operator} cannot switch over or recreate the instances on {}",
         evidence.object, input.target
     );
     // Without a drain, the instances restart with their node.
     let status = if input.strategy == Strategy::Drain { Status::Block } else { Status::Warn };
-    draft.push(Problem::new(status, Reason::DatabaseOperatorNotReady, message, evidence));
+    check.push(Problem::new(status, Reason::DatabaseOperatorNotReady, message, evidence));
 }
 
 fn workload(set: &ReplicaSet) -> Subject {

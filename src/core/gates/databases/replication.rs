@@ -5,7 +5,7 @@ use crate::api::{Evidence, Moment, Reason, Status, Strategy, Subject, after};
 use crate::code;
 use crate::drain::{DownUntil, commits_wait_until, has_successor};
 use crate::facts::cnpg::Database;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::{list, plural, quoted};
 
 const SYNCHRONOUS: &str = "spec.postgresql.synchronous";
@@ -21,7 +21,7 @@ const RESTARTPOINT_SECONDS: i64 = 1800;
 
 /// `object` names the cluster in evidence. `has_primary` is whether its primary may be on the target.
 pub(super) fn check(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     input: &GateInput<'_>,
     database: &Database<'_>,
     object: &Subject,
@@ -33,13 +33,13 @@ pub(super) fn check(
         is_start && has_primary && has_successor(database, input.target, input.facts, input.settings, evicts);
 
     if input.moment != Moment::Handover {
-        draft.extend(failing_archive(database, object, switches_over));
+        check.extend(failing_archive(database, object, switches_over));
     }
     if is_start {
-        draft.extend(waiting_commits(input, database, object));
+        check.extend(waiting_commits(input, database, object));
     }
     if switches_over {
-        draft.extend(earlier_timeline(input, database, object));
+        check.extend(earlier_timeline(input, database, object));
     }
 }
 

@@ -3,11 +3,11 @@
 use crate::api::{Evidence, Reason, Status, Subject};
 use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
 use crate::facts::{DaemonSet, Pod};
-use crate::gates::{Draft, GateInput, Problem, drain_input};
+use crate::gates::{Check, GateInput, Problem, drain_input};
 use crate::kured::{Flag, installations};
 use crate::text::duration;
 
-pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+pub(super) fn check(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     for entry in &view.entries {
         let Some(due) = entry.pod.metadata.deletion_timestamp else { continue };
         let overdue = input.now.duration_since(due).as_secs();
@@ -30,7 +30,7 @@ pub(super) fn check(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainVi
         let message = format!("pod {name} has been terminating for {} ({cause}); {effect}", duration(overdue));
         let evidence =
             Evidence::new(Subject::new("Pod", &name), "metadata.deletionTimestamp", due.to_string(), "deleted");
-        draft.push(Problem::new(status, Reason::PodStuckTerminating, message, evidence).since(due));
+        check.push(Problem::new(status, Reason::PodStuckTerminating, message, evidence).since(due));
     }
 }
 

@@ -9,36 +9,36 @@ use crate::api::{Action, Evidence, Finding, GateId, Moment, Phase, Reason, Sourc
 use crate::facts::MaintenanceSummary;
 use crate::gates::support::batch::nodes_that;
 use crate::gates::support::reading::{installed, required};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::kured::{LockLocations, find_locks};
 use crate::scheduling::fleet::{self, Conflict, Fleet, Members, Quorums, Separation};
 use crate::text::count;
 
-pub(super) fn check<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, fleet: &Fleet<'a>) {
+pub(super) fn check<'a>(input: &GateInput<'a>, check: &mut Check<'a>, fleet: &Fleet<'a>) {
     if input.moment == Moment::Handover {
-        check_new_replicas(input, draft, &other_runs(input, fleet, fleet::is_active));
+        check_new_replicas(input, check, &other_runs(input, fleet, fleet::is_active));
     }
     if input.moment != Moment::Start {
         return;
     }
-    check_overlap(input, draft, fleet, &other_runs(input, fleet, fleet::has_priority), &Members::new());
+    check_overlap(input, check, fleet, &other_runs(input, fleet, fleet::has_priority), &Members::new());
     // The pre-hooks of a Held run stay in effect.
-    check_hooks(input, draft, fleet, &other_runs(input, fleet, MaintenanceSummary::in_flight));
-    if !draft.is_blocking() {
-        check_concurrency(input, draft);
+    check_hooks(input, check, fleet, &other_runs(input, fleet, MaintenanceSummary::in_flight));
+    if !check.is_blocking() {
+        check_concurrency(input, check);
     }
 }
 
 /// Why a Held run may not retry its action beside the active runs, if so. `members` are those of its start.
 pub(crate) fn retry_obstacle(input: &GateInput<'_>, members: &Members) -> Option<String> {
-    let mut draft = Draft::new(GateId::Exclusive, input);
-    required(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
+    let mut check = Check::new(GateId::Exclusive, input);
+    required(&mut check, SourceId::Nodes, &input.facts.nodes);
+    installed(input, &mut check, SourceId::Maintenances, &input.facts.maintenances);
     let fleet = Fleet::from_facts(input.facts, input.settings);
     let active = other_runs(input, &fleet, fleet::is_active);
-    check_overlap(input, &mut draft, &fleet, &active, members);
-    check_hooks(input, &mut draft, &fleet, &active);
-    Some(draft.into_problems().filter(Finding::blocks)?.message)
+    check_overlap(input, &mut check, &fleet, &active, members);
+    check_hooks(input, &mut check, &fleet, &active);
+    Some(check.into_problems().filter(Finding::blocks)?.message)
 }
 
 /// The runs of the other existing nodes that are in a state.
@@ -54,23 +54,23 @@ fn other_runs<'a>(
 /// `evicted` are the members that the target had before its drain.
 fn check_overlap<'a>(
     input: &GateInput<'a>,
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     fleet: &Fleet<'a>,
     others: &[&'a MaintenanceSummary],
     evicted: &Members,
 ) {
     let conflict = others.iter().find_map(|run| Some((run.node_name.as_str(), separation(input, fleet, run)?)));
-    if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, draft, others, evicted)) {
-        report(draft, node, &why);
+    if let Some((node, why)) = conflict.or_else(|| shared_quorum(input, check, others, evicted)) {
+        report(check, node, &why);
     }
 }
 
-fn check_hooks(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, others: &[&MaintenanceSummary]) {
+fn check_hooks(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<'_>, others: &[&MaintenanceSummary]) {
     let own = (input.target, input.scope.name.as_str());
     let hook_of = |run: &MaintenanceSummary| fleet.shared_hook([own, (&run.node_name, &run.scope)]);
     let shared = others.iter().find_map(|run| Some((&run.node_name, hook_of(run)?)));
-    if let Some((node, hook)) = shared.filter(|_| !draft.is_blocking()) {
-        report(draft, node, &format!("both runs use hook {}, which does not set `parallel = true`", hook.name));
+    if let Some((node, hook)) = shared.filter(|_| !check.is_blocking()) {
+        report(check, node, &format!("both runs use hook {}, which does not set `parallel = true`", hook.name));
     }
 }
 
@@ -99,9 +99,9 @@ fn members_of<'a>(runs: &[&'a MaintenanceSummary]) -> Vec<(&'a str, &'a Members)
     runs.iter().map(|run| (run.node_name.as_str(), &run.members)).collect()
 }
 
-fn report(draft: &mut Draft<'_>, node: &str, why: &str) {
+fn report(check: &mut Check<'_>, node: &str, why: &str) {
     let evidence = Evidence::new(Subject::node(node), "maintenance", "in flight", "finished");
-    draft.block(Reason::ParallelRunConflict, format!("{node} is under maintenance, and {why}"), evidence);
+    check.block(Reason::ParallelRunConflict, format!("{node} is under maintenance, and {why}"), evidence);
 }
 
 fn zone_name(zone: &str) -> String {
@@ -131,7 +131,7 @@ fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &MaintenanceSummary
 
 fn shared_quorum<'a>(
     input: &GateInput<'a>,
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     others: &[&'a MaintenanceSummary],
     evicted: &Members,
 ) -> Option<(&'a str, String)> {
@@ -140,11 +140,11 @@ fn shared_quorum<'a>(
     }
     // These calls report what is unreadable or malformed.
     let facts = input.facts;
-    draft.read(SourceId::TargetPods, &facts.target_pods);
-    draft.read(SourceId::PodDisruptionBudgets, &facts.pod_disruption_budgets);
-    draft.read(SourceId::StatefulSets, &facts.stateful_sets);
-    draft.read(SourceId::ReplicaSets, &facts.replica_sets);
-    draft.read(SourceId::LonghornReplicas, &facts.longhorn_replicas);
+    check.read(SourceId::TargetPods, &facts.target_pods);
+    check.read(SourceId::PodDisruptionBudgets, &facts.pod_disruption_budgets);
+    check.read(SourceId::StatefulSets, &facts.stateful_sets);
+    check.read(SourceId::ReplicaSets, &facts.replica_sets);
+    check.read(SourceId::LonghornReplicas, &facts.longhorn_replicas);
     let quorums = Quorums::around(facts, input.settings, input.target).with_evicted(input.target, evicted);
     let Conflict { node, shared } = quorums.conflict(input.target, &members_of(others))?;
     Some((node, format!("{shared} cannot also lose {}", input.target)))
@@ -152,7 +152,7 @@ fn shared_quorum<'a>(
 
 /// Longhorn may have placed a replica between the start and the cordon. Of two such runs, the first by name goes ahead
 /// unless the other is committed.
-fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&MaintenanceSummary]) {
+fn check_new_replicas(input: &GateInput<'_>, check: &mut Check<'_>, others: &[&MaintenanceSummary]) {
     let goes_first = |run: &&&MaintenanceSummary| {
         run.phase != Phase::Settling
             && (run.phase.get().is_ok_and(Phase::is_committed) || run.node_name.as_str() < input.target)
@@ -164,13 +164,13 @@ fn check_new_replicas(input: &GateInput<'_>, draft: &mut Draft<'_>, others: &[&M
     let quorums = Quorums::around(input.facts, input.settings, input.target);
     let shared = first.into_iter().find_map(|node| Some((node, quorums.shared_volume(input.target, node)?)));
     if let Some((node, volume)) = shared {
-        report(draft, node, &format!("Longhorn volume {volume} cannot also lose {}", input.target));
+        report(check, node, &format!("Longhorn volume {volume} cannot also lose {}", input.target));
     }
 }
 
 /// A run without a slot in kured's lock would stay drained until another node has returned. A Held run counts while it
 /// has an entry.
-fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_concurrency(input: &GateInput<'_>, check: &mut Check<'_>) {
     let LockLocations::Found(locations) = find_locks(input.facts) else { return };
     let Some(lowest) = locations.iter().min_by_key(|location| location.concurrency) else { return };
     let locks = locations.iter().filter_map(|topology| topology.lock().ok().flatten());
@@ -184,6 +184,6 @@ fn check_concurrency(input: &GateInput<'_>, draft: &mut Draft<'_>) {
         let runs = count(taken, "other run");
         let message = format!("with {runs} in flight, the limit of {limit} is reached (kured's --concurrency)");
         let evidence = Evidence::new(lowest.object(), "--concurrency", limit.to_string(), format!("more than {taken}"));
-        draft.block(Reason::TooManyUnavailable, message, evidence);
+        check.block(Reason::TooManyUnavailable, message, evidence);
     }
 }

@@ -7,12 +7,12 @@ use crate::api::{Reason, SourceId};
 use crate::code;
 use crate::facts::{Listed, Pod};
 use crate::gates::reading::required;
-use crate::gates::{Draft, Problem};
+use crate::gates::{Check, Problem};
 use crate::text::quoted;
 
 /// Reports these pods. It must follow the checks of the mounts, because a finding with this reason does not keep the cordon.
 pub(crate) fn check<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     node: &str,
     host: &HostStatus,
     (source, pods): (SourceId, &'a Listed<Pod>),
@@ -27,11 +27,11 @@ pub(crate) fn check<'a>(
         return;
     }
 
-    let Some(pods) = required(draft, source, pods) else { return };
+    let Some(pods) = required(check, source, pods) else { return };
     let find = |uid: &str| pods.iter().copied().find(|pod| pod.metadata.uid == uid && may_have_data(pod));
     for missed in missed {
         if let Some(pod) = find(&missed.pod) {
-            draft.push(started_without(node, pod, missed));
+            check.push(started_without(node, pod, missed));
         }
     }
     for (path, uid) in emptied {
@@ -42,7 +42,7 @@ pub(crate) fn check<'a>(
             let problem = Problem::block(Reason::PodAwayFromData, message, evidence);
             // A restored directory cannot be told from one that the application has filled again.
             let accept = code!("maint resume {} --accept", quoted(node));
-            draft.push(problem.needs(format!("the content of {path} and a restart of its containers, then {accept}")));
+            check.push(problem.needs(format!("the content of {path} and a restart of its containers, then {accept}")));
         }
     }
 }

@@ -333,8 +333,12 @@ fn at_verify() -> Table {
 }
 
 fn overridden(server: &str, node: &str) -> Finding {
-    let evidence =
-        Evidence::new(format!("Node {node}"), format!("kubelet through API server {server}"), "broken", "green");
+    let evidence = Evidence::new(
+        crate::api::Subject::node(node),
+        format!("kubelet through API server {server}"),
+        "broken",
+        "green",
+    );
     finding(GateId::KubeletReachability, Warn, KubeletUnreachable, vec![evidence])
 }
 

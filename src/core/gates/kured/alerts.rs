@@ -11,7 +11,7 @@ use crate::facts::{Alert, Observation};
 use crate::gates::alerts::{is_ignored, is_of_other_run};
 use crate::gates::support::parallel::OtherRuns;
 use crate::gates::support::reading::{may_be_a_dump, required};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::kured::{Flag, Flags};
 use crate::text::host_of;
 
@@ -19,7 +19,7 @@ use crate::text::host_of;
 const MAX_NAMES: usize = 5;
 
 /// Adds a problem if alerts block the reboot. Returns a note if they could not be evaluated.
-pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: Option<&Flags>) -> Option<String> {
+pub(super) fn check<'a>(input: &'a GateInput<'a>, check: &mut Check<'a>, flags: Option<&Flags>) -> Option<String> {
     let settings = &input.settings.kured;
     if settings.prometheus.is_empty() {
         return None;
@@ -36,7 +36,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
         {
             let message = format!("{detail}; this does not block, because the drain evicted pods of its namespace");
             let evidence = Evidence::new(SourceId::KuredAlerts, "read", "failed", "a response");
-            draft.warn(Reason::KuredAlertActive, message, evidence);
+            check.warn(Reason::KuredAlertActive, message, evidence);
             return None;
         }
         _ => {}
@@ -51,13 +51,13 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, flags: 
             || (firing_only && is_pending)
             || (is_drained && may_be_caused_by_drain(input, alert)))
     };
-    let alerts = required(draft, SourceId::KuredAlerts, &input.facts.kured_alerts)?;
+    let alerts = required(check, SourceId::KuredAlerts, &input.facts.kured_alerts)?;
     let names: BTreeSet<&str> = alerts.into_iter().filter(counts).map(Alert::name).collect();
     if !names.is_empty() {
         let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
         let evidence =
             names.iter().map(|name| Evidence::new(Subject::new("Alert", name), "state", "active", "inactive"));
-        draft.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect::<Vec<_>>()));
+        check.push(Problem::block(Reason::KuredAlertActive, message, evidence.collect::<Vec<_>>()));
     }
     None
 }

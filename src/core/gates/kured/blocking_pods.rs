@@ -7,26 +7,26 @@
 use crate::api::{Action, Evidence, Moment, Part, Reason, SourceId, Status, Strategy, Subject, Trigger};
 use crate::facts::Pod;
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::kured::{Flag, FlagProblem, Flags, flags_for_node};
 use crate::mutant;
 
 const FLAG: Flag = Flag::BlockingPodSelector;
 
-pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>) {
+pub(super) fn check<'a>(input: &'a GateInput<'a>, check: &mut Check<'a>) {
     mutant!(IgnoresBlockingPods => return);
     let mut selectors = Vec::new();
     for flags in flags_for_node(input.facts, input.target) {
         match flags.blocking_selectors() {
             Ok(found) => selectors.extend(found),
-            Err(problem) => draft.push(unreadable(&flags, &problem)),
+            Err(problem) => check.push(unreadable(&flags, &problem)),
         }
     }
     if selectors.is_empty() {
         return;
     }
 
-    let pods = required(draft, SourceId::TargetPods, &input.facts.target_pods).unwrap_or_default();
+    let pods = required(check, SourceId::TargetPods, &input.facts.target_pods).unwrap_or_default();
     for pod in pods.into_iter().filter(|pod| pod.node_name.as_deref() == Some(input.target) && !pod.is_finished()) {
         let Some(selector) = selectors.iter().find(|pods| pods.selector().matches(&pod.metadata.labels)) else {
             continue;
@@ -39,7 +39,7 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>) {
         };
         let message = format!("pod {name} matches kured's --{FLAG} {selector}; {consequence}");
         let evidence = Evidence::new(Subject::new("Pod", &name), "metadata.labels", selector.to_string(), "no match");
-        draft.push(Problem::new(status, Reason::KuredBlockingPod, message, evidence));
+        check.push(Problem::new(status, Reason::KuredBlockingPod, message, evidence));
     }
 }
 

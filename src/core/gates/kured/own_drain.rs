@@ -5,16 +5,16 @@
 use crate::api::{Evidence, Moment, Reason, Subject};
 use crate::drain::{Disposition, StayReason, budget_conflict, is_only_node};
 use crate::gates::support::drain;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::kured::drain_selects;
 
 const REMEDY: &str = "run one replica that tolerates node.kubernetes.io/unschedulable (chart value singleNode=true)";
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     if input.moment != Moment::Start || !(input.settings.run.allow_self || is_only_node(input.facts)) {
         return;
     }
-    let Some(view) = drain::classify_pods(draft, input) else { return };
+    let Some(view) = drain::classify_pods(check, input) else { return };
     let left = view.entries.iter().filter(|entry| entry.is_left_running() && !entry.is_kept());
     for entry in left.filter(|entry| drain_selects(input.facts, input.target, entry.pod)) {
         let name = entry.pod.metadata.full_name();
@@ -26,7 +26,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
                  stay cordoned; {REMEDY}",
                 input.target
             );
-            draft.block(
+            check.block(
                 Reason::OwnPodCannotRestart,
                 message,
                 Evidence::new(object, "tolerates the cordon", "no", "yes"),
@@ -38,7 +38,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
                 (Reason::DisruptionBudgetPermanent, "let the budget allow all DNS pods to be down, or remove it")
             };
             let message = format!("kured's drain could not evict pod {name}, which {}; {remedy}", conflict.why);
-            draft.block(reason, message, Evidence::new(object, "eviction", "refused", "allowed"));
+            check.block(reason, message, Evidence::new(object, "eviction", "refused", "allowed"));
         }
     }
 }

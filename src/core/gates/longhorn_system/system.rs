@@ -15,7 +15,7 @@ use crate::gates::support::reading::require_readable;
 use crate::gates::support::storage::{
     List, NodeIndex, has_data_engine_v2, is_engine_image, other_engine_images, required,
 };
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
 /// The objects to check: all of Longhorn, or those that affect one node. Lookups always use the [`System`].
 #[derive(Default)]
@@ -49,7 +49,7 @@ impl<'a, T> Groups<'a, T> {
     }
 }
 
-/// Everything that the gate reads. An unreadable list is empty and incomplete here, and the draft contains the unknown.
+/// Everything that the gate reads. An unreadable list is empty and incomplete here, and the check contains the unknown.
 pub(super) struct System<'a> {
     pub input: &'a GateInput<'a>,
     pub nodes: NodeIndex<'a>,
@@ -91,16 +91,16 @@ fn or_empty<T>(list: Option<List<'_, T>>) -> List<'_, T> {
 
 impl<'a> System<'a> {
     /// Reads what the moment needs. Returns `None` if the Kubernetes nodes are unreadable.
-    pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>, members: Vec<&'a Node>) -> Option<Self> {
+    pub fn read(check: &mut Check<'a>, input: &'a GateInput<'a>, members: Vec<&'a Node>) -> Option<Self> {
         let (facts, because) = (input.facts, "Longhorn is installed");
-        let nodes = NodeIndex::read(draft, input);
+        let nodes = NodeIndex::read(check, input);
         let verify = input.moment == Moment::Verify;
         let mut system = Self {
             input,
             nodes: nodes?,
             members: members.into_iter().map(|member| (member.metadata.name.as_str(), member)).collect(),
             managers: or_empty(None),
-            settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
+            settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(check, input) },
             upgrades: Vec::new(),
             incomplete_images: Vec::new(),
             other_images: BTreeMap::new(),
@@ -122,46 +122,46 @@ impl<'a> System<'a> {
             return Some(system);
         }
         let managers = &facts.longhorn_instance_managers;
-        system.managers = or_empty(required(draft, SourceId::LonghornInstanceManagers, managers, because));
-        let volumes = or_empty(required(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes, because));
-        let engines = or_empty(required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because));
+        system.managers = or_empty(required(check, SourceId::LonghornInstanceManagers, managers, because));
+        let volumes = or_empty(required(check, SourceId::LonghornVolumes, &facts.longhorn_volumes, because));
+        let engines = or_empty(required(check, SourceId::LonghornEngines, &facts.longhorn_engines, because));
         system.engines_complete = volumes.complete && engines.complete;
         system.volumes = volumes.items.into_iter().map(|item| (item.metadata.name.as_str(), item)).collect();
         system.engines = engines.items.into_iter().map(|item| (item.metadata.name.as_str(), item)).collect();
-        let replicas = or_empty(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
+        let replicas = or_empty(required(check, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
         let staying = replicas.into_iter().filter(|replica| replica.metadata.deletion_timestamp.is_none());
         system.replicas = Groups::by(staying, |replica| &replica.volume);
         system.replicas_by_node = Groups::by(system.replicas.0.values().flatten().copied(), |replica| &replica.node);
         system.managers_by_node = Groups::by(system.managers.items.iter().copied(), |manager| &manager.node);
         // This kind does not exist before Longhorn 1.5.
-        if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
+        if let Read::Known(attachments) = check.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
             system.attachments = Groups::by(attachments.into_iter(), |attachment| &attachment.volume);
         }
         let may_upgrade = has_data_engine_v2(facts) || facts.longhorn_upgrades.valid().next().is_some();
         if matches!(input.moment, Moment::Start | Moment::Handover) && may_upgrade {
             let (source, upgrades) = (SourceId::LonghornUpgrades, &facts.longhorn_upgrades);
-            system.upgrades = optional(draft, source, upgrades, "upgrades of instance managers").unwrap_or_default();
+            system.upgrades = optional(check, source, upgrades, "upgrades of instance managers").unwrap_or_default();
         }
         if input.moment == Moment::Start {
-            system.budgets = budgets(draft, input);
-            system.incomplete_images = incomplete_images(draft, input);
+            system.budgets = budgets(check, input);
+            system.incomplete_images = incomplete_images(check, input);
             if system.volumes.values().any(|volume| !volume.backing_image.is_empty()) {
                 let (source, images) = (SourceId::LonghornBackingImages, &facts.longhorn_backing_images);
                 system.backing_images =
-                    optional(draft, source, images, "the tags of backing images").unwrap_or_default();
+                    optional(check, source, images, "the tags of backing images").unwrap_or_default();
             }
-            system.other_images = other_images(draft, input);
+            system.other_images = other_images(check, input);
             // Without the default image, no other one is recognized.
             if let Setting::Unreadable(why) = system.settings.get("default-engine-image", "v1")
-                && !draft.is_blocking()
+                && !check.is_blocking()
             {
                 let evidence =
                     Evidence::new(Subject::new("Setting", "default-engine-image"), "value", "malformed", "an image");
-                draft.unknown(Reason::ObservationMalformed, why, evidence);
+                check.unknown(Reason::ObservationMalformed, why, evidence);
             }
         }
         if input.moment == Moment::Start && input.strategy == Strategy::Drain {
-            let pods = or_empty(required(draft, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
+            let pods = or_empty(required(check, SourceId::TargetPods, &facts.target_pods, "the node is drained")).items;
             system.pods_by_node = Groups::by(pods.into_iter(), |pod| pod.node_name.as_deref().unwrap_or_default());
         }
         Some(system)
@@ -244,7 +244,7 @@ impl<'a> System<'a> {
     }
 
     /// Whether an instance manager has a budget, or gets one when it is needed. Longhorn creates budgets on demand for
-    /// the cluster autoscaler (`syncInstanceManagerPDB`). If the budgets are unreadable, the draft already has an
+    /// the cluster autoscaler (`syncInstanceManagerPDB`). If the budgets are unreadable, the check already has an
     /// unknown.
     pub fn is_protected(&self, manager: &InstanceManager) -> bool {
         self.budgets.as_ref().is_none_or(|budgets| budgets.contains(manager.metadata.name.as_str()))
@@ -267,19 +267,19 @@ fn unreadable<T>(listed: &Listed<T>) -> BTreeSet<&str> {
     invalid.collect()
 }
 
-/// The names of the budgets in Longhorn's namespace. Returns `None` and adds an unknown to the draft if the list is
+/// The names of the budgets in Longhorn's namespace. Returns `None` and adds an unknown to the check if the list is
 /// incomplete.
-fn budgets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
+fn budgets<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
     let because = "Longhorn uses them to protect its instance managers";
-    let list = required(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets, because)?;
+    let list = required(check, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets, because)?;
     let namespace = input.settings.longhorn.namespace.as_str();
     let here = list.items.iter().filter(|budget| budget.metadata.namespace == namespace);
     list.complete.then(|| here.map(|budget| budget.metadata.name.as_str()).collect())
 }
 
-fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<(&'a DaemonSet, BTreeSet<&'a str>)> {
+fn incomplete_images<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Vec<(&'a DaemonSet, BTreeSet<&'a str>)> {
     let facts = input.facts;
-    require_readable(draft, SourceId::DaemonSets, &facts.daemon_sets);
+    require_readable(check, SourceId::DaemonSets, &facts.daemon_sets);
     let sets: Vec<&DaemonSet> = facts
         .daemon_sets
         .valid()
@@ -288,7 +288,7 @@ fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec
     if sets.is_empty() {
         return Vec::new();
     }
-    let Some(pods) = required(draft, SourceId::DaemonPods, &facts.daemon_pods, "an engine image lacks pods") else {
+    let Some(pods) = required(check, SourceId::DaemonPods, &facts.daemon_pods, "an engine image lacks pods") else {
         return Vec::new();
     };
     let with_nodes = |set: &'a DaemonSet| {
@@ -298,30 +298,30 @@ fn incomplete_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec
     sets.into_iter().map(with_nodes).collect()
 }
 
-fn other_images<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> BTreeMap<&'a str, Option<&'a EngineImage>> {
+fn other_images<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> BTreeMap<&'a str, Option<&'a EngineImage>> {
     let (used, listed) = (other_engine_images(input.facts), &input.facts.longhorn_engine_images);
     if used.is_empty() {
         return BTreeMap::new();
     }
-    let objects = optional(draft, SourceId::LonghornEngineImages, listed, "the states of older engine images");
+    let objects = optional(check, SourceId::LonghornEngineImages, listed, "the states of older engine images");
     // A malformed object could be that of any image.
     let Some(objects) = objects.filter(|_| unreadable(listed).is_empty()) else { return BTreeMap::new() };
     used.into_iter().map(|image| (image, objects.iter().copied().find(|object| object.image == image))).collect()
 }
 
-/// Reads a list that a dump may lack. In that case, the draft says `what` was not evaluated.
+/// Reads a list that a dump may lack. In that case, the check says `what` was not evaluated.
 fn optional<'a, T: Source>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
     what: &str,
 ) -> Option<Vec<&'a T>> {
-    match draft.read(source, listed) {
+    match check.read(source, listed) {
         Read::Known(items) => return Some(items),
         Read::Unreadable | Read::Absent => {}
         Read::NotQueried => {
             let message = format!("{what} were not evaluated: the input contains no {}s", T::SPEC.kind);
-            draft.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
+            check.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
         }
     }
     None

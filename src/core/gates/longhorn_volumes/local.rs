@@ -14,7 +14,7 @@ use crate::facts::longhorn::Volume;
 use crate::facts::{Constraints, Listed, Pod};
 use crate::gates::support::longhorn_settings::DrainPolicy;
 use crate::gates::support::storage::claims_of;
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
 /// The sources of [`replicated_claims`] and [`pods_of_single_replicas`].
 pub(super) const READS: &[SourceId] =
@@ -151,7 +151,7 @@ pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String
 
 /// The items of a source that is readable and not stale.
 fn current<'a, T>(input: &'a GateInput<'a>, source: SourceId, listed: &'a Listed<T>) -> Vec<&'a T> {
-    match Draft::new(GateId::LonghornVolumes, input).read(source, listed) {
+    match Check::new(GateId::LonghornVolumes, input).read(source, listed) {
         Read::Known(items) => items,
         Read::Absent | Read::Unreadable | Read::NotQueried => Vec::new(),
     }

@@ -220,8 +220,8 @@ fn parses_per_engine_settings_and_rejects_invalid_ones() {
         world.setting("replica-replenishment-wait-interval", value);
         let case = world.case();
         let input = case.input();
-        let mut draft = super::super::Draft::new(GATE.id, &input);
-        let settings = LonghornSettings::read(&mut draft, &input);
+        let mut check = super::super::Check::new(GATE.id, &input);
+        let settings = LonghornSettings::read(&mut check, &input);
         let found = settings.number("replica-replenishment-wait-interval", "v1", 600).map_err(|_| ());
         assert_eq!(found, wanted, "{value}");
         assert_eq!(settings.number("no-such-setting", "v1", 600), Ok(600));

@@ -8,7 +8,7 @@ use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
 use crate::gates::support::parallel::tolerated_failures;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 /// How long the target's agent must be Ready after the node returns, in seconds (cilium#29405).
 const READY_SECONDS: i64 = 30;
@@ -49,10 +49,10 @@ impl<'a> AgentChecker<'a> {
         Self { input, checked, pods, target }
     }
 
-    /// Checks one agent DaemonSet. Adds DaemonSet problems to the draft and returns per-node problems.
+    /// Checks one agent DaemonSet. Adds DaemonSet problems to the check and returns per-node problems.
     pub(super) fn check_daemon_set(
         &self,
-        draft: &mut Draft<'_>,
+        check: &mut Check<'_>,
         plugin: Plugin,
         daemon_set: &DaemonSet,
     ) -> Vec<NodeProblem<'a>> {
@@ -73,10 +73,10 @@ impl<'a> AgentChecker<'a> {
                 let is_away = self.input.facts.is_away(node, self.input.settings);
                 pods.iter().map(move |pod| (&pod.metadata, is_away))
             });
-            check_rollout(draft, plugin, daemon_set, daemon_set.lags_only_away(agents));
+            check_rollout(check, plugin, daemon_set, daemon_set.lags_only_away(agents));
         }
         if self.input.moment == Moment::Start {
-            self.warn_if_pinned(draft, plugin, daemon_set);
+            self.warn_if_pinned(check, plugin, daemon_set);
         }
         // If all desired agents exist, a node without one is not selected by the DaemonSet.
         let lacking = usize::try_from(daemon_set.desired).unwrap_or(usize::MAX) > by_node.len();
@@ -139,7 +139,7 @@ impl<'a> AgentChecker<'a> {
     }
 
     /// Warns about what the agents cannot do while the target is down, if they reach the API server only there.
-    fn warn_if_pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
+    fn warn_if_pinned(&self, check: &mut Check<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
         let Some(target) = self.target else { return };
         let (facts, name) = (self.input.facts, self.input.target);
         let object = daemon_set.metadata.subject("DaemonSet");
@@ -157,7 +157,7 @@ impl<'a> AgentChecker<'a> {
                     format!("the Cilium agents lose the only API server while {name} is down, so {addresses}");
                 let evidence = Evidence::new(object, "API servers on other nodes", "0", ">= 1");
                 let problem = Problem::warn(Reason::NetworkAgentPinnedToTarget, message, evidence);
-                draft.push(problem.needs_more_nodes("more control-plane nodes to keep the API available"));
+                check.push(problem.needs_more_nodes("more control-plane nodes to keep the API available"));
             }
             return;
         }
@@ -176,7 +176,7 @@ impl<'a> AgentChecker<'a> {
         );
         let evidence =
             Evidence::new(object, format!("env {API_HOST}"), host, "127.0.0.1 or a highly available address");
-        draft.warn(Reason::NetworkAgentPinnedToTarget, message, evidence);
+        check.warn(Reason::NetworkAgentPinnedToTarget, message, evidence);
     }
 
     /// Reports taints that mark a node's network as not ready.
@@ -230,8 +230,8 @@ impl<'a> AgentChecker<'a> {
         problems
     }
 
-    /// Adds the per-node problems to the draft. Their severity depends on how many workers fail, for any reason.
-    pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<NodeProblem<'_>>) {
+    /// Adds the per-node problems to the check. Their severity depends on how many workers fail, for any reason.
+    pub(super) fn report(&self, check: &mut Check<'_>, problems: Vec<NodeProblem<'_>>) {
         let strict = |name: &str| {
             name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_server(self.input.settings))
         };
@@ -244,7 +244,7 @@ impl<'a> AgentChecker<'a> {
         let settles = self.input.moment == Moment::Verify && self.input.run.is_some_and(|run| !run.was_unschedulable);
         for NodeProblem { node, problem } in problems {
             let was_failing = || problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
-            draft.push(if tolerated && !strict(node) {
+            check.push(if tolerated && !strict(node) {
                 problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
             } else if after && was_failing() {
                 problem.excused("already the case before the run")
@@ -265,7 +265,7 @@ fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> NodePro
     NodeProblem { node, problem: Problem::block(reason, message, evidence) }
 }
 
-fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet, lags_only_away: bool) {
+fn check_rollout(check: &mut Check<'_>, plugin: Plugin, daemon_set: &DaemonSet, lags_only_away: bool) {
     let generation = daemon_set.metadata.generation;
     let unobserved = generation != Some(daemon_set.observed_generation);
     // With OnDelete, outdated pods remain until they are deleted, so they do not indicate a rollout.
@@ -287,9 +287,9 @@ fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet, 
     };
     if lags_only_away {
         let message = format!("{message}; the others are on ignored nodes that are down");
-        return draft.warn(Reason::NetworkAgentRollingOut, message, evidence);
+        return check.warn(Reason::NetworkAgentRollingOut, message, evidence);
     }
-    draft.block(Reason::NetworkAgentRollingOut, message, evidence);
+    check.block(Reason::NetworkAgentRollingOut, message, evidence);
 }
 
 /// The API server address for agents that bypass the `kubernetes` Service (`k8sServiceHost` in Cilium's chart).

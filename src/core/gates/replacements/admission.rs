@@ -8,12 +8,12 @@ use crate::api::{Action, Evidence, Reason, SourceId, Subject};
 use crate::drain::{PodEntry, is_only_node, is_pinned};
 use crate::facts::{Endpoint, EndpointSlice, Namespace, Pod, Webhook};
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
 /// The fail-closed webhooks that have a rule for pods or nodes.
-pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a Webhook> {
-    let validating = required(draft, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
-    let mutating = required(draft, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
+pub(super) fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Vec<&'a Webhook> {
+    let validating = required(check, SourceId::ValidatingWebhooks, &input.facts.validating_webhooks);
+    let mutating = required(check, SourceId::MutatingWebhooks, &input.facts.mutating_webhooks);
     let all = validating.into_iter().chain(mutating).flatten().flat_map(|configuration| &configuration.fail_closed);
     all.filter(|webhook| webhook.affects_drain()).collect()
 }
@@ -25,16 +25,16 @@ struct Backend<'a> {
     ready: Vec<&'a Endpoint>,
 }
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, webhooks: &[&'a Webhook], pods: Pods<'_, 'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, webhooks: &[&'a Webhook], pods: Pods<'_, 'a>) {
     if webhooks.is_empty() {
         return;
     }
-    let Some(slices) = required(draft, SourceId::WebhookEndpoints, &input.facts.webhook_endpoints) else { return };
+    let Some(slices) = required(check, SourceId::WebhookEndpoints, &input.facts.webhook_endpoints) else { return };
     let mut backends = backends(webhooks, &slices);
     backends.retain(|backend| {
         !(backend.ready.is_empty() && backend.webhooks.iter().any(|one| one.is_external(input.facts)))
     });
-    let mut matcher = Matcher { draft, input, namespaces: None, not_evaluated: BTreeSet::new() };
+    let mut matcher = Matcher { check, input, namespaces: None, not_evaluated: BTreeSet::new() };
     for backend in backends.iter().filter(|backend| backend.ready.is_empty()) {
         report_unavailable(&mut matcher, backend, pods);
     }
@@ -44,7 +44,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, webhook
     for name in matcher.not_evaluated {
         let message = format!("webhook {name} was not evaluated: its namespaceSelector needs the Namespaces");
         let evidence = Evidence::new(SourceId::Namespaces, "read", "not queried", "a list");
-        draft.warn(Reason::NotAsked, message, evidence);
+        check.warn(Reason::NotAsked, message, evidence);
     }
 }
 
@@ -95,9 +95,9 @@ fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, 
     let evidence = Evidence::new(&backend.object, "ready endpoints", "none", ">= 1");
     if let Some((webhook, effect)) = rejected {
         let message = format!("{}: {effect}", describe(webhook));
-        super::block(matcher.draft, input, Reason::WebhookUnavailable, message, evidence);
+        super::block(matcher.check, input, Reason::WebhookUnavailable, message, evidence);
     } else if let Some(&webhook) = backend.webhooks.first() {
-        matcher.draft.warn(Reason::WebhookUnavailable, describe(webhook), evidence);
+        matcher.check.warn(Reason::WebhookUnavailable, describe(webhook), evidence);
     }
 }
 
@@ -139,7 +139,7 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
             pod.metadata.full_name()
         );
         let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {target}"), "0", ">= 1");
-        matcher.draft.block(Reason::WebhookOnlyOnTarget, message, evidence);
+        matcher.check.block(Reason::WebhookOnlyOnTarget, message, evidence);
     }
 }
 
@@ -167,7 +167,7 @@ fn report_needed_while_cordoned<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Bac
             backend.object
         );
         let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {}", input.target), "0", ">= 1");
-        matcher.draft.block(Reason::WebhookOnlyOnTarget, message, evidence);
+        matcher.check.block(Reason::WebhookOnlyOnTarget, message, evidence);
     }
 }
 
@@ -194,7 +194,7 @@ fn evicted_together<'a>(backend: &Backend<'_>, target: &str, evicted: &[&PodEntr
 
 /// Matches webhooks against pods. It reads the Namespaces only if a result depends on their labels.
 struct Matcher<'d, 'a> {
-    draft: &'d mut Draft<'a>,
+    check: &'d mut Check<'a>,
     input: &'a GateInput<'a>,
     namespaces: Option<Read<Vec<&'a Namespace>>>,
     /// The webhooks that need Namespaces that the input lacks.
@@ -240,8 +240,8 @@ impl<'a> Matcher<'_, 'a> {
     }
 
     fn namespaces(&mut self, webhook: &'a Webhook) -> &[&'a Namespace] {
-        let (draft, listed) = (&mut *self.draft, &self.input.facts.namespaces);
-        match self.namespaces.get_or_insert_with(|| draft.read(SourceId::Namespaces, listed)) {
+        let (check, listed) = (&mut *self.check, &self.input.facts.namespaces);
+        match self.namespaces.get_or_insert_with(|| check.read(SourceId::Namespaces, listed)) {
             Read::Known(namespaces) => namespaces,
             Read::Unreadable => &[],
             Read::Absent | Read::NotQueried => {

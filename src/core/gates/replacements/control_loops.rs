@@ -5,7 +5,7 @@
 use crate::api::{Evidence, Reason, SourceId, Subject, after};
 use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::text::{count, duration};
 
 /// The name of each Lease in `kube-system`, and the effect of losing its holder.
@@ -18,8 +18,8 @@ const FAILOVER_SECONDS: i64 = 30;
 /// A scheduler that works gives a pod its `PodScheduled` condition long before this many seconds have passed.
 const UNSEEN_SECONDS: i64 = 300;
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
+    let Some(leases) = required(check, SourceId::Leases, &input.facts.leases) else { return };
     for (name, effect) in LOOPS {
         let found =
             leases.iter().find(|lease| lease.metadata.namespace == "kube-system" && lease.metadata.name == name);
@@ -33,20 +33,20 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
             Some(_) => continue,
             None => "never renewed".to_owned(),
         };
-        if is_lone_k3s_server(draft, input) {
+        if is_lone_k3s_server(check, input) {
             return;
         }
         let message = format!("no {name} is running (its Lease was {state}), so {effect}");
         let expected = format!("renewed within {}", duration(limit));
         let evidence =
             Evidence::new(Subject::new("Lease", &format!("kube-system/{name}")), "spec.renewTime", state, expected);
-        super::block(draft, input, Reason::ControlLoopDown, message, evidence);
+        super::block(check, input, Reason::ControlLoopDown, message, evidence);
     }
 }
 
 /// Blocks if the scheduler has left pods unexamined, and has placed none since. It can renew its Lease meanwhile. Only a small
 /// cluster lists these pods.
-pub(super) fn check_scheduling(draft: &mut Draft<'_>, input: &GateInput<'_>) {
+pub(super) fn check_scheduling(check: &mut Check<'_>, input: &GateInput<'_>) {
     let pods = || input.facts.other_pods.valid().chain(input.facts.target_pods.valid());
     let has_condition = |pod: &Pod| pod.conditions.iter().any(|condition| condition.kind == "PodScheduled");
     let is_old = |pod: &Pod| pod.metadata.created.is_some_and(|created| input.now >= after(created, UNSEEN_SECONDS));
@@ -73,13 +73,13 @@ pub(super) fn check_scheduling(draft: &mut Draft<'_>, input: &GateInput<'_>) {
         count(unseen.len(), "pod")
     );
     let evidence = Evidence::new(Subject::new("Pod", &name), "status.conditions[PodScheduled]", "missing", "present");
-    super::block(draft, input, Reason::ControlLoopDown, message, evidence);
+    super::block(check, input, Reason::ControlLoopDown, message, evidence);
 }
 
 /// On SQLite, k3s passes `--leader-elect=false` and runs both loops in the API server's process, so a Lease is a
 /// leftover (k3s `pkg/daemons/control/server.go`).
-fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
-    let mut servers: Vec<&Node> = required(draft, SourceId::Nodes, &input.facts.nodes).unwrap_or_default();
+fn is_lone_k3s_server<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
+    let mut servers: Vec<&Node> = required(check, SourceId::Nodes, &input.facts.nodes).unwrap_or_default();
     servers.retain(|node| node.is_server(input.settings));
     matches!(servers.as_slice(), [server] if server.distribution == Distribution::K3s && !server.is_etcd())
 }

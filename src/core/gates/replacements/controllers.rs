@@ -5,7 +5,7 @@ use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::drain::PodEntry;
 use crate::facts::{Pod, ReplicaSet};
 use crate::gates::support::reading::{require_readable, required};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::text::excerpt;
 
 /// The label `app` of the pods that attach and detach Longhorn's volumes.
@@ -21,11 +21,11 @@ pub(super) struct Failing<'a> {
 }
 
 impl<'a> Failing<'a> {
-    pub(super) fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Self {
+    pub(super) fn read(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Self {
         let (facts, namespace) = (input.facts, &input.settings.longhorn.namespace);
-        require_readable(draft, SourceId::ReplicaSets, &facts.replica_sets);
+        require_readable(check, SourceId::ReplicaSets, &facts.replica_sets);
         if facts.daemon_sets.valid().any(|set| set.metadata.namespace == *namespace) {
-            require_readable(draft, SourceId::OtherPods, &facts.other_pods);
+            require_readable(check, SourceId::OtherPods, &facts.other_pods);
         }
         let is_attacher = |pod: &&Pod| {
             pod.metadata.namespace == *namespace && pod.metadata.labels.get("app").is_some_and(|app| app == ATTACHER)
@@ -41,9 +41,9 @@ impl<'a> Failing<'a> {
         self.sets.is_empty() && self.attacher.is_none()
     }
 
-    pub(super) fn check(&self, draft: &mut Draft<'a>, input: &'a GateInput<'a>, evicted: &[&PodEntry<'a>]) {
+    pub(super) fn check(&self, check: &mut Check<'a>, input: &'a GateInput<'a>, evicted: &[&PodEntry<'a>]) {
         for set in &self.sets {
-            check_replica_set(draft, set, evicted);
+            check_replica_set(check, set, evicted);
         }
         let Some(attacher) = self.attacher else { return };
         let pods = || evicted.iter().map(|entry| entry.pod).filter(|pod| !pod.placement.claims.is_empty());
@@ -51,7 +51,7 @@ impl<'a> Failing<'a> {
             return;
         }
         let mut volumes =
-            required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
+            required(check, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
         volumes.retain(|volume| volume.csi_driver.as_deref() == Some(LONGHORN_DRIVER));
         let Some(pod) = pods().find(|pod| volumes.iter().any(|volume| volume.is_used_by(pod))) else { return };
         let message = format!(
@@ -60,11 +60,11 @@ impl<'a> Failing<'a> {
             pod.metadata.full_name()
         );
         let object = Subject::new("Deployment", &format!("{}/{ATTACHER}", attacher.metadata.namespace));
-        draft.block(Reason::ControlLoopDown, message, Evidence::new(object, "Ready pods", "0", ">= 1"));
+        check.block(Reason::ControlLoopDown, message, Evidence::new(object, "Ready pods", "0", ">= 1"));
     }
 }
 
-fn check_replica_set(draft: &mut Draft<'_>, set: &ReplicaSet, evicted: &[&PodEntry<'_>]) {
+fn check_replica_set(check: &mut Check<'_>, set: &ReplicaSet, evicted: &[&PodEntry<'_>]) {
     let is_member = |entry: &&&PodEntry<'_>| {
         let pod = entry.pod;
         pod.is_ready()
@@ -85,5 +85,5 @@ fn check_replica_set(draft: &mut Draft<'_>, set: &ReplicaSet, evicted: &[&PodEnt
         excerpt(failure)
     );
     let evidence = Evidence::new(Subject::new("Pod", &name), "ReplicaFailure of its ReplicaSet", "True", "not set");
-    draft.block(Reason::PodCreationRejected, message, evidence);
+    check.block(Reason::PodCreationRejected, message, evidence);
 }

@@ -11,7 +11,7 @@ use crate::facts::{Constraints, DaemonSet, Node, PersistentVolume, Pod, Taints};
 use crate::gates::support::parallel::{OtherRuns, tolerated_failures};
 use crate::gates::support::reading::required;
 use crate::gates::support::storage;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// Names or selector values of the DaemonSets that every pod depends on, from their upstream manifests and charts.
 const FOR_ALL_PODS: [&str; 5] = ["kube-proxy", "node-local-dns", "nodelocaldns", "multus", "rke2-multus"];
@@ -71,21 +71,21 @@ fn similarity(set: &DaemonSet, driver: &str) -> usize {
 }
 
 /// The node services that have fewer Ready pods than desired.
-pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Vec<&'a DaemonSet> {
-    let mut sets = required(draft, SourceId::DaemonSets, &input.facts.daemon_sets).unwrap_or_default();
+pub(super) fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Vec<&'a DaemonSet> {
+    let mut sets = required(check, SourceId::DaemonSets, &input.facts.daemon_sets).unwrap_or_default();
     sets.retain(|set| set.lacks_pods() && is_node_service(set));
     sets
 }
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &[&DaemonSet], pods: Pods<'_, 'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, sets: &[&DaemonSet], pods: Pods<'_, 'a>) {
     if sets.is_empty() {
         return;
     }
-    let Some(all_nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
-    let Some(daemons) = required(draft, SourceId::DaemonPods, &input.facts.daemon_pods) else { return };
+    let Some(all_nodes) = required(check, SourceId::Nodes, &input.facts.nodes) else { return };
+    let Some(daemons) = required(check, SourceId::DaemonPods, &input.facts.daemon_pods) else { return };
     let mut volumes = Vec::new();
     if sets.iter().any(|set| serves_volumes(set)) {
-        volumes = required(draft, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
+        volumes = required(check, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
     let (other_runs, limit) = (OtherRuns::from_input(input), tolerated_failures(input));
     let is_checked =
@@ -120,9 +120,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, sets: &
                 }),
             };
             if let Some(effect) = effect {
-                super::block(draft, input, Reason::NodeServiceNotReady, format!("{message}: {effect}"), evidence);
+                super::block(check, input, Reason::NodeServiceNotReady, format!("{message}: {effect}"), evidence);
             } else {
-                draft.warn(Reason::NodeServiceNotReady, message, evidence);
+                check.warn(Reason::NodeServiceNotReady, message, evidence);
             }
         }
     }

@@ -11,7 +11,7 @@ use super::reading::required;
 use crate::api::{Evidence, Part, Reason, SourceId, Subject};
 use crate::facts::Lease;
 use crate::facts::working::MAX_SKEW_SECONDS;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// The maximum age of a healthy node's Lease, in seconds.
 const LEASE_SECONDS: i64 = 40;
@@ -31,9 +31,9 @@ pub(crate) fn uncompared<'a>(input: &GateInput<'a>) -> Vec<&'a str> {
 }
 
 /// Compares maint's clock with the clocks of the Ready nodes.
-pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
-    let Some(all) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
-    let Some(leases) = required(draft, SourceId::Leases, &input.facts.leases) else { return };
+pub(crate) fn compare<'a>(input: &GateInput<'a>, check: &mut Check<'a>) {
+    let Some(all) = required(check, SourceId::Nodes, &input.facts.nodes) else { return };
+    let Some(leases) = required(check, SourceId::Leases, &input.facts.leases) else { return };
     let ready: BTreeSet<&str> =
         all.into_iter().filter(|node| node.is_ready()).map(|node| node.metadata.name.as_str()).collect();
     let mut ages: Vec<(i64, &Lease)> = leases
@@ -46,7 +46,7 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some((newest, lease)) = ages.first().copied() else {
         let evidence = Evidence::new(Part::NodeLeases, "spec.renewTime", "none", "a renewal time to compare with");
         let message = "cannot check maint's clock: no Ready node is renewing its Lease";
-        return draft.unknown(Reason::ClockSkew, message, evidence);
+        return check.unknown(Reason::ClockSkew, message, evidence);
     };
     let ahead = ages.iter().filter(|(age, _)| *age < -MAX_SKEW_SECONDS).count();
     let message = if ahead * 2 > ages.len() {
@@ -66,5 +66,5 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let offset = crate::text::duration(newest.abs());
     let seen = if newest < 0 { format!("{offset} in the future") } else { format!("{offset} ago") };
     let wanted = format!("within {} of maint's clock", crate::text::duration(MAX_SKEW_SECONDS));
-    draft.unknown(Reason::ClockSkew, message, Evidence::new(object, "spec.renewTime", seen, wanted));
+    check.unknown(Reason::ClockSkew, message, Evidence::new(object, "spec.renewTime", seen, wanted));
 }

@@ -17,7 +17,7 @@ use crate::api::meta::selector::Labels;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Subject};
 use crate::facts::{Deployment, EndpointSlice, Facts, Lease, Metadata, Node, Pod, Service, TriState};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::mutant;
 
 /// One DNS endpoint, merged across address families.
@@ -63,19 +63,19 @@ struct RawEndpoint<'a> {
     fault: Option<String>,
 }
 
-/// Reads the DNS endpoints. Returns `None` and adds an unknown or a block to the draft if they are unreadable or there
+/// Reads the DNS endpoints. Returns `None` and adds an unknown or a block to the check if they are unreadable or there
 /// are none.
-pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
-    let services = services(draft, input);
-    let nodes = read_built_in(draft, SourceId::Nodes, &input.facts.nodes);
-    let leases = read_built_in(draft, SourceId::Leases, &input.facts.leases);
+pub(crate) fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
+    let services = services(check, input);
+    let nodes = read_built_in(check, SourceId::Nodes, &input.facts.nodes);
+    let leases = read_built_in(check, SourceId::Leases, &input.facts.leases);
     let services = services?;
     let (found, complete, backend, two_families) = if services.items.is_empty() {
-        let pods = pods(draft, input)?;
+        let pods = pods(check, input)?;
         let backend = Subject::labeled_pods(LABEL_DNS, &input.settings.coredns.namespace);
         (pods.items.iter().map(|pod| pod_endpoint(pod)).collect(), pods.complete, backend, false)
     } else {
-        let slices = slices(draft, input, &services)?;
+        let slices = slices(check, input, &services)?;
         let families: BTreeSet<&str> = slices.items.iter().map(|slice| slice.address_type.as_str()).collect();
         let names: Vec<String> = services.items.iter().map(|service| service.metadata.full_name()).collect();
         let backend = Subject::new("Service", &names.join(" and "));
@@ -90,7 +90,7 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     let complete = complete && services.complete;
     if found.is_empty() {
         if complete {
-            draft.block(
+            check.block(
                 Reason::CoreDNSNotFound,
                 format!("no DNS endpoints found behind {backend}"),
                 Evidence::new(backend, "endpoints", "none", "ready endpoints"),
@@ -107,10 +107,10 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
 /// The finding at the hand-over of a single-node cluster, whose drain has stopped DNS. Returns `None` in any other case.
 pub(crate) fn single_node_handover<'a>(gate: GateId, input: &'a GateInput<'a>) -> Option<Finding> {
     (input.moment == Moment::Handover && placement::is_outage_accepted(input)).then(|| {
-        let mut draft = Draft::new(gate, input);
+        let mut check = Check::new(gate, input);
         // Reports a stale list.
-        read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
-        draft.not_applicable(Reason::Passed, format!("{} is the only node, so DNS is down with it", input.target))
+        read_built_in(&mut check, SourceId::Nodes, &input.facts.nodes);
+        check.not_applicable(Reason::Passed, format!("{} is the only node, so DNS is down with it", input.target))
     })
 }
 
@@ -121,13 +121,13 @@ pub(crate) const READS: &[SourceId] =
 /// Counts DNS endpoints as gate `coredns-replicas` does, for the run's DNS record. Returns `None` if the count is
 /// uncertain, so that a failed API request is never recorded as a DNS outage.
 fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
-    let mut draft = Draft::new(GateId::CorednsReplicas, input);
-    let counted = match read(&mut draft, input) {
+    let mut check = Check::new(GateId::CorednsReplicas, input);
+    let counted = match read(&mut check, input) {
         Some(dns) if dns.undetermined() > 0 => return None,
         Some(dns) => dns.serving_nodes().count(),
         None => 0,
     };
-    (draft.finish(String::new()).status != Status::Unknown).then_some(counted)
+    (check.finish(String::new()).status != Status::Unknown).then_some(counted)
 }
 
 /// A DNS pod that still gets queries although it is not Ready, or gets them at an address that it no longer has. That
@@ -147,9 +147,9 @@ pub(crate) fn outdated_endpoint(facts: &Facts) -> Option<&Pod> {
 }
 
 /// The DNS Services. There are often several: NodeLocal DNSCache adds `kube-dns-upstream` for the same pods.
-pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
-    let mut services = read_built_in(draft, SourceId::Services, &input.facts.services)?.in_namespace(
-        draft,
+pub(crate) fn services<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
+    let mut services = read_built_in(check, SourceId::Services, &input.facts.services)?.in_namespace(
+        check,
         "Service",
         &input.settings.coredns.namespace,
         |service| &service.metadata,
@@ -161,12 +161,12 @@ pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> O
 /// Returns the Deployments that a DNS Service selects or that have the DNS label, and all Deployments in the DNS
 /// namespace.
 pub(crate) fn deployments<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     services: &Listing<'a, Service>,
 ) -> Option<(Vec<&'a Deployment>, Vec<&'a Deployment>)> {
-    let all = read_built_in(draft, SourceId::Deployments, &input.facts.deployments)?.in_namespace(
-        draft,
+    let all = read_built_in(check, SourceId::Deployments, &input.facts.deployments)?.in_namespace(
+        check,
         "Deployment",
         &input.settings.coredns.namespace,
         |deployment| &deployment.metadata,
@@ -175,7 +175,7 @@ pub(crate) fn deployments<'a>(
         // apps/v1 requires labels that match spec.selector, so a template without labels is incomplete.
         if deployment.pod_labels.is_empty() {
             let object = deployment.metadata.subject("Deployment");
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationMalformed,
                 format!("{object}: spec.template.metadata.labels is missing"),
                 Evidence::new(object, "spec.template.metadata.labels", "missing", "labels"),
@@ -196,12 +196,12 @@ fn is_dns(labels: &Labels) -> bool {
 }
 
 fn slices<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     services: &Listing<'a, Service>,
 ) -> Option<Listing<'a, EndpointSlice>> {
-    let mut slices = read_built_in(draft, SourceId::EndpointSlices, &input.facts.endpoint_slices)?.in_namespace(
-        draft,
+    let mut slices = read_built_in(check, SourceId::EndpointSlices, &input.facts.endpoint_slices)?.in_namespace(
+        check,
         "EndpointSlice",
         &input.settings.coredns.namespace,
         |slice| &slice.metadata,
@@ -215,10 +215,10 @@ fn is_of(slice: &EndpointSlice, service: &Service) -> bool {
         && slice.metadata.labels.get(LABEL_SERVICE_NAME) == Some(&service.metadata.name)
 }
 
-fn pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
+fn pods<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
     let metadata: fn(&Pod) -> &Metadata = |pod| &pod.metadata;
-    let mut pods = read_built_in(draft, SourceId::DnsPods, &input.facts.dns_pods)?.in_namespace(
-        draft,
+    let mut pods = read_built_in(check, SourceId::DnsPods, &input.facts.dns_pods)?.in_namespace(
+        check,
         "Pod",
         &input.settings.coredns.namespace,
         metadata,
@@ -381,7 +381,7 @@ impl Dns<'_> {
                 format!("{}, plus {} undetermined: {}", shortage.message, self.undetermined(), self.describe());
             return Some(Problem::unknown(Reason::ObservationMalformed, message, evidence));
         }
-        // For an incomplete list, the draft already has an unknown.
+        // For an incomplete list, the check already has an unknown.
         self.complete
             .then(|| Problem::block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence))
     }

@@ -5,32 +5,32 @@ use super::reading::may_be_a_dump;
 use crate::api::{Action, Evidence, Moment, Reason, SourceId};
 use crate::drain::{DrainInput, DrainView, StayInput, cordon_cutoff};
 use crate::facts::{FailureKind, Listed, Observation, PodPhase};
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 use crate::kured::kured_container;
 use crate::scheduling::requests::{NextRun, choose_action};
 
-/// Classifies the target's pods, except those that maint has created. Returns `None` and adds an unknown to the draft if
+/// Classifies the target's pods, except those that maint has created. Returns `None` and adds an unknown to the check if
 /// they are unreadable.
-pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<DrainView<'a>> {
-    for pod in read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
+pub(crate) fn classify_pods<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<DrainView<'a>> {
+    for pod in read_built_in(check, SourceId::TargetPods, &input.facts.target_pods)?.items {
         if pod.metadata.namespace.is_empty() {
-            report_missing_field(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
+            report_missing_field(check, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
         } else if pod.node_name.is_none() && pod.phase == PodPhase::Running {
-            report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "a node name");
+            report_missing_field(check, "Pod", &pod.metadata, "spec.nodeName", "a node name");
         }
     }
     // A kured whose flags are unknown counts as evicting every pod, and the gates would blame it for that.
     let drain = drain_input(input);
     if drain.action == Some(Action::Kured) && has_failed(input, &input.facts.kured_pods) {
-        draft.read(SourceId::KuredPods, &input.facts.kured_pods);
+        check.read(SourceId::KuredPods, &input.facts.kured_pods);
         return None;
     }
     match DrainView::build(input.facts, &drain) {
         Ok(view) => Some(view),
         Err(why) => {
-            if !draft.is_blocking() {
+            if !check.is_blocking() {
                 let evidence = Evidence::new(SourceId::TargetPods, "read", "malformed", "a list");
-                draft.unknown(Reason::ObservationMalformed, why, evidence);
+                check.unknown(Reason::ObservationMalformed, why, evidence);
             }
             None
         }

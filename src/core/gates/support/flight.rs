@@ -7,21 +7,21 @@ use super::reading::may_be_a_dump;
 use crate::api::SourceId;
 use crate::api::names::ANNOTATION_OWNER;
 use crate::facts::Node;
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
 /// The nodes that have an active Maintenance or maint's owner annotation, which is written in the same request as the
-/// cordon. Returns `None` and adds an unknown to the draft if Maintenances are unreadable. If the CRD is not installed
+/// cordon. Returns `None` and adds an unknown to the check if Maintenances are unreadable. If the CRD is not installed
 /// or a dump omits it, only the annotations count.
 pub(crate) fn nodes_in_flight<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     nodes: &[&'a Node],
 ) -> Option<BTreeSet<&'a str>> {
-    let maintenances = match draft.read(SourceId::Maintenances, &input.facts.maintenances) {
+    let maintenances = match check.read(SourceId::Maintenances, &input.facts.maintenances) {
         Read::Known(maintenances) => maintenances,
         Read::Absent => vec![],
         Read::NotQueried if may_be_a_dump(input) => vec![],
-        Read::NotQueried => return not_queried(draft, SourceId::Maintenances),
+        Read::NotQueried => return not_queried(check, SourceId::Maintenances),
         Read::Unreadable => return None,
     };
     let recorded = maintenances

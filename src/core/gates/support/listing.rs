@@ -3,7 +3,7 @@
 
 use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::{Listed, Metadata};
-use crate::gates::{Draft, Read};
+use crate::gates::{Check, Read};
 
 /// The valid items of a list, and whether they are all of its items.
 #[derive(Debug, Clone)]
@@ -14,51 +14,51 @@ pub(crate) struct Listing<'a, T> {
     pub complete: bool,
 }
 
-/// Reads a list of a built-in kind. Returns `None` and adds an unknown to the draft if the read failed, a dump omits
+/// Reads a list of a built-in kind. Returns `None` and adds an unknown to the check if the read failed, a dump omits
 /// the kind, or the API server reports that it does not exist.
 pub(crate) fn read_built_in<'a, T>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
 ) -> Option<Listing<'a, T>> {
-    match draft.read(source, listed) {
+    match check.read(source, listed) {
         Read::Known(items) => {
             let complete = listed.known().is_some_and(|all| all.len() == items.len());
             Some(Listing { items, complete })
         }
         Read::Unreadable => None,
         Read::Absent => {
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 format!("the API server reports that {source} do not exist, although the kind is built in"),
                 Evidence::new(source, "read", "absent", "a list"),
             );
             None
         }
-        Read::NotQueried => not_queried(draft, source),
+        Read::NotQueried => not_queried(check, source),
     }
 }
 
 /// Adds an unknown for a source that was not queried or is missing from a dump.
-pub(crate) fn not_queried<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
+pub(crate) fn not_queried<T>(check: &mut Check<'_>, source: SourceId) -> Option<T> {
     let evidence = Evidence::new(source, "read", "not queried", "a response");
-    draft.unknown(Reason::NotAsked, format!("no data for {source}: not queried"), evidence);
+    check.unknown(Reason::NotAsked, format!("no data for {source}: not queried"), evidence);
     None
 }
 
 /// Adds an unknown for an object that lacks a field used for matching. It would otherwise match nothing and appear
 /// harmless.
-pub(crate) fn report_missing_field(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
+pub(crate) fn report_missing_field(check: &mut Check<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
     let object = Subject::new(kind, &of.full_name());
     let message = format!("{object}: {field} is missing");
-    draft.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
+    check.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
 }
 
 impl<T> Listing<'_, T> {
     /// Keeps the objects of one namespace. An object without a namespace is dropped and adds an unknown.
     pub(crate) fn in_namespace(
         mut self,
-        draft: &mut Draft<'_>,
+        check: &mut Check<'_>,
         kind: &str,
         namespace: &str,
         metadata: fn(&T) -> &Metadata,
@@ -67,7 +67,7 @@ impl<T> Listing<'_, T> {
             let of = metadata(item);
             if of.namespace.is_empty() {
                 self.complete = false;
-                report_missing_field(draft, kind, of, "metadata.namespace", "a namespace");
+                report_missing_field(check, kind, of, "metadata.namespace", "a namespace");
             }
         }
         self.items.retain(|item| metadata(item).namespace == namespace);
@@ -114,11 +114,11 @@ mod tests {
         let case = Case::default();
         let input = case.input();
         for (name, listed, expected, status, reason) in rows {
-            let mut draft = Draft::new(GateId::CorednsReplicas, &input);
-            let listing = read_built_in(&mut draft, SourceId::Services, &listed)
-                .map(|listing| listing.in_namespace(&mut draft, "Service", "x", |service| &service.metadata));
+            let mut check = Check::new(GateId::CorednsReplicas, &input);
+            let listing = read_built_in(&mut check, SourceId::Services, &listed)
+                .map(|listing| listing.in_namespace(&mut check, "Service", "x", |service| &service.metadata));
             assert_eq!(listing.map(|listing| (listing.items.len(), listing.complete)), expected, "{name}");
-            let finding = draft.finish("fine");
+            let finding = check.finish("fine");
             assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {}", finding.message);
         }
     }

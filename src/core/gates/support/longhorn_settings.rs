@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::facts::Item;
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
 /// The settings by name. A malformed setting only matters if a result depends on it.
 #[derive(Debug)]
 pub(crate) struct LonghornSettings<'a> {
-    /// `None` if the settings could not be read. The draft then contains the unknown.
+    /// `None` if the settings could not be read. The check then contains the unknown.
     values: Option<BTreeMap<&'a str, Result<&'a str, String>>>,
     /// The error of a setting without a name. It could be any setting that is missing from `values`.
     nameless: Option<String>,
@@ -46,14 +46,14 @@ impl<'a> LonghornSettings<'a> {
     }
 
     /// Reads the settings. An empty list adds an unknown, because the namespace may be wrong.
-    pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Self {
-        let items = match draft.observe(SourceId::LonghornSettings, &input.facts.longhorn_settings) {
+    pub fn read(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Self {
+        let items = match check.observe(SourceId::LonghornSettings, &input.facts.longhorn_settings) {
             Read::Known(items) => items,
             Read::Unreadable => return Self::unread(),
             Read::Absent | Read::NotQueried => {
                 let evidence = Evidence::new(SourceId::LonghornSettings, "read", "no response", "a list");
                 let message = "no data for longhorn-settings, although Longhorn is installed";
-                draft.unknown(Reason::ObservationFailed, message, evidence);
+                check.unknown(Reason::ObservationFailed, message, evidence);
                 return Self::unread();
             }
         };
@@ -61,7 +61,7 @@ impl<'a> LonghornSettings<'a> {
             // Longhorn creates all settings when it first starts. Without any, the volumes are in another namespace
             // too, and the empty volume list must not pass as healthy.
             let namespace = &input.settings.longhorn.namespace;
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 format!(
                     "Longhorn's CRDs exist, but namespace {namespace} contains no Longhorn settings; set \

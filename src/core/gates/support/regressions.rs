@@ -61,7 +61,7 @@ mod tests {
     use super::*;
     use crate::api::Evidence;
     use crate::api::Reason;
-    use crate::gates::Draft;
+    use crate::gates::Check;
     use crate::gates::Problem;
     use crate::gates::testing::{Case, now};
 
@@ -71,12 +71,12 @@ mod tests {
     fn finding(gate: GateId, reason: Reason, moment: Moment, volumes: &[Volume]) -> Finding {
         let case = Case { moment, ..Case::default() };
         let input = case.input();
-        let mut draft = Draft::new(gate, &input);
+        let mut check = Check::new(gate, &input);
         for (name, healthy, age) in volumes {
-            let evidence = vec![Evidence::new(name, "healthy copies", healthy.to_string(), "3")];
-            draft.push(Problem::warn(reason, name.clone(), evidence).since(crate::api::after(now(), -age)));
+            let evidence = vec![Evidence::new(name.as_str(), "healthy copies", healthy.to_string(), "3")];
+            check.push(Problem::warn(reason, name.clone(), evidence).since(crate::api::after(now(), -age)));
         }
-        draft.finish("fine")
+        check.finish("fine")
     }
 
     fn found(gate: GateId, reason: Reason, before: &[Volume], after: &[Volume]) -> Vec<String> {
@@ -125,18 +125,18 @@ mod tests {
         let finding = |moment, problems: &[Evidence]| {
             let case = Case { moment, ..Case::default() };
             let input = case.input();
-            let mut draft = Draft::new(gate, &input);
+            let mut check = Check::new(gate, &input);
             for evidence in problems {
-                draft.warn(Reason::LonghornDetachedIncomplete, "", evidence.clone());
+                check.warn(Reason::LonghornDetachedIncomplete, "", evidence.clone());
             }
-            draft.finish("fine")
+            check.finish("fine")
         };
         let (baseline, findings) = ([finding(Moment::Start, before)], [finding(Moment::Settle, after)]);
         regressions(settings, &baseline, Some(now()), &findings).len()
     }
 
     fn state(object: usize, value: &str) -> Evidence {
-        Evidence::new(object.to_string(), "status.robustness", value, "healthy")
+        Evidence::new(object.to_string().as_str(), "status.robustness", value, "healthy")
     }
 
     #[test]

@@ -5,23 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::longhorn::{AttachState, Volume};
 use crate::facts::{DaemonSet, Facts, Item, Listed, Node, Pod};
-use crate::gates::{Draft, GateInput, Read};
+use crate::gates::{Check, GateInput, Read};
 
-/// Reads a list that must exist. Returns `None` after recording an unknown in the draft.
+/// Reads a list that must exist. Returns `None` after recording an unknown in the check.
 pub(crate) fn required<'a, T>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
     because: &str,
 ) -> Option<List<'a, T>> {
-    match draft.read(source, listed) {
+    match check.read(source, listed) {
         Read::Known(items) => {
             let complete = listed.known().is_some_and(|all| all.len() == items.len());
             Some(List { items, complete })
         }
         Read::Unreadable => None,
         Read::Absent | Read::NotQueried => {
-            draft.unknown(
+            check.unknown(
                 Reason::ObservationFailed,
                 format!("no data for {source}, although {because}"),
                 Evidence::new(source, "read", "no response", "a list"),
@@ -49,9 +49,9 @@ pub(crate) struct NodeIndex<'a> {
 }
 
 impl<'a> NodeIndex<'a> {
-    /// Reads the nodes. Returns `None` after recording an unknown in the draft.
-    pub fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Self> {
-        let list = required(draft, SourceId::Nodes, &input.facts.nodes, "every cluster has nodes")?;
+    /// Reads the nodes. Returns `None` after recording an unknown in the check.
+    pub fn read(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Self> {
+        let list = required(check, SourceId::Nodes, &input.facts.nodes, "every cluster has nodes")?;
         let unreadable = input.facts.nodes.known().into_iter().flatten().filter_map(|item| match item {
             Item::Malformed(malformed) => Some(malformed.object.short()),
             Item::Valid(_) => None,

@@ -9,7 +9,7 @@ use crate::facts::{Distribution, Job, Observation};
 use crate::gates::support::baseline::evidence_of;
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::quoted;
 
 /// Name prefixes of helm-controller's Jobs (k3s-io/helm-controller, `pkg/controllers/chart`).
@@ -70,25 +70,25 @@ pub(super) fn version_skew(input: &GateInput<'_>, job: &Job) -> &'static str {
 
 /// Checks the charts of the cluster's components after an upgrade or a power-on. A failed upgrade can uninstall the ingress controller, which no
 /// other gate would miss, because a deleted workload wants no pods.
-pub(super) fn check_system<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
+pub(super) fn check_system<'a>(mut check: Check<'a>, input: &'a GateInput<'a>) -> Finding {
     if input.run.is_some_and(|run| !run.has_new_kubelet) {
-        return draft.not_applicable(Reason::NotAsked, "the node runs the same version of Kubernetes as before");
+        return check.not_applicable(Reason::NotAsked, "the node runs the same version of Kubernetes as before");
     }
     if matches!(input.facts.jobs, Observation::NotQueried) && input.run.is_none() {
-        return draft.not_applicable(Reason::NotAsked, "the input does not include Jobs");
+        return check.not_applicable(Reason::NotAsked, "the input does not include Jobs");
     }
-    let Some(mut jobs) = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs).map(|jobs| jobs.items) else {
-        return draft.finish_early();
+    let Some(mut jobs) = read_built_in(&mut check, SourceId::Jobs, &input.facts.jobs).map(|jobs| jobs.items) else {
+        return check.finish_early();
     };
 
     jobs.retain(|job| !job.metadata.is_untrusted && resembles_helm_job(job) && is_of_system(job, input.settings));
     if jobs.is_empty() {
-        return draft.not_applicable(Reason::NotInstalled, "no Helm Job of k3s or RKE2 installs a cluster component");
+        return check.not_applicable(Reason::NotInstalled, "no Helm Job of k3s or RKE2 installs a cluster component");
     }
 
-    draft.extend(jobs.iter().filter_map(|job| problem_after_boot(input, job)));
+    check.extend(jobs.iter().filter_map(|job| problem_after_boot(input, job)));
     // With `failurePolicy: retry`, a Job also completes after a failed upgrade, so it proves nothing about its chart.
-    draft.finish("no Helm Job of a cluster component is running or has failed")
+    check.finish("no Helm Job of a cluster component is running or has failed")
 }
 
 fn problem_after_boot(input: &GateInput<'_>, job: &Job) -> Option<Problem> {
@@ -134,8 +134,8 @@ fn is_of_system(job: &Job, settings: &Settings) -> bool {
 }
 
 /// Whether an unfinished Job is stuck, and nothing shows that the cluster depends on its chart. If that cannot be read, the
-/// draft becomes unknown.
-pub(super) fn is_stuck_application<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, job: &Job) -> bool {
+/// check becomes unknown.
+pub(super) fn is_stuck_application<'a>(check: &mut Check<'a>, input: &GateInput<'a>, job: &Job) -> bool {
     let (Some(release), Some(started)) = (&job.release, job.started) else { return false };
     let limit = release.timeout.as_secs().saturating_mul(TIMEOUTS).max(STUCK_SECONDS);
     if input.now.duration_since(started).as_secs() <= limit {
@@ -143,15 +143,15 @@ pub(super) fn is_stuck_application<'a>(draft: &mut Draft<'a>, input: &GateInput<
     }
 
     !is_of_system(job, input.settings)
-        && (input.moment != Moment::Start || !has_component(draft, input, &release.namespace))
+        && (input.moment != Moment::Start || !has_component(check, input, &release.namespace))
 }
 
 /// Whether the namespace has a DaemonSet, or a webhook that other workloads need.
-fn has_component<'a>(draft: &mut Draft<'a>, input: &GateInput<'a>, namespace: &str) -> bool {
+fn has_component<'a>(check: &mut Check<'a>, input: &GateInput<'a>, namespace: &str) -> bool {
     let facts = input.facts;
-    required(draft, SourceId::DaemonSets, &facts.daemon_sets);
-    required(draft, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
-    required(draft, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
+    required(check, SourceId::DaemonSets, &facts.daemon_sets);
+    required(check, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
+    required(check, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
 
     facts.daemon_sets.valid().any(|set| set.metadata.namespace == namespace)
         || facts.fail_closed_webhooks().chain(facts.injectors()).any(|webhook| webhook.namespace == namespace)

@@ -4,22 +4,22 @@ use crate::api::names::STATE_CONFIG_MAP;
 use crate::api::{Evidence, Reason, Subject};
 use crate::code;
 use crate::facts::MaintenanceSummary;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::kured::backoff::Backoff;
 use crate::text::quoted;
 
 /// Adds those runs to the listed ones. Gate `control` reports if the ConfigMaps cannot be read.
-pub(super) fn add<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, runs: &mut Vec<&'a MaintenanceSummary>) {
+pub(super) fn add<'a>(input: &GateInput<'a>, check: &mut Check<'a>, runs: &mut Vec<&'a MaintenanceSummary>) {
     for deleted in input.facts.deleted_runs(input.settings) {
         match deleted {
             Ok(run) => runs.push(run),
-            Err(key) => draft.push(unreadable(input, &key)),
+            Err(key) => check.push(unreadable(input, &key)),
         }
     }
 }
 
 /// A Maintenance that exists keeps the next request from being created during its backoff. A deleted one cannot.
-pub(super) fn check_backoff(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+pub(super) fn check_backoff(input: &GateInput<'_>, check: &mut Check<'_>) {
     let is_own = |run: &&MaintenanceSummary| run.node_name == input.target && run.is_finished();
     let has_deleted = input.facts.deleted_runs(input.settings).into_iter().flatten().any(|run| is_own(&run));
     let Some(node) = input.facts.nodes.named(input.target).filter(|_| has_deleted) else { return };
@@ -28,7 +28,7 @@ pub(super) fn check_backoff(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if let Some(Backoff { until, last }) = Backoff::for_node(node, runs, input.now) {
         let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
         let evidence = Evidence::new(Subject::node(input.target), "backoff", "active", "ended");
-        draft.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));
+        check.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));
     }
 }
 

@@ -4,13 +4,13 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, Reason, Subject};
 use crate::config::Pool;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::scheduling::fleet::{CanaryNode, Fleet};
 use crate::text::{count, list};
 
-pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, pool: &Pool, occurrence: &str) {
+pub(super) fn check(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<'_>, pool: &Pool, occurrence: &str) {
     let (node, state, until) = match fleet.canary(pool, occurrence, input.now) {
-        CanaryNode::Passed | CanaryNode::Next => return check_soak(input, draft, fleet, pool),
+        CanaryNode::Passed | CanaryNode::Next => return check_soak(input, check, fleet, pool),
         CanaryNode::Running(node) => (node, "has not been verified yet".to_owned(), None),
         CanaryNode::Soaking(node, until) => {
             (node, format!("is soaking until {}", input.settings.local_time(until)), Some(until))
@@ -21,11 +21,11 @@ pub(super) fn check(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<
     if node != input.target {
         let message = format!("{node}, the canary node of pool {}, {state}", pool.name);
         let evidence = Evidence::new(Subject::node(node), "canary", state, "verified, soaked and Ready");
-        block(draft, Reason::PoolCanaryPending, message, evidence, until);
+        block(check, Reason::PoolCanaryPending, message, evidence, until);
     }
 }
 
-fn check_soak(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, pool: &Pool) {
+fn check_soak(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<'_>, pool: &Pool) {
     let mut soaking = fleet.soaking(pool, input.now);
     soaking.remove(input.target);
     let Some(&until) = soaking.values().min().filter(|_| fleet.free_slots(input.target, input.now) == 0) else {
@@ -38,9 +38,9 @@ fn check_soak(input: &GateInput<'_>, draft: &mut Draft<'_>, fleet: &Fleet<'_>, p
         list(soaking.keys(), 3)
     );
     let evidence = Evidence::new(Subject::new("pool", &pool.name), "soak_seconds", "soaking", "a free slot");
-    block(draft, Reason::PoolSoaking, message, evidence, Some(until));
+    block(check, Reason::PoolSoaking, message, evidence, Some(until));
 }
 
-fn block(draft: &mut Draft<'_>, reason: Reason, message: String, evidence: Evidence, until: Option<Timestamp>) {
-    draft.push(Problem::block(reason, message, evidence).until(until));
+fn block(check: &mut Check<'_>, reason: Reason, message: String, evidence: Evidence, until: Option<Timestamp>) {
+    check.push(Problem::block(reason, message, evidence).until(until));
 }

@@ -6,7 +6,7 @@ use crate::facts::working::{has_worked, is_working};
 use crate::facts::{Pod, cnpg};
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::parallel::OtherRuns;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// A workload with too few working pods, or a database without a working primary.
 pub(crate) struct Failing {
@@ -39,7 +39,7 @@ pub(crate) fn failing_now(input: &GateInput<'_>) -> Option<Vec<Failing>> {
 /// be read.
 fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<Failing>> {
     let run = input.run?;
-    let mut workloads = recovery::read(&mut Draft::new(GateId::Workloads, input), input)?;
+    let mut workloads = recovery::read(&mut Check::new(GateId::Workloads, input), input)?;
     for recorded in &run.workloads {
         workloads.remove(&recorded.key());
     }

@@ -8,11 +8,11 @@ use crate::api::{Evidence, Reason, SourceId, Subject};
 use crate::drain::{DrainView, FreeCapacity, memory_in_use};
 use crate::facts::Pod;
 use crate::gates::support::other_pods::needs_capacity;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// Returns `None` if capacity cannot be computed.
 pub(super) fn check<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     view: &DrainView<'a>,
     mut moving: Vec<&Pod>,
@@ -22,7 +22,7 @@ pub(super) fn check<'a>(
         return None;
     }
     let mut free = if moving.iter().any(|pod| needs_capacity(pod)) {
-        free_capacity(draft, input)?
+        free_capacity(check, input)?
     } else {
         // Without requests, it is not worth a warning that the pods of the other nodes are unknown.
         let Some(free) = FreeCapacity::observed(view) else { return Some(()) };
@@ -40,16 +40,16 @@ pub(super) fn check<'a>(
             format!("no other Ready, schedulable node has the labels and taints that pod {name} accepts")
         };
         let evidence = Evidence::new(Subject::new("Pod", &name), "other nodes with enough capacity", "0", ">= 1");
-        draft.warn(Reason::NoRoomElsewhere, message, evidence);
+        check.warn(Reason::NoRoomElsewhere, message, evidence);
         moving.retain(|other| !std::ptr::eq(*other, pod));
     }
 
-    check_memory(draft, input, view, moving);
+    check_memory(check, input, view, moving);
     Some(())
 }
 
 /// The scheduler counts only requests, so it also places a pod on a node that lacks the memory that the pod uses.
-fn check_memory(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>, mut moving: Vec<&Pod>) {
+fn check_memory(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>, mut moving: Vec<&Pod>) {
     let Some(mut free) = FreeCapacity::measured(view) else { return };
     moving.retain(|pod| free.admits(pod, input.facts));
 
@@ -64,15 +64,15 @@ fn check_memory(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'
         let message =
             format!("the other nodes may run out of memory with pod {name}: {amount}, more than any would have left");
         let evidence = Evidence::new(Subject::new("Pod", &name), "other nodes with enough free memory", "0", ">= 1");
-        draft.warn(Reason::NoRoomElsewhere, message, evidence);
+        check.warn(Reason::NoRoomElsewhere, message, evidence);
     }
 }
 
-fn free_capacity<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<FreeCapacity<'a>> {
+fn free_capacity<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<FreeCapacity<'a>> {
     if !crate::drain::checks_capacity(input.facts, input.settings) {
         return None;
     }
     let free =
-        FreeCapacity::on_other_nodes(read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)?, input.target)?;
-    free.without(read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods)?)
+        FreeCapacity::on_other_nodes(read_or_warn(check, input, SourceId::Nodes, &input.facts.nodes)?, input.target)?;
+    free.without(read_or_warn(check, input, SourceId::OtherPods, &input.facts.other_pods)?)
 }

@@ -8,14 +8,14 @@ use crate::api::v1alpha1::SuspectedKernel;
 use crate::api::{Evidence, Moment, Reason, SourceId, Status, Subject, Time, accept_command, after};
 use crate::facts::{MaintenanceSummary, Node, Unrecovered};
 use crate::gates::support::reading::installed;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 /// The ten minutes after which the watch calls a workload failing, and time for the leader to store that.
 const MAX_UNDECIDED_SECONDS: i64 = 900;
 
 /// Blocks for each entry of `status.unrecovered`, which the leader keeps current.
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let runs = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances).unwrap_or_default();
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
+    let runs = installed(input, check, SourceId::Maintenances, &input.facts.maintenances).unwrap_or_default();
     let target = input.facts.nodes.named(input.target);
     let is_start = input.moment == Moment::Start;
     let was_cordoned = if is_start {
@@ -26,8 +26,8 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 
     for run in runs {
         if let Some(node) = target.filter(|_| run.is_finished()) {
-            check_suspects(draft, input, run, node);
-            draft.extend(suspected_kernel(input, run, node));
+            check_suspects(check, input, run, node);
+            check.extend(suspected_kernel(input, run, node));
         }
 
         // The pods may need this node, and the user may need another run before the uncordon.
@@ -35,9 +35,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         for entry in &run.unrecovered {
             let is_harmless = continues_work || target.is_some_and(|node| !entry.stops(node));
             if is_start {
-                draft.push(problem(if is_harmless { Status::Warn } else { Status::Block }, run, entry));
+                check.push(problem(if is_harmless { Status::Warn } else { Status::Block }, run, entry));
             } else if !is_harmless && entry.software.is_some() && counts(input, down_since(run, &entry.object)) {
-                draft.push(problem(Status::Block, run, entry));
+                check.push(problem(Status::Block, run, entry));
             }
         }
     }
@@ -84,7 +84,7 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
 }
 
 /// Blocks while the watch has yet to decide on a workload that is down. Otherwise the node would get the software in that time.
-fn check_suspects(draft: &mut Draft<'_>, input: &GateInput<'_>, run: &MaintenanceSummary, target: &Node) {
+fn check_suspects(check: &mut Check<'_>, input: &GateInput<'_>, run: &MaintenanceSummary, target: &Node) {
     let record = &run.record;
     if target.software().is_newer_than(&record.software_before) {
         return;
@@ -98,7 +98,7 @@ fn check_suspects(draft: &mut Draft<'_>, input: &GateInput<'_>, run: &Maintenanc
             let message = format!("since the run of {}, {object} has no working pod on newer software", run.node_name);
             let evidence = Evidence::new(&object, "recovered", "false", "true");
             let problem = Problem::block(Reason::WorkloadNotRecovered, message, evidence);
-            draft.push(problem.since(since).needs("the workload's recovery"));
+            check.push(problem.since(since).needs("the workload's recovery"));
         }
     }
 }

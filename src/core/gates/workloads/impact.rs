@@ -12,17 +12,17 @@ use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
 use crate::facts::{Listed, Node, Pod};
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 
 /// A pod that has waited this long for its containers is stalled, in seconds.
 const STALLED_SECONDS: i64 = 600;
 
 /// Adds all impact warnings. Returns false if a capacity check was needed but not possible.
-pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
+pub(super) fn report<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
     let target_pods: Vec<&Pod> = view.entries.iter().map(|entry| entry.pod).collect();
-    webhooks(draft, input, view);
-    identity_providers(draft, input, &target_pods);
-    jobs(draft, input, view);
+    webhooks(check, input, view);
+    identity_providers(check, input, &target_pods);
+    jobs(check, input, view);
     // The drain plan already reports pods that are pinned to this node.
     let can_move = |pod: &&Pod| !pod.placement.names_only(input.target);
     let mut moving: Vec<&Pod> = view
@@ -31,43 +31,43 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
         .map(|entry| entry.pod)
         .filter(can_move)
         .collect();
-    stalled_shares(draft, input, &moving);
-    local_volumes(draft, input, &mut moving);
+    stalled_shares(check, input, &moving);
+    local_volumes(check, input, &mut moving);
     // A pod that waits for this node needs no capacity on another. The plan has a note about it.
     for entry in view.to_evict().filter(|entry| view.destination(entry) == Destination::SameNode) {
         moving.retain(|pod| !std::ptr::eq(*pod, entry.pod));
     }
-    capacity::check(draft, input, view, moving).is_some()
+    capacity::check(check, input, view, moving).is_some()
 }
 
 /// Reads a complete list, or adds a warning. As with policy `warn`, an unknown is no more severe than the worst known
 /// result.
 pub(super) fn read_or_warn<'a, T>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
 ) -> Option<Vec<&'a T>> {
-    let mut scratch = Draft::new(GateId::Workloads, input);
+    let mut scratch = Check::new(GateId::Workloads, input);
     let items = required(&mut scratch, source, listed);
     if !scratch.is_blocking() {
         return items;
     }
     let unknown = scratch.finish_early();
-    draft.push(Problem::warn(unknown.reason, unknown.message, unknown.evidence));
+    check.push(Problem::warn(unknown.reason, unknown.message, unknown.evidence));
     None
 }
 
 /// Warns about a webhook that the run itself may need while its backends are down. The plan notes the others.
-fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
+fn webhooks<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
     let (facts, target) = (input.facts, input.target);
     if view.entries.is_empty() {
         return;
     }
-    read_or_warn(draft, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
-    read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
+    read_or_warn(check, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
+    read_or_warn(check, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
     if !webhooks_near(view).iter().any(|webhook| webhook.affects_drain())
-        || read_or_warn(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints).is_none()
+        || read_or_warn(check, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints).is_none()
     {
         return;
     }
@@ -87,12 +87,12 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainVie
                 webhook.name
             );
             let evidence = Evidence::new(object, format!("ready endpoints outside {target}"), "0", ">= 1");
-            draft.warn(Reason::WebhookOnlyOnTarget, message, evidence);
+            check.warn(Reason::WebhookOnlyOnTarget, message, evidence);
         }
     }
 }
 
-fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
+fn identity_providers<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
     let target = input.target;
     for labels in &input.settings.workloads.identity_providers {
         let serves = |pod: &&&Pod| {
@@ -101,7 +101,7 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
         let by_namespace: BTreeMap<_, _> =
             target_pods.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
         for (namespace, pod) in by_namespace {
-            let Some(all) = read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
+            let Some(all) = read_or_warn(check, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
             let stays = |pod: &&Pod| pod.metadata.namespace == *namespace && pod.node_name.as_deref() != Some(target);
             if !all.iter().filter(serves).any(stays) {
                 let name = pod.metadata.full_name();
@@ -111,13 +111,13 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, targe
                 );
                 let evidence =
                     Evidence::new(Subject::new("Pod", &name), format!("Ready replicas outside {target}"), "0", ">= 1");
-                draft.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
+                check.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
             }
         }
     }
 }
 
-fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+fn jobs(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     for entry in view.to_evict().filter(|entry| entry.treatment.then == Then::Evict) {
         let pod = entry.pod;
         let Some(job) = pod.controller.as_ref().filter(|owner| owner.kind == "Job") else { continue };
@@ -134,14 +134,14 @@ fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
                 pod.metadata.namespace, job.name, input.target
             );
             let evidence = Evidence::new(pod.metadata.subject("Pod"), "status.phase", pod.phase.as_str(), "Succeeded");
-            draft.warn(Reason::JobRunningOnTarget, message, evidence);
+            check.warn(Reason::JobRunningOnTarget, message, evidence);
         }
     }
 }
 
 /// Warns if another user of a pod's shared volume cannot start, as when the NAS is off. The pod itself stays Ready while
 /// its mount hangs, but its replacement has to mount the volume again.
-fn stalled_shares(draft: &mut Draft<'_>, input: &GateInput<'_>, moving: &[&Pod]) {
+fn stalled_shares(check: &mut Check<'_>, input: &GateInput<'_>, moving: &[&Pod]) {
     let mut stalled = pods_elsewhere(input);
     stalled.retain(|pod| pod.awaits_containers() && is_unready_for_long(input, pod));
     if stalled.is_empty() {
@@ -158,7 +158,7 @@ fn stalled_shares(draft: &mut Draft<'_>, input: &GateInput<'_>, moving: &[&Pod])
                  containers do not start"
             );
             let evidence = Evidence::new(Subject::new("Pod", &other), "containers", "not started", "started");
-            draft.push(Problem::warn(Reason::ClaimShared, message, evidence).needs("a volume that can be mounted"));
+            check.push(Problem::warn(Reason::ClaimShared, message, evidence).needs("a volume that can be mounted"));
         }
     }
 }
@@ -170,15 +170,15 @@ fn is_unready_for_long(input: &GateInput<'_>, pod: &Pod) -> bool {
 }
 
 /// Warns about pods with a volume that no other node can mount, and removes them from `moving`.
-fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &mut Vec<&Pod>) {
+fn local_volumes<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, moving: &mut Vec<&Pod>) {
     let (facts, target) = (input.facts, input.target);
     if moving.iter().all(|pod| pod.placement.claims.is_empty()) {
         return;
     }
-    let Some(volumes) = read_or_warn(draft, input, SourceId::PersistentVolumes, &facts.persistent_volumes) else {
+    let Some(volumes) = read_or_warn(check, input, SourceId::PersistentVolumes, &facts.persistent_volumes) else {
         return;
     };
-    let Some(nodes) = read_or_warn(draft, input, SourceId::Nodes, &facts.nodes) else { return };
+    let Some(nodes) = read_or_warn(check, input, SourceId::Nodes, &facts.nodes) else { return };
     for volume in volumes.into_iter().filter(|volume| !volume.nodes.is_empty()) {
         let Some((namespace, claim)) = &volume.claim else { continue };
         let mounts = |node: &&Node| node.metadata.name != target && node.matches_any(&volume.nodes);
@@ -194,7 +194,7 @@ fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &m
                 target,
                 "at least one other node",
             );
-            draft.warn(Reason::PodPinnedToNode, message, evidence);
+            check.warn(Reason::PodPinnedToNode, message, evidence);
         }
     }
 }

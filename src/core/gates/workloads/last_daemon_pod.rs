@@ -7,10 +7,10 @@ use crate::facts::accepted::Accepted;
 use crate::facts::working::is_stable;
 use crate::facts::{DaemonSet, Pod};
 use crate::gates::accepted::daemon_pods;
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::quoted;
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     for set in at_stake(input) {
         let (object, node) = (set.metadata.subject("DaemonSet"), input.target);
         let message = format!("{object} works only on {node}, and a reboot may break that pod like the others");
@@ -18,7 +18,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 
         let accept = crate::code!("maint resume {} --accept", quoted(node));
         let needs = format!("a working pod on another node, or {accept} once the node has a request");
-        draft.push(Problem::block(Reason::DaemonSetLastPodOnTarget, message, evidence).needs(needs));
+        check.push(Problem::block(Reason::DaemonSetLastPodOnTarget, message, evidence).needs(needs));
     }
 }
 

@@ -6,15 +6,15 @@
 use crate::api::{Evidence, Reason, SourceId};
 use crate::drain::{DrainView, PodEntry};
 use crate::gates::support::reading::required;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
     let members: Vec<&PodEntry<'_>> =
         view.disrupted().filter(|entry| entry.pod.is_controlled_by("StatefulSet") && entry.pod.is_ready()).collect();
     if members.is_empty() {
         return;
     }
-    let sets = required(draft, SourceId::StatefulSets, &input.facts.stateful_sets).unwrap_or_default();
+    let sets = required(check, SourceId::StatefulSets, &input.facts.stateful_sets).unwrap_or_default();
     for set in sets.into_iter().filter(|set| set.replicas > 1 && set.ready_replicas < set.replicas) {
         let found = members.iter().find(|entry| {
             entry.pod.metadata.namespace == set.metadata.namespace
@@ -31,9 +31,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &
         );
         let evidence = Evidence::new(object, "status.readyReplicas", ready.to_string(), replicas.to_string());
         if left <= replicas / 2 && member.budgets.is_empty() {
-            draft.block(Reason::StatefulSetDegraded, format!("{message}, which is not a majority"), evidence);
+            check.block(Reason::StatefulSetDegraded, format!("{message}, which is not a majority"), evidence);
         } else {
-            draft.warn(Reason::StatefulSetDegraded, message, evidence);
+            check.warn(Reason::StatefulSetDegraded, message, evidence);
         }
     }
 }

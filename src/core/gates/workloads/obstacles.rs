@@ -12,7 +12,7 @@ use crate::facts::{Observation, Pod};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::other_pods::is_small_cluster;
 use crate::gates::support::reading::{may_be_a_dump, require_readable};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::kured::{drain_selector_argument, selector_remedy};
 
 /// The pods that are evicted or go down with the node. Kubernetes can replace a pod that a reboot has stopped, and the
@@ -35,7 +35,7 @@ pub(super) fn pods_elsewhere<'a>(input: &GateInput<'a>) -> Vec<&'a Pod> {
 
 /// Blocks for each pod that cannot come back, and warns for each that may not. The hand-over checks only for a loss of
 /// data, which cannot be undone.
-pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+pub(super) fn report(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     let is_start = input.moment == Moment::Start;
     let replacements = ReplacementCheck::new(view, pods_elsewhere(input));
     for entry in stopped(input, view) {
@@ -45,9 +45,9 @@ pub(super) fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainV
             None if is_start => replacements.after_reboot(entry.pod),
             _ => continue,
         };
-        draft.extend(obstacles.iter().map(|obstacle| problem(input, view, entry, obstacle)));
+        check.extend(obstacles.iter().map(|obstacle| problem(input, view, entry, obstacle)));
         if is_start {
-            draft.extend(cannot_start_again(input, view, entry));
+            check.extend(cannot_start_again(input, view, entry));
         }
     }
 }
@@ -114,8 +114,8 @@ fn advice_of(Fix { purpose, command, at_source }: &Fix) -> String {
 }
 
 /// Reports the lists that could hide an obstacle. Call it after the other checks, which report some of the same lists.
-pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
-    if draft.is_blocking() {
+pub(super) fn require_sources<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) {
+    if check.is_blocking() {
         return;
     }
     let (facts, entries) = (input.facts, stopped(input, view));
@@ -123,38 +123,38 @@ pub(super) fn require_sources<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a
     let has_claims = pods().any(|pod| pod.placement.lasting_claims().next().is_some());
     if input.moment != Moment::Start {
         if has_claims {
-            require_claims(draft, input);
+            require_claims(check, input);
         }
         return;
     }
     if pods().any(|pod| pod.is_controlled_by("ReplicaSet")) {
-        require_readable(draft, SourceId::ReplicaSets, &facts.replica_sets);
+        require_readable(check, SourceId::ReplicaSets, &facts.replica_sets);
     }
     if pods().any(|pod| pod.is_controlled_by("StatefulSet")) {
-        require_readable(draft, SourceId::StatefulSets, &facts.stateful_sets);
+        require_readable(check, SourceId::StatefulSets, &facts.stateful_sets);
     }
     if pods().any(|pod| pod.is_controlled_by("Job")) {
-        require_readable(draft, SourceId::Jobs, &facts.jobs);
+        require_readable(check, SourceId::Jobs, &facts.jobs);
     }
     if entries.iter().any(|entry| is_evicted(input, entry) && entry.pod.would_move()) {
         // A Service shows that a pod serves at its node's address.
-        require_readable(draft, SourceId::LoadBalancers, &facts.load_balancers);
+        require_readable(check, SourceId::LoadBalancers, &facts.load_balancers);
     }
     if entries.iter().any(|entry| is_evicted(input, entry) && depends_on_nodes(entry.pod)) {
-        require_readable(draft, SourceId::Nodes, &facts.nodes);
+        require_readable(check, SourceId::Nodes, &facts.nodes);
     }
     if pods().any(Pod::is_recreated) {
-        require_readable(draft, SourceId::Namespaces, &facts.namespaces);
+        require_readable(check, SourceId::Namespaces, &facts.namespaces);
     }
     if !has_claims {
         return;
     }
     if may_be_a_dump(input) {
-        require_readable(draft, SourceId::PersistentVolumes, &facts.persistent_volumes);
+        require_readable(check, SourceId::PersistentVolumes, &facts.persistent_volumes);
     } else {
-        read_built_in(draft, SourceId::PersistentVolumes, &facts.persistent_volumes);
+        read_built_in(check, SourceId::PersistentVolumes, &facts.persistent_volumes);
     }
-    require_claims(draft, input);
+    require_claims(check, input);
 }
 
 /// Whether only the nodes can show what a move costs the pod.
@@ -165,12 +165,12 @@ fn depends_on_nodes(pod: &Pod) -> bool {
 }
 
 /// A dump may lack the claims, which only warns.
-fn require_claims<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+fn require_claims<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     let (source, claims) = (SourceId::PersistentVolumeClaims, &input.facts.persistent_volume_claims);
     if matches!(claims, Observation::NotQueried) && input.run.is_none() {
         let message = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
-        draft.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
+        check.warn(Reason::NotAsked, message, Evidence::new(source, "read", "not queried", "a list"));
     } else {
-        read_built_in(draft, source, claims);
+        read_built_in(check, source, claims);
     }
 }

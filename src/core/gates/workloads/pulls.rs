@@ -6,24 +6,24 @@ use crate::api::{Evidence, Finding, GateId, Reason, Strategy, Subject};
 use crate::drain::{NeededPull, images_without_space, needed_pulls};
 use crate::facts::Node;
 use crate::gates::support::drain::classify_pods;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// The pulls that the run needs now. `None` if the pods of its node are unknown.
 pub(crate) fn needed<'a>(input: &'a GateInput<'a>) -> Option<Vec<NeededPull<'a>>> {
-    let view = classify_pods(&mut Draft::new(GateId::Workloads, input), input)?;
+    let view = classify_pods(&mut Check::new(GateId::Workloads, input), input)?;
     Some(needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots))
 }
 
 /// The images that the run needs, and that no node has the disk space to pull.
 pub(crate) fn without_space(input: &GateInput<'_>) -> Vec<String> {
-    let Some(view) = classify_pods(&mut Draft::new(GateId::Workloads, input), input) else { return Vec::new() };
+    let Some(view) = classify_pods(&mut Check::new(GateId::Workloads, input), input) else { return Vec::new() };
     let images = images_without_space(&view, input.strategy == Strategy::Drain, input.scope.reboots);
     images.into_iter().map(str::to_owned).collect()
 }
 
 /// Blocks for each pod with a needed pull that has failed, and names the first such pull.
 pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], stored: &[PullStatus]) -> Finding {
-    let mut draft = Draft::new(GateId::Workloads, input);
+    let mut check = Check::new(GateId::Workloads, input);
     let mut reported = Vec::new();
     for pull in needed {
         let Some(failed) = stored.iter().find(|stored| pull.is(stored) && stored.has_failed()) else { continue };
@@ -40,11 +40,11 @@ pub(crate) fn check<'a>(input: &'a GateInput<'a>, needed: &[NeededPull<'_>], sto
             );
             let evidence =
                 Evidence::new(Subject::new("Pod", &pod), format!("pull of {}", pull.image), "failed", "succeeded");
-            draft.block(Reason::ImagePullFailed, message, evidence);
+            check.block(Reason::ImagePullFailed, message, evidence);
             reported.push(pod);
         }
     }
-    GATE.apply_policy(input.settings, draft.finish("no pull has failed"))
+    GATE.apply_policy(input.settings, check.finish("no pull has failed"))
 }
 
 /// The failed pulls for which this request waits. Its stored findings lack them while another gate blocks.
@@ -54,7 +54,7 @@ pub(crate) fn recorded(input: &GateInput<'_>, request: &str) -> Option<Finding> 
         return None;
     }
 
-    let view = classify_pods(&mut Draft::new(GateId::Workloads, input), input)?;
+    let view = classify_pods(&mut Check::new(GateId::Workloads, input), input)?;
     let mut needed = needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots);
 
     // A node that is being maintained gets no pods now, but will again before this request starts.

@@ -17,7 +17,7 @@ use crate::facts::working::{
 use crate::facts::{Cause, Facts, Node, Pod, ReplicaSet};
 use crate::gates::support::listing::read_built_in;
 use crate::gates::support::parallel::OtherRuns;
-use crate::gates::{Draft, GateInput, RunContext};
+use crate::gates::{Check, GateInput, RunContext};
 use crate::text::{excerpt, hash};
 
 pub(crate) use desired::{desired_by, namespaces_of_rollbacks};
@@ -119,28 +119,28 @@ pub(crate) fn live_pods<'a>(recorded: &WorkloadStatus, facts: &'a Facts) -> Vec<
     candidates.filter(|pod| pod.is_live() && belongs_to(pod, recorded, facts)).collect()
 }
 
-/// Reads all workloads. If a list is incomplete, records an unknown in the draft and returns `None`.
-pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
+/// Reads all workloads. If a list is incomplete, records an unknown in the check and returns `None`.
+pub(crate) fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
-    let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
-    read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
-    read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
-    read_rollbacks(draft, facts).then(|| group(pods.items, facts))
+    let pods = read_built_in(check, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
+    read_built_in(check, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
+    read_built_in(check, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
+    read_rollbacks(check, facts).then(|| group(pods.items, facts))
 }
 
-/// Whether the Deployments that only a rollback makes necessary were read. If not, records an unknown in the draft.
-pub(crate) fn read_rollbacks<'a>(draft: &mut Draft<'a>, facts: &'a Facts) -> bool {
+/// Whether the Deployments that only a rollback makes necessary were read. If not, records an unknown in the check.
+pub(crate) fn read_rollbacks<'a>(check: &mut Check<'a>, facts: &'a Facts) -> bool {
     if namespaces_of_rollbacks(facts).is_empty() {
         return true;
     }
-    read_built_in(draft, SourceId::RolledBackDeployments, &facts.rolled_back_deployments)
+    read_built_in(check, SourceId::RolledBackDeployments, &facts.rolled_back_deployments)
         .is_some_and(|list| list.complete)
 }
 
 /// Why [`read`] fails, if it does.
 pub(crate) fn read_failure(input: &GateInput<'_>) -> Option<String> {
-    let mut draft = Draft::new(GateId::Workloads, input);
-    if read(&mut draft, input).is_some() { None } else { Some(draft.finish_early().message) }
+    let mut check = Check::new(GateId::Workloads, input);
+    if read(&mut check, input).is_some() { None } else { Some(check.finish_early().message) }
 }
 
 /// The workloads, if their pods and controllers were read.
@@ -177,14 +177,14 @@ pub(crate) fn group<'a>(pods: Vec<&'a Pod>, facts: &'a Facts) -> BTreeMap<Key<'a
 
 /// The workloads with a pod on the target, or why they could not be read.
 pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, String> {
-    let mut draft = Draft::new(GateId::Workloads, input);
+    let mut check = Check::new(GateId::Workloads, input);
     let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_live() && pod.node_name.as_deref() == Some(input.target);
-    let workloads = match read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
-        Some(pods) if pods.items.iter().any(is_affected) => read(&mut draft, input),
+    let workloads = match read_built_in(&mut check, SourceId::TargetPods, &input.facts.target_pods) {
+        Some(pods) if pods.items.iter().any(is_affected) => read(&mut check, input),
         _ => None,
     };
-    if draft.is_blocking() {
-        return Err(draft.finish_early().message);
+    if check.is_blocking() {
+        return Err(check.finish_early().message);
     }
     let other_runs = OtherRuns::from_input(input);
     let is_starting = |pod: &Pod| pod.is_live() && !pod.is_ready() && !is_failing(pod, input.now);
@@ -228,14 +228,14 @@ pub(super) fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>,
 }
 
 /// Warns about each kind of device of which the node offers less than before its maintenance, and returns their names.
-pub(crate) fn check_devices<'b>(draft: &mut Draft<'_>, node: &Node, before: &'b BTreeMap<String, i64>) -> Vec<&'b str> {
+pub(crate) fn check_devices<'b>(check: &mut Check<'_>, node: &Node, before: &'b BTreeMap<String, i64>) -> Vec<&'b str> {
     let (name, mut lost) = (&node.metadata.name, Vec::new());
     for (device, before) in before {
         let now = node.devices.allocatable(device);
         if now < *before {
             let message =
                 format!("node {name} offered {before} of {device} before its maintenance and offers {now} now");
-            draft.warn(Reason::DeviceMissing, message, device_evidence(node, device, *before));
+            check.warn(Reason::DeviceMissing, message, device_evidence(node, device, *before));
             lost.push(device.as_str());
         }
     }
@@ -250,13 +250,13 @@ pub(crate) fn device_evidence(node: &Node, device: &str, expected: i64) -> Evide
 
 /// Blocks for each recorded workload that has fewer Ready pods than before, unless it was scaled down. A lost device
 /// only warns.
-pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     // Gate `nodes-ready` reports a failure to read the nodes.
     if let Some((run, node)) = input.run.zip(input.facts.nodes.named(input.target)) {
-        check_devices(draft, node, &run.devices_before);
+        check_devices(check, node, &run.devices_before);
     }
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
-    let Some(mut workloads) = read(draft, input) else { return };
+    let Some(mut workloads) = read(check, input) else { return };
     let other_runs = OtherRuns::from_input(input);
     for recorded in &run.workloads {
         let workload = workloads.remove(&recorded.key()).unwrap_or_default();
@@ -266,9 +266,9 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
         let evidence = Evidence::new(recorded.subject(), "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
         if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {
-            draft.warn(Reason::WorkloadNotRecovered, message, evidence);
+            check.warn(Reason::WorkloadNotRecovered, message, evidence);
         } else {
-            draft.block(Reason::WorkloadNotRecovered, message, evidence);
+            check.block(Reason::WorkloadNotRecovered, message, evidence);
         }
     }
 }
@@ -331,9 +331,9 @@ pub(crate) struct Shortfall {
 
 impl Shortfall {
     fn new(input: &GateInput<'_>, recorded: &WorkloadStatus, message: String, is_known: bool) -> Self {
-        let (object, mut draft) = (recorded.subject(), Draft::new(GateId::Workloads, input));
-        draft.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
-        let is_required = draft.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
+        let (object, mut check) = (recorded.subject(), Check::new(GateId::Workloads, input));
+        check.block(Reason::WorkloadNotRecovered, &message, Evidence::new(&object, "recovered", "false", "true"));
+        let is_required = check.is_blocking() && super::GATE.policy(input.settings) == Policy::Require;
         Self { object: object.into(), message, is_known, is_required, ..Self::default() }
     }
 
@@ -370,7 +370,7 @@ pub(crate) fn on_newer_software(input: &GateInput<'_>, recorded: &WorkloadStatus
 pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
     let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
-    let Some(mut workloads) = read(&mut Draft::new(GateId::Workloads, input), input) else {
+    let Some(mut workloads) = read(&mut Check::new(GateId::Workloads, input), input) else {
         let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
         return expected.map(|recorded| Shortfall::new(input, recorded, message(recorded), false)).collect();
     };
@@ -410,7 +410,7 @@ fn obstacle(pod: &Pod) -> String {
 /// The workloads of a run with a new pod that has only just become Ready, and may still crash for the first time.
 pub(crate) fn just_replaced(input: &GateInput<'_>) -> Vec<String> {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
-    let workloads = read(&mut Draft::new(GateId::Workloads, input), input).unwrap_or_default();
+    let workloads = read(&mut Check::new(GateId::Workloads, input), input).unwrap_or_default();
     let since = after(input.now, -STABLE_SECONDS.min(input.settings.run.settle_for_seconds));
     let is_new =
         |pod: &Pod| pod.is_ready() && pod.metadata.created >= run.started_at && readiness_changed(pod) > Some(since);

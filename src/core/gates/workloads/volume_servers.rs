@@ -8,17 +8,17 @@ use super::obstacles::{is_evicted, pods_elsewhere};
 use crate::api::{Evidence, Reason, SourceId, Strategy, Subject};
 use crate::drain::{DrainView, Operator, clients_of_node, remote_clients};
 use crate::facts::{FailureKind, Listed, Observation, Pod};
-use crate::gates::{Draft, GateInput, Problem};
+use crate::gates::{Check, GateInput, Problem};
 use crate::text::list;
 
 /// Maximum number of clients that a warning names.
 const MAX_CLIENTS: usize = 20;
 
-pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
-    warn_if_failed(draft, input, SourceId::VolumeServices, &input.facts.volume_services);
-    warn_if_failed(draft, input, SourceId::VolumeEndpoints, &input.facts.volume_endpoints);
+pub(super) fn report<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
+    warn_if_failed(check, input, SourceId::VolumeServices, &input.facts.volume_services);
+    warn_if_failed(check, input, SourceId::VolumeEndpoints, &input.facts.volume_endpoints);
     if input.scope.reboots {
-        report_exports(draft, input, view);
+        report_exports(check, input, view);
     }
 
     let drains = input.strategy == Strategy::Drain;
@@ -36,7 +36,7 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
                 let name = server.pod.metadata.full_name();
                 let message = format!("pod {name} serves a volume to {clients} on {}; {outcome}", input.target);
                 let evidence = Evidence::new(Subject::new("Pod", &name), "volume clients on its node", clients, "none");
-                draft.warn(Reason::VolumeServerOnTarget, message, evidence);
+                check.warn(Reason::VolumeServerOnTarget, message, evidence);
             }
         }
     }
@@ -49,13 +49,13 @@ pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: 
                 input.target
             );
             let evidence = Evidence::new(Subject::new("Pod", &name), "volume clients on other nodes", clients, "none");
-            draft.warn(Reason::VolumeServerOnTarget, message, evidence);
+            check.warn(Reason::VolumeServerOnTarget, message, evidence);
         }
     }
 }
 
 /// Warns about the clients of the node's own shares that run elsewhere during the reboot.
-fn report_exports(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+fn report_exports(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
     let runs_elsewhere = |pod: &&Pod| {
         let here = view.entries.iter().find(|entry| std::ptr::eq(entry.pod, *pod));
         here.is_none_or(|entry| is_evicted(input, entry) && pod.would_move() && !entry.pinned)
@@ -69,14 +69,14 @@ fn report_exports(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView
     let target = input.target;
     let message = format!("{target} itself serves a volume to {clients}; its clients hang until the node is back");
     let evidence = Evidence::new(Subject::node(target), "volume clients", clients, "none");
-    draft.push(
+    check.push(
         Problem::warn(Reason::VolumeServerOnTarget, message, evidence).needs("a server outside the cluster's nodes"),
     );
 }
 
 /// A dump may have only a part of the list, or none of it.
-fn warn_if_failed<'a, T>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, source: SourceId, listed: &'a Listed<T>) {
+fn warn_if_failed<'a, T>(check: &mut Check<'a>, input: &'a GateInput<'a>, source: SourceId, listed: &'a Listed<T>) {
     if matches!(listed, Observation::Failed { kind, .. } if *kind != FailureKind::Partial) {
-        read_or_warn(draft, input, source, listed);
+        read_or_warn(check, input, source, listed);
     }
 }

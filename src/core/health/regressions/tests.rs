@@ -48,7 +48,7 @@ fn details(maintenances: &[Maintenance], is_incomplete: bool, is_readable: bool)
     found.into_iter().flat_map(|problem| problem.details).collect()
 }
 
-fn failure_problems(input: &HealthInput<'_>) -> Vec<Problem> {
+fn failure_problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     let all = failures::problems(input, &failures::find(input));
     [all.down, all.others, all.accepted].concat()
 }

@@ -35,12 +35,12 @@ fn a_workload_that_holds_a_run_is_told_once_and_first() {
 
 #[test]
 fn a_workload_for_which_a_post_check_waits_is_named_at_once() {
-    for (told, level) in [(json!([]), Level::Warning), (json!(["broken workloads"]), Level::Broken)] {
+    for (notified, level) in [(json!([]), Level::Warning), (json!(["broken workloads"]), Level::Broken)] {
         let finding =
             json!({"gate": "pods", "status": "block", "reason": "WorkloadNotRecovered", "message": "shop/web is down"});
         let mut cluster = Cluster::healthy();
         cluster.reports.push(json!({"metadata": {"name": "post-check-1", "creationTimestamp": ago(60)},
-            "spec": {"kind": "post-check"}, "status": {"check": {"findings": [finding], "told": told}}}));
+            "spec": {"kind": "post-check"}, "status": {"check": {"findings": [finding], "told": notified}}}));
 
         let health = cluster.assess();
         assert_eq!((health.level, &health.problems[0].details[..]), (level, &["shop/web is down".to_owned()][..]));

@@ -29,8 +29,9 @@ fn only_a_receiver_that_was_called_for_every_problem_is_spared() {
     ];
 
     for (row, outbox, objects, expected) in rows {
-        let content = alert(Critical, objects).following(&Calls::default().and(&outbox), now()).content;
-        assert_eq!((content.known_to.join(" ").as_str(), content.reminder), (expected, false), "{row}");
+        let content =
+            alert(Critical, objects).unless_notified(&EarlierNotifications::default().and(&outbox), now()).content;
+        assert_eq!((content.already_notified.join(" ").as_str(), content.reminder), (expected, false), "{row}");
     }
 }
 
@@ -39,6 +40,6 @@ fn a_recent_call_to_one_receiver_does_not_put_off_the_reminder_of_another() {
     let mut outbox = [["chat"], ["heartbeat"]].map(|receivers| sent(alert(Warning, &["a"]), &receivers));
     outbox[0].created_at = after(now(), -RECENT_SECONDS).into();
 
-    let content = alert(Warning, &["a"]).following(&Calls::default().and(&outbox), now()).content;
-    assert_eq!((content.known_to.concat().as_str(), content.reminder), ("heartbeat", true));
+    let content = alert(Warning, &["a"]).unless_notified(&EarlierNotifications::default().and(&outbox), now()).content;
+    assert_eq!((content.already_notified.concat().as_str(), content.reminder), ("heartbeat", true));
 }

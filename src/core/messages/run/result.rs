@@ -132,7 +132,7 @@ impl RunMessages<'_> {
             ended = ended.short(blockers::of_regression(problem, self.node()).step("Details", &self.show));
         }
         // An earlier alert has the cause and the remedy. What is new is how the run has ended.
-        let told: Vec<String> = status
+        let notified: Vec<String> = status
             .outbox
             .iter()
             .flat_map(|entry| &entry.content)
@@ -142,7 +142,7 @@ impl RunMessages<'_> {
         let is_rolled_back =
             ending.phase != Phase::Succeeded && status.committed_at.is_none() && status.explanation.is_some();
         let is_news =
-            |failure: &Failure| failure.is_of_run(self.run.name()) && !(is_rolled_back && failure.is_among(&told));
+            |failure: &Failure| failure.is_of_run(self.run.name()) && !(is_rolled_back && failure.is_among(&notified));
 
         let is_replaced = failures.open().any(is_news);
         let mut ended = failures.tell(ended, is_news);

@@ -25,7 +25,7 @@ pub(super) fn while_stopped(input: &Input<'_>, shutdown: &Shutdown, observed: i6
     }
 
     // A repeated command resolves what the user was told of the one before.
-    if !std::mem::take(&mut update.check.told).is_empty() || update.is_first() {
+    if !std::mem::take(&mut update.check.notified).is_empty() || update.is_first() {
         update.announce(text::began(shutdown), input);
     }
 }
@@ -73,14 +73,14 @@ pub(super) fn of_waiting_pods(input: &Input<'_>, waiting: &Waiting, update: &mut
 }
 
 fn alert(input: &Input<'_>, key: &str, alert: Notification, update: &mut Update) {
-    let known = update.check.told.iter().filter(|key| *key == FORCED).cloned().collect();
-    update.alert(AlertCause { known, ..AlertCause::new(alert, vec![key.to_owned()]) }, input);
+    let known = update.check.notified.iter().filter(|key| *key == FORCED).cloned().collect();
+    update.alert(AlertCause { already_notified: known, ..AlertCause::new(alert, vec![key.to_owned()]) }, input);
 }
 
 /// Says once that pods start without what maint has waited for.
 pub(super) fn of_forced_start(input: &Input<'_>, shutdown: &Shutdown, awaited: &str, update: &mut Update) {
-    if !update.check.told.iter().any(|key| key == FORCED) {
-        update.check.told = vec![FORCED.to_owned()];
+    if !update.check.notified.iter().any(|key| key == FORCED) {
+        update.check.notified = vec![FORCED.to_owned()];
         update.announce(incomplete(input, shutdown, awaited), input);
     }
 }
@@ -89,7 +89,7 @@ pub(super) fn of_forced_start(input: &Input<'_>, shutdown: &Shutdown, awaited: &
 pub(super) fn of_end(input: &Input<'_>, shutdown: Option<&Shutdown>, without: Option<&str>, update: &mut Update) {
     let is_expected = open_entries(&update.status.outbox).next().is_some() || !input.settings.monitor.post_check;
     let ended = match (without, shutdown) {
-        (Some(_), _) if update.check.told == [FORCED] => return,
+        (Some(_), _) if update.check.notified == [FORCED] => return,
         // A later alert has replaced that notification.
         (Some(awaited), Some(shutdown)) if !release::missing_nodes(shutdown, input.facts).is_empty() => {
             incomplete(input, shutdown, awaited)

@@ -106,7 +106,7 @@ impl Watch {
     /// The failure that the command has stored, or that it has vanished.
     pub(super) fn failure(&self, shutdown: &Shutdown, check: &CheckStatus) -> Option<ShutdownFailure> {
         // A new leader has observed no silence yet, and must not take back what the last one has reported.
-        let is_silent = self.silence.as_secs() >= SILENCE_SECONDS || check.told.contains(&failure_key(shutdown));
+        let is_silent = self.silence.as_secs() >= SILENCE_SECONDS || check.notified.contains(&failure_key(shutdown));
         if shutdown.result() == ShutdownResult::Unfinished && shutdown.heartbeat.is_some() && is_silent {
             let cause = format!(
                 "the command has not finished, and has not reached the cluster for at least {}",

@@ -151,7 +151,7 @@ impl Site {
         }
     }
 
-    fn told(&self) -> String {
+    fn notified(&self) -> String {
         self.leader.notifications().join("\n")
     }
 }
@@ -284,15 +284,19 @@ fn the_post_check_names_a_disk_that_a_plain_power_cut_has_lost() {
     let mut site = Site::new();
     site.power_cycle(Some(&["/"]));
     site.wait(10);
-    let told = site.told();
+    let notified = site.notified();
     assert!(
-        told.contains("post-check failed: hosts") && told.contains("/srv is no longer mounted on node worker2"),
-        "{told}"
+        notified.contains("post-check failed: hosts") && notified.contains("/srv is no longer mounted on node worker2"),
+        "{notified}"
     );
 
     site.mounts = Some(ALL);
     site.wait(16);
-    assert!(site.told().contains("hosts with their mounts again: worker1, worker2, worker3"), "{}", site.told());
+    assert!(
+        site.notified().contains("hosts with their mounts again: worker1, worker2, worker3"),
+        "{}",
+        site.notified()
+    );
 }
 
 #[test]
@@ -312,12 +316,12 @@ fn a_post_check_does_not_pass_without_a_report_and_says_where_none_is_expected()
     let mut site = Site::new();
     site.power_cycle(None);
     site.wait(10);
-    assert!(site.told().contains("cannot examine the host of node worker2"), "{}", site.told());
-    assert!(!site.told().contains("post-check passed"), "{}", site.told());
+    assert!(site.notified().contains("cannot examine the host of node worker2"), "{}", site.notified());
+    assert!(!site.notified().contains("post-check passed"), "{}", site.notified());
 
     site.leader.mutate = |_| {};
     site.wait(10);
-    assert!(site.told().contains("hosts not examined ([action.pod] is not enabled)"), "{}", site.told());
+    assert!(site.notified().contains("hosts not examined ([action.pod] is not enabled)"), "{}", site.notified());
 }
 
 #[test]
@@ -328,14 +332,17 @@ fn only_the_pod_on_a_missing_disk_waits_and_starts_when_that_is_mounted() {
 
     site.power_cycle(Some(&["/"]));
     site.wait(20);
-    assert_eq!((&site.bound[..], site.told().contains("disk is missing")), (&["web".to_owned()][..], false));
+    assert_eq!((&site.bound[..], site.notified().contains("disk is missing")), (&["web".to_owned()][..], false));
 
     site.wait(1_800);
     assert_eq!((site.bound.len(), site.is_lifted), (1, false));
     assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5})$");
     assert_eq!(site.state()["shutdown-released"], json!(ago(100)));
-    let told = site.told();
-    assert!(told.contains("/srv on worker2; waiting: shop/photos") && told.contains("no longer safe"), "{told}");
+    let notified = site.notified();
+    assert!(
+        notified.contains("/srv on worker2; waiting: shop/photos") && notified.contains("no longer safe"),
+        "{notified}"
+    );
 
     site.mounts = Some(ALL);
     site.wait(310);
@@ -358,12 +365,12 @@ fn each_waiting_pod_is_named_with_its_own_cause() {
     site.leader.boots("worker2");
     site.wait(1_200);
 
-    let told = site.told();
+    let notified = site.notified();
     assert!(
-        told.contains("/srv on worker2; waiting: shop/photos") && !told.contains("shop/photos, shop/web"),
-        "{told}"
+        notified.contains("/srv on worker2; waiting: shop/photos") && !notified.contains("shop/photos, shop/web"),
+        "{notified}"
     );
-    assert!(told.contains("not Ready: worker3; waiting: shop/web"), "{told}");
+    assert!(notified.contains("not Ready: worker3; waiting: shop/web"), "{notified}");
 }
 
 #[test]
@@ -414,14 +421,22 @@ fn a_pod_waits_for_a_node_that_returns_after_a_forced_start_and_then_for_its_dis
     site.leader.boots("worker1");
     site.leader.boots("worker3");
     site.wait(1_200);
-    assert!(!site.is_lifted && site.told().contains("not Ready: worker2; waiting: shop/photos"), "{}", site.told());
+    assert!(
+        !site.is_lifted && site.notified().contains("not Ready: worker2; waiting: shop/photos"),
+        "{}",
+        site.notified()
+    );
     assert_eq!(site.state()["shutdown-waiting"], "^(shop/photos-[a-z0-9]{5}|shop/web-[a-z0-9]{5})$");
 
     site.leader.node("worker2")["status"]["conditions"][0] = ready;
     site.mounts = Some(&["/"]);
     site.leader.boots("worker2");
     site.wait(600);
-    assert!(!site.bound.contains(&"photos".to_owned()) && site.told().contains("a disk is missing"), "{}", site.told());
+    assert!(
+        !site.bound.contains(&"photos".to_owned()) && site.notified().contains("a disk is missing"),
+        "{}",
+        site.notified()
+    );
 }
 
 #[test]
@@ -497,7 +512,7 @@ fn a_post_check_names_a_host_that_it_leaves_out() {
 
     site.leader.boots("worker2");
     site.wait(26);
-    assert!(site.told().contains("hosts not examined (not part of this check): worker3"), "{}", site.told());
+    assert!(site.notified().contains("hosts not examined (not part of this check): worker3"), "{}", site.notified());
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn a_failover_is_named_although_the_node_has_lost_its_pods() {
 
         leader.node("worker2")["spec"]["unschedulable"] = json!(false);
         leader.poll_times(4, HEALTHY);
-        let told = leader.notifications().concat();
-        assert_eq!(told.contains("database shop/db changed its primary"), is_named, "{told}");
+        let notified = leader.notifications().concat();
+        assert_eq!(notified.contains("database shop/db changed its primary"), is_named, "{notified}");
     }
 }

@@ -167,11 +167,11 @@ fn a_start_without_a_node_needs_the_user() {
 }
 
 /// What `maint status` says of the shutdown.
-fn status_of(leader: &mut Leader) -> crate::health::Problem {
+fn status_of(leader: &mut Leader) -> crate::health::HealthEntry {
     status_with(leader, &Observation::NotQueried)
 }
 
-fn status_with(leader: &mut Leader, lease: &Observation<crate::facts::Lease>) -> crate::health::Problem {
+fn status_with(leader: &mut Leader, lease: &Observation<crate::facts::Lease>) -> crate::health::HealthEntry {
     let case = leader.world.case();
     let (facts, settings) = (&case.facts, &case.settings);
     let input =

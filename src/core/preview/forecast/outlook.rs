@@ -13,7 +13,7 @@ use crate::api::{
 use crate::code;
 use crate::config::{Mode, Scope, Zone};
 use crate::facts::{KuredPod, LastWait, Observation};
-use crate::gates::{self, BatchEvaluation, Draft, GateInput, RunContext};
+use crate::gates::{self, BatchEvaluation, Check, GateInput, RunContext};
 use crate::kured;
 use crate::preview::night::{Entry, LeftOutCause, NightWindow};
 use crate::preview::{Drain, Input, Need, Preview, Requester, SetupFault, TIME_DEPENDENT_GATES, clock, gate_input};
@@ -185,7 +185,7 @@ impl Outlook {
                 format!("this prevented the reboot in the last window, and may again; see {}", code!("maint report"));
             let evidence =
                 Evidence::new(Subject::verbatim(&wait.object), "last window", wait.reason.as_str(), "no obstacle");
-            let mut finding = finding(query, gate, |draft| draft.block(wait.reason, message, evidence));
+            let mut finding = finding(query, gate, |check| check.block(wait.reason, message, evidence));
             finding.outlook = finding.outlook.map(|outlook| outlook.with_resolution(SelfResolving::Perhaps, None));
             if finding.blocks() {
                 self.add(finding, false);
@@ -277,10 +277,10 @@ fn may_follow_from_run(finding: &Finding, started: Timestamp) -> bool {
     may_end && finding.status == Status::Block && is_affected && finding.since.is_none_or(|since| since >= started)
 }
 
-fn finding(query: &GateInput<'_>, gate: GateId, add: impl FnOnce(&mut Draft<'_>)) -> Finding {
-    let mut draft = Draft::new(gate, query);
-    add(&mut draft);
-    draft.finish_early()
+fn finding(query: &GateInput<'_>, gate: GateId, add: impl FnOnce(&mut Check<'_>)) -> Finding {
+    let mut check = Check::new(gate, query);
+    add(&mut check);
+    check.finish_early()
 }
 
 /// A drain that cannot finish. It keeps the node from rebooting even if the gates that report it are off.
@@ -293,12 +293,12 @@ fn drain_finding(query: &GateInput<'_>, drain: &Drain) -> Option<Finding> {
                 let name = format!("{}/{}", pod.namespace, pod.name);
                 let evidence = Evidence::new(Subject::new("Pod", &name), "eviction", "never possible", "possible");
                 let message = format!("pod {name} {}; {}", pod.why, pod.remedy);
-                return Some(finding(query, GateId::Workloads, |draft| draft.block(pod.reason, message, evidence)));
+                return Some(finding(query, GateId::Workloads, |check| check.block(pod.reason, message, evidence)));
             }
         },
     };
     let evidence = Evidence::new(Subject::node(query.target), "drain", "unknown", "known");
-    Some(finding(query, GateId::Workloads, |draft| draft.unknown(Reason::ObservationFailed, unknown, evidence)))
+    Some(finding(query, GateId::Workloads, |check| check.unknown(Reason::ObservationFailed, unknown, evidence)))
 }
 
 /// The service creates no request for a trigger while it has no action.
@@ -317,9 +317,9 @@ fn problem_finding(query: &GateInput<'_>, problem: SetupFault) -> Finding {
         }
         SetupFault::NoImage(why) => (why, "usable image", "an image that the node can get"),
     };
-    finding(query, GateId::Control, |draft| {
+    finding(query, GateId::Control, |check| {
         let evidence = Evidence::new(Part::Configuration, field, "none", "one");
-        draft.push(gates::Problem::block(Reason::NotInstalled, message, evidence).needs(needs));
+        check.push(gates::Problem::block(Reason::NotInstalled, message, evidence).needs(needs));
     })
 }
 
@@ -331,8 +331,8 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
     let own = input.facts.own_pods.valid().filter(|pod| pod.is_own(&input.settings.namespace));
     let others: Vec<_> = own.filter(|pod| pod.node_name.as_deref() != Some(query.target)).collect();
     (!others.iter().any(|pod| pod.is_ready())).then(|| {
-        finding(query, GateId::Control, |draft| {
-            draft.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
+        finding(query, GateId::Control, |check| {
+            check.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
         })
     })
 }
@@ -345,7 +345,7 @@ fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding
     let message =
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));
     let evidence = Evidence::new(Subject::new("Maintenance", name), "status.findings", reason.as_str(), "none");
-    Some(finding(query, gate.id, |draft| draft.block(reason, message, evidence)))
+    Some(finding(query, gate.id, |check| check.block(reason, message, evidence)))
 }
 
 fn last_wait<'a>(query: &GateInput<'a>, need: &Need) -> Option<&'a LastWait> {
@@ -358,7 +358,7 @@ fn recorded_host_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> 
     let (name, reason) = recorded_reason(query, need, gates::host::GATE.reasons)?;
     let message = format!("the examination of the host blocks the request; see {}", code!("maint show {name}"));
     let evidence = Evidence::new(Subject::new("Maintenance", name), "status.findings", reason.as_str(), "none");
-    Some(finding(query, GateId::Host, |draft| draft.block(reason, message, evidence)))
+    Some(finding(query, GateId::Host, |check| check.block(reason, message, evidence)))
 }
 
 /// The name of the request, and the first of these reasons for which its status says that it is blocked.
@@ -374,6 +374,6 @@ fn mode_finding(query: &GateInput<'_>, by_itself: bool) -> Option<Finding> {
     if by_itself || query.trigger == Trigger::Manual || query.settings.mode == Mode::Auto {
         return None;
     }
-    let found = finding(query, GateId::Control, |draft| gates::check_mode(query, draft));
+    let found = finding(query, GateId::Control, |check| gates::check_mode(query, check));
     (found.status == Status::Warn).then_some(Finding { status: Status::Block, ..found })
 }

@@ -78,7 +78,7 @@ fn label(entry: &OutboxEntry, is_outdated: bool) -> &'static str {
     let content = entry.content.as_ref();
     match attention(entry) {
         _ if is_outdated => "outdated: ",
-        Attention::Never if content.is_some_and(|content| !content.known_to.is_empty()) => "already reported: ",
+        Attention::Never if content.is_some_and(|content| !content.already_notified.is_empty()) => "already reported: ",
         Attention::Never if content.is_some_and(|content| content.attention == Attention::Never) => {
             "no action needed: "
         }

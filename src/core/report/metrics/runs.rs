@@ -123,7 +123,9 @@ impl Runs {
         let mut metrics = vec![
             Metric::gauge("decisions", "Changes of the `decision` about a request, by `reason`", decisions).counter(),
         ];
-        metrics.extend(totals.into_iter().filter(|_| !self.is_incomplete));
+        if !self.is_incomplete {
+            metrics.extend(totals);
+        }
         metrics.extend([
             Metric::gauge(
                 "run_phase",

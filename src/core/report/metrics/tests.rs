@@ -35,7 +35,7 @@ fn a_new_leader_exports_the_same_totals_and_backlog() {
     let timeline = [entry(99, "Pending"), entry(90, "Draining"), entry(80, "Draining"), entry(60, "Succeeded")];
     let drain = json!({"planned": 4, "evicted": 4, "left": 0});
     let succeeded = json!({"phase": "Succeeded", "stepStartedAt": ago(60), "timeline": timeline, "drain": drain});
-    let stored = [
+    let stored = vec![
         maintenance("n1-2", DAY, waiting("longhorn-volumes", "block", "LonghornVolumeDegraded")),
         maintenance("n1-1", 8 * DAY, json!({"phase": "Failed"})),
         maintenance("n2-1", 99, succeeded),
@@ -152,13 +152,12 @@ fn what_was_not_read_is_not_exported_as_healthy() {
 #[test]
 fn the_breaker_and_the_requests_that_need_the_user() {
     let failed = |age| json!({"phase": "Failed", "stepStartedAt": ago(age), "node": {}});
-    let maintenances = [
-        maintenance("n1-1", 99, failed(90)),
-        maintenance("n1-2", 80, failed(70)),
-        maintenance("n1-3", 60, Value::Null),
-    ];
     let mut world = World::healthy();
-    *world.of(SourceId::Maintenances) = maintenances.iter().map(|maintenance| json!(maintenance)).collect();
+    *world.of(SourceId::Maintenances) = vec![
+        json!(maintenance("n1-1", 99, failed(90))),
+        json!(maintenance("n1-2", 80, failed(70))),
+        json!(maintenance("n1-3", 60, Value::Null)),
+    ];
     let names = ["breaker_open", "breaker_failed_runs", "approvals_waiting", "nodes_repeating"];
     for (limit, mode, expected) in
         [(0, Mode::Auto, [0, 0, 0, 1]), (3, Mode::Auto, [0, 2, 0, 1]), (2, Mode::Approve, [1, 2, 1, 1])]

@@ -17,7 +17,7 @@ use crate::api::{NamedObject, Phase, Reason, ReportKind};
 use crate::config::{Severity, Zone};
 use crate::failures::Failures;
 use crate::messages::window_results::Skipped;
-use crate::messages::{Calls, Notification, ProblemKey};
+use crate::messages::{EarlierNotifications, Notification, ProblemKey};
 
 /// Marks the receivers that the report does not call again, and the chats that do not need it at all.
 pub(super) fn mark(
@@ -28,20 +28,21 @@ pub(super) fn mark(
     failures: &Failures,
 ) -> Notification {
     let outboxes = input.maintenances.iter().flat_map(|run| &run.status).map(|status| status.outbox.as_slice());
-    let calls = outboxes.fold(Calls::of_reports(earlier), Calls::and);
-    let mut report = report.about(problems(input, results, earlier, failures)).following(&calls, input.now);
+    let earlier_notifications = outboxes.fold(EarlierNotifications::of_reports(earlier), EarlierNotifications::and);
+    let mut report =
+        report.about(problems(input, results, earlier, failures)).unless_notified(&earlier_notifications, input.now);
 
     let content = &mut report.content;
     let has_new_run = results.runs.iter().any(|run| belongs_to(input.span, run.maintenance));
     let is_empty = !content.needs_action && results.runs.is_empty() && results.skipped.is_empty();
-    content.quiet = is_empty || (!has_new_run && !content.known_to.is_empty());
+    content.quiet = is_empty || (!has_new_run && !content.already_notified.is_empty());
     if content.quiet {
         announce_next(content, input);
         let served = served_this_week(input, earlier).into_iter();
-        content.omitted_for = served.filter(|name| is_empty || content.known_to.contains(name)).collect();
-    } else if !content.known_to.is_empty() {
+        content.omitted_for = served.filter(|name| is_empty || content.already_notified.contains(name)).collect();
+    } else if !content.already_notified.is_empty() {
         // A chat would get only the problem again. The night's message has the results.
-        content.omitted_for = content.known_to.clone();
+        content.omitted_for = content.already_notified.clone();
     } else if report.severity == Severity::Info && !content.needs_action {
         content.omitted_for = night::informed_receivers(results, earlier);
     }
@@ -91,8 +92,12 @@ fn problems(
     keys.extend(overdue.map(|request| ProblemKey::overdue(&request.reported.node)));
 
     keys.extend(results.unread.iter().map(|(node, _)| ProblemKey::new(REBOOT_REQUIRED, node)));
-    keys.extend(results.is_shut_down.then(|| ProblemKey::new(Reason::ClusterShutDown.as_str(), "cluster")));
-    keys.extend(results.is_starting.then(|| of_start(earlier)));
+    if results.is_shut_down {
+        keys.push(ProblemKey::new(Reason::ClusterShutDown.as_str(), "cluster"));
+    }
+    if results.is_starting {
+        keys.push(of_start(earlier));
+    }
     keys
 }
 

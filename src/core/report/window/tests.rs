@@ -188,7 +188,7 @@ fn a_new_problem_makes_the_report_a_warning() {
 
 #[test]
 fn each_node_counts_once_with_its_last_run() {
-    let maintenances = [
+    let maintenances = vec![
         started_run("n1", "01:05:00", "Failed", "DrainDeadline"),
         started_run("n1", "01:10:00", "Succeeded", "Proven"),
         without_dns(was_held(started_run("n2", "01:15:00", "Succeeded", "Proven"))),

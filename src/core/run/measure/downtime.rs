@@ -126,7 +126,9 @@ impl DowntimeTracker {
             {
                 // The Maintenances supply the namespaces to list.
                 sources.extend([SourceId::WorkloadPods, SourceId::Maintenances]);
-                sources.extend(self.owners.is_none().then_some(SourceId::ReplicaSets));
+                if self.owners.is_none() {
+                    sources.insert(SourceId::ReplicaSets);
+                }
             }
         }
         sources

@@ -82,10 +82,16 @@ impl ReadPolicy {
             fresh.extend(storage::sources(settings).filter(is_storage));
             fresh.extend(required::drain_order_source(settings));
         }
-        fresh.extend(status.is_some_and(host::is_in_progress).then_some(SourceId::ActionPods));
-        fresh.extend(status.is_some_and(pre_pull::is_in_progress).then_some(SourceId::CanaryPods));
+        if status.is_some_and(host::is_in_progress) {
+            fresh.insert(SourceId::ActionPods);
+        }
+        if status.is_some_and(pre_pull::is_in_progress) {
+            fresh.insert(SourceId::CanaryPods);
+        }
         let tries_canary = phase == Phase::Cordoning && settings.canary.enabled;
-        fresh.extend((tries_canary || status.is_some_and(canary::is_in_progress)).then_some(SourceId::CanaryPods));
+        if tries_canary || status.is_some_and(canary::is_in_progress) {
+            fresh.insert(SourceId::CanaryPods);
+        }
         fresh.extend(status.into_iter().flat_map(early_uncordon::awaited_sources));
         let due = status.and_then(|status| soak::due(status, &settings.run)).map(|due| (due, now >= due));
         Self { stage, due, fresh, lasting: if matches!(due, Some((_, false))) { LASTING } else { &[] } }

@@ -82,8 +82,12 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         sources.insert(SourceId::OwnPods);
     }
     if phase == Phase::Pending {
-        sources.extend(crate::scheduling::fleet::READS.into_iter().filter(|_| settings.is_parallel()));
-        sources.extend(crate::scheduling::steering::ORDER_SOURCES.into_iter().filter(|_| settings.drain.steer));
+        if settings.is_parallel() {
+            sources.extend(crate::scheduling::fleet::READS);
+        }
+        if settings.drain.steer {
+            sources.extend(crate::scheduling::steering::ORDER_SOURCES);
+        }
     }
     // A request gets its finalizer when its turn has come, and then examines the host.
     let has_finalizer = maintenance.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());

@@ -134,7 +134,7 @@ impl OutageNotices {
         } else if self.stands_in {
             return;
         } else if let Some(last) = open_entries(&self.outbox).next_back().and_then(Notification::from_entry) {
-            Alert::Known(last, Repeat::Since(since))
+            Alert::Notified(last, Repeat::Since(since))
         } else if outage.has_lost_lease && !self.run.expects_outage && now >= after(since, CALL_SECONDS) {
             Alert::New(away.lost(), Repeat::Never)
         } else {

@@ -12,7 +12,7 @@ use crate::api::SourceId::{
 use crate::api::v1alpha1::open_entries;
 use crate::api::{GateId, MessageKind, Policy};
 use crate::facts::{Facts, Observation};
-use crate::health::{HealthInput, Level, Problem, assess};
+use crate::health::{HealthEntry, HealthInput, Level, assess};
 use crate::run::required_facts;
 
 const ALERT: &str = "Deployment shop/web is away from its data on worker2";
@@ -101,7 +101,7 @@ fn moved() -> Simulation {
 }
 
 /// What `maint status` says of the workload.
-fn problem(sim: &Simulation) -> Option<Problem> {
+fn problem(sim: &Simulation) -> Option<HealthEntry> {
     let health = assess(&HealthInput {
         facts: &Facts::default(),
         lease: &Observation::NotQueried,

@@ -261,7 +261,7 @@ fn the_hold_of_a_node_that_has_died_again_calls_only_those_who_do_not_know() {
         sim.run_until(crate::api::Phase::Held, 0);
         let hold = sim.status().outbox.into_iter().find(|entry| entry.kind == "held").unwrap().content.unwrap();
         assert_eq!(hold.short.unwrap().subject, "worker2 is down");
-        assert_eq!(hold.known_to, if continues { receivers } else { Vec::new() }, "{}", sim.describe());
+        assert_eq!(hold.already_notified, if continues { receivers } else { Vec::new() }, "{}", sim.describe());
 
         if continues {
             set_ready(&mut sim, "True");

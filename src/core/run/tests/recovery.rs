@@ -508,7 +508,7 @@ fn a_hold_does_not_call_again_for_a_reported_workload_and_its_reminder_does() {
         sim.run_until(Held, 0);
         advance_for(&mut sim, 90);
         let holds: Vec<_> = sim.status().outbox.into_iter().filter(|entry| entry.kind == "held").collect();
-        let known: Vec<bool> = holds.iter().map(|entry| entry.is_known_to("chat")).collect();
+        let known: Vec<bool> = holds.iter().map(|entry| entry.has_already_notified("chat")).collect();
         assert_eq!(known, [!receivers.is_empty(), false], "{}", sim.describe());
         assert!(holds.iter().all(|entry| entry.text.matches("maint resume worker2-1 --accept").count() == 1));
     }

@@ -242,7 +242,7 @@ fn a_relapse_in_a_held_run_is_not_already_reported() {
         headlines(&sim, MessageKind::Incident),
         [alert, "web works again", &format!("{alert}, so reboots wait")]
     );
-    assert!(!sim.status().outbox.pop().unwrap().is_known_to("chat"));
+    assert!(!sim.status().outbox.pop().unwrap().has_already_notified("chat"));
 }
 
 #[test]

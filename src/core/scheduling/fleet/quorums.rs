@@ -127,8 +127,12 @@ fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     let is_dns =
         *namespace == settings.coredns.namespace && labels.get(LABEL_DNS.0).is_some_and(|app| app == LABEL_DNS.1);
     let mut groups = Vec::new();
-    groups.extend(is_dns.then(|| DNS.to_owned()));
-    groups.extend(pod.is_own(&settings.namespace).then(|| MAINT.to_owned()));
+    if is_dns {
+        groups.push(DNS.to_owned());
+    }
+    if pod.is_own(&settings.namespace) {
+        groups.push(MAINT.to_owned());
+    }
     let cluster = crate::facts::cnpg::cluster_of(pod).filter(|_| !labels.contains_key("cnpg.io/poolerName"));
     groups.extend(cluster.map(|cluster| cnpg_group(namespace, cluster)));
     let is_instance = |database: &&Database| {

@@ -60,7 +60,9 @@ impl Occurrence {
             }
             self.starts_at = self.starts_at.max(blackout.ends_at);
         }
-        parts.extend((self.starts_at < self.ends_at).then_some(self));
+        if self.starts_at < self.ends_at {
+            parts.push(self);
+        }
         parts
     }
 }

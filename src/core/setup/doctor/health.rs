@@ -2,7 +2,7 @@
 
 use super::{CheckResult, Family, FamilyId, Input};
 use crate::command;
-use crate::health::{Problem, ProblemKind, SOURCES};
+use crate::health::{HealthEntry, ProblemKind, SOURCES};
 
 pub(super) const FAMILY: Family =
     Family { id: FamilyId::Health, doc: "the leader, runs and notifications", reads: SOURCES, check };
@@ -10,13 +10,13 @@ pub(super) const FAMILY: Family =
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let Some(live) = input.live else { return vec![CheckResult::not_applicable("this needs a live cluster")] };
     // Families `kured-lock` and `kured-settings` report these, at no lower level.
-    let is_own = |problem: &&Problem| {
+    let is_own = |problem: &&HealthEntry| {
         !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated | ProblemKind::KuredDoesNotDrain)
     };
     // Family `gates` has the present state of what a request has recorded.
     let obstacles = || input.review.iter().flat_map(|review| &review.obstacles);
     let is_told =
-        |problem: &Problem| problem.blocked.iter().any(|(_, reason)| obstacles().any(|one| one.reason == *reason));
+        |problem: &HealthEntry| problem.blocked.iter().any(|(_, reason)| obstacles().any(|one| one.reason == *reason));
     let problems = live.health.problems.iter().filter(is_own).filter(|problem| !is_told(problem));
     let results: Vec<CheckResult> = problems.map(result_of).collect();
     if results.is_empty() {
@@ -26,7 +26,7 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
 }
 
 /// The doctor does not suggest itself: the details have what it knows of the cause.
-fn result_of(problem: &Problem) -> CheckResult {
+fn result_of(problem: &HealthEntry) -> CheckResult {
     let mut result = CheckResult::new(problem.level.status(), None, &problem.summary);
     result.remedy.clone_from(&problem.details);
     result.needs_user =

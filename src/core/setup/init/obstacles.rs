@@ -13,7 +13,7 @@ use crate::drain::{
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
 use crate::kured::{Flags, lint_flags};
-use crate::report::obstacles::{Obstacle, at_sources, distinct};
+use crate::preview::obstacles::{Obstacle, at_sources, distinct};
 use crate::text::list;
 
 /// The maximum number of nodes that a line names.
@@ -118,13 +118,14 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     let nodes: Vec<String> = present.map(|node| node.metadata.name.clone()).collect();
     let (findings, drains) = findings_of(facts, settings, &scope, &nodes, now);
 
-    let mut found = of_kured(facts, settings, now);
+    let of_flags = of_kured(facts, settings, now);
     // kured's own window is closed by day, and open in the proposed one.
     let covered: BTreeSet<Reason> =
-        found.iter().map(|obstacle| obstacle.reason).chain([Reason::KuredWindowTooNarrow]).collect();
+        of_flags.iter().map(|obstacle| obstacle.reason).chain([Reason::KuredWindowTooNarrow]).collect();
     // A run blocks the other nodes until it ends, which says nothing about the next night.
     let is_run_in_flight = facts.maintenances.valid().any(MaintenanceSummary::in_flight);
 
+    let mut of_nodes = Vec::new();
     for (node, findings) in nodes.iter().zip(&findings) {
         let mut problems: Vec<Problem> = findings.iter().flat_map(persistent_problems).collect();
         problems.sort_by_key(|problem| problem.standing().precedence());
@@ -133,9 +134,10 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
             if is_run_in_flight && part.status == Status::Warn {
                 continue;
             }
-            Obstacle::add(&mut found, node, &part);
+            of_nodes.push((node.as_str(), part));
         }
     }
+    let mut found = Obstacle::group(of_flags, of_nodes);
     if is_run_in_flight {
         for obstacle in found.iter_mut().filter(|one| one.status == Status::Block && !covered.contains(&one.reason)) {
             (obstacle.status, obstacle.is_during_run) = (Status::Unknown, true);

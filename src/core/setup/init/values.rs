@@ -10,7 +10,7 @@ use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Deployment, Distribution, Facts, Listed};
 use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
-use crate::report::obstacles::DNS_SHORTAGES;
+use crate::preview::obstacles::DNS_SHORTAGES;
 
 /// What the values are derived from.
 #[derive(Debug, Clone, Copy)]

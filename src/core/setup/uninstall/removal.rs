@@ -14,7 +14,7 @@ use super::{cleanups, is_unfinished};
 use crate::api::NextStep;
 use crate::api::v1alpha1::{HookState, HookStatus, Maintenance};
 use crate::facts::Observation;
-use crate::health::{self, Health, HealthInput, Level, Problem, ProblemKind};
+use crate::health::{self, Health, HealthEntry, HealthInput, Level, ProblemKind};
 use crate::kured::lock::Entry;
 use crate::kured::{LockLocation, LockLocations, find_locks, hold, queries_any_installation};
 use crate::run::FINALIZER;
@@ -71,9 +71,9 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
         ),
     };
     let summary = "REMOVED: maint is not installed, and has not cleaned up";
-    let removed = Problem {
+    let removed = HealthEntry {
         details: obstacles.into_iter().chain(leftovers).chain(kured).collect(),
-        ..Problem::new(ProblemKind::Removed, Level::Broken, summary, next)
+        ..HealthEntry::new(ProblemKind::Removed, Level::Broken, summary, next)
     };
     let unreadable =
         health::assess(input).problems.into_iter().filter(|problem| problem.kind == ProblemKind::Unreadable);
@@ -85,9 +85,10 @@ fn not_installed(input: &HealthInput<'_>, kured: Option<String>) -> Health {
     let mut health = health::assess(input);
     health.problems.retain(|problem| !matches!(problem.kind, ProblemKind::NoLeader | ProblemKind::KuredNotGated));
     let next = NextStep::required("To check the cluster before you install maint", command!("maint doctor --pre"));
-    let problem = Problem::new(ProblemKind::NoLeader, Level::Broken, "NOT INSTALLED: no run starts or continues", next);
+    let problem =
+        HealthEntry::new(ProblemKind::NoLeader, Level::Broken, "NOT INSTALLED: no run starts or continues", next);
     let position = health.problems.partition_point(|other| other.level > problem.level);
-    health.problems.insert(position, Problem { details: Vec::from_iter(kured), ..problem });
+    health.problems.insert(position, HealthEntry { details: Vec::from_iter(kured), ..problem });
     Health { level: health.level.max(Level::Broken), ..health }
 }
 

@@ -99,7 +99,7 @@ fn event(notification: &Notification, origin: &Origin, layout: &Layout) -> Value
             "reason": content.reason,
             "needsAction": content.needs_action,
             "reminder": content.reminder,
-            "alreadyReported": !content.known_to.is_empty(),
+            "alreadyReported": !content.already_notified.is_empty(),
             "quiet": content.quiet,
             "command": layout.command,
             "attention": attention(entry),

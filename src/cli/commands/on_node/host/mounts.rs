@@ -156,7 +156,9 @@ impl<'a> Mount<'a> {
 pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostReport) {
     let (mut found, mut automounts) = (BTreeMap::new(), BTreeSet::new());
     for mount in Mount::list(mountinfo) {
-        automounts.extend((mount.kind == "autofs").then(|| mount.point.clone()));
+        if mount.kind == "autofs" {
+            automounts.insert(mount.point.clone());
+        }
         let at_boot = configured.get(&mount.point).copied();
         let is_virtual = VOLATILE.contains(&mount.kind) || is_virtual(&mount.point);
         if is_virtual || (at_boot.is_none() && mount.is_managed(&automounts)) {
@@ -177,8 +179,12 @@ pub(super) fn add(mountinfo: &str, configured: &Configured, report: &mut HostRep
     }
 
     for (point, (is_read_only, is_restored)) in found {
-        report.read_only.extend(is_read_only.then(|| point.clone()));
-        report.manual.extend((!is_restored).then(|| point.clone()));
+        if is_read_only {
+            report.read_only.push(point.clone());
+        }
+        if !is_restored {
+            report.manual.push(point.clone());
+        }
         report.mounts.push(point);
     }
 }

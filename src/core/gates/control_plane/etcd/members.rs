@@ -4,7 +4,7 @@ use crate::api::{Evidence, Part, Reason, SourceId};
 use crate::facts::{Distribution, Node, Pod};
 use crate::gates::support::listing::Listing;
 use crate::gates::support::reading::{mirror_pods, node_exists};
-use crate::gates::{Draft, GateInput, control_plane};
+use crate::gates::{Check, GateInput, control_plane};
 
 /// An etcd member.
 #[derive(Clone, Copy)]
@@ -25,9 +25,9 @@ pub(super) enum Signal<'a> {
     NodeOnly,
 }
 
-/// Finds the members. Returns `None` and adds an unknown to the draft if the list may be incomplete.
+/// Finds the members. Returns `None` and adds an unknown to the check if the list may be incomplete.
 pub(super) fn find<'a>(
-    draft: &mut Draft<'a>,
+    check: &mut Check<'a>,
     input: &'a GateInput<'a>,
     nodes: &Listing<'a, Node>,
 ) -> Option<Vec<Member<'a>>> {
@@ -35,12 +35,12 @@ pub(super) fn find<'a>(
     if let Some(name) = declared.iter().find(|name| !node_exists(input, name)) {
         let message = format!("[control_plane] etcd_members names {name}, which is not a node of this cluster");
         let evidence = Evidence::new(Part::Configuration, "control_plane.etcd_members", name, "node names");
-        draft.unknown(Reason::EtcdMembersUnknown, message, evidence);
+        check.unknown(Reason::EtcdMembersUnknown, message, evidence);
         return None;
     }
     let mut pods = Vec::new();
     if !nodes.items.iter().any(|node| node.has_voter_condition()) {
-        pods = mirror_pods(draft, SourceId::ControlPlanePods, &input.facts.control_plane_pods)
+        pods = mirror_pods(check, SourceId::ControlPlanePods, &input.facts.control_plane_pods)
             .filter(|pods| pods.complete)?
             .items;
         pods.retain(|pod| pod.is_component("etcd"));
@@ -70,7 +70,7 @@ pub(super) fn find<'a>(
 /// Explains why no member was found, and warns if the nodes may still run etcd. Returns `None` for a managed control
 /// plane.
 pub(super) fn explain_absence(
-    draft: &mut Draft<'_>,
+    check: &mut Check<'_>,
     input: &GateInput<'_>,
     nodes: &Listing<'_, Node>,
 ) -> Option<String> {
@@ -87,7 +87,7 @@ pub(super) fn explain_absence(
         _ => {
             let message = "etcd quorum was not checked, because no member was found: set etcd_members or external_datastore \
                            under [control_plane]";
-            draft.warn(
+            check.warn(
                 Reason::EtcdMembersUnknown,
                 message,
                 Evidence::new(Part::Etcd, "members", "not found", "found or declared"),

@@ -144,7 +144,9 @@ fn controller(pod: &Pod) -> Vec<String> {
 /// A controller that can adopt a released pod concerns every pod of a Deployment in its namespace.
 fn adopter_keys(metadata: &Metadata, adoption: &Adoption) -> Vec<String> {
     let mut keys = identity(metadata);
-    keys.extend(adoption.is_possible().then(|| format!("{}/adopters", metadata.namespace)));
+    if adoption.is_possible() {
+        keys.push(format!("{}/adopters", metadata.namespace));
+    }
     keys
 }
 
@@ -158,7 +160,9 @@ fn replica_set_keys(set: &ReplicaSet) -> Vec<String> {
 fn possible_controllers(pod: &Pod) -> Vec<String> {
     let mut keys = controller(pod);
     keys.extend(pod.deployment().map(|_| format!("{}/adopters", pod.metadata.namespace)));
-    keys.extend(pod.is_released().then(|| format!("{}/all", pod.metadata.namespace)));
+    if pod.is_released() {
+        keys.push(format!("{}/all", pod.metadata.namespace));
+    }
     keys
 }
 

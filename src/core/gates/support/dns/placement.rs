@@ -4,11 +4,11 @@ use super::Dns;
 use crate::api::Strategy;
 use crate::facts::{Constraints, Item, Node, Pod, Taints};
 use crate::gates::support::nodes;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// The DNS pods that have not finished and are not terminating. Returns `None` if the list is incomplete.
-pub(crate) fn live_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Pod>> {
-    let pods = super::pods(draft, input).filter(|pods| pods.complete)?;
+pub(crate) fn live_pods<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Vec<&'a Pod>> {
+    let pods = super::pods(check, input).filter(|pods| pods.complete)?;
     Some(pods.items.into_iter().filter(|pod| pod.is_live()).collect())
 }
 

@@ -12,7 +12,7 @@ use crate::api::{GateId, Moment, SourceId, Strategy, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::{EndpointSlice, Facts};
 use crate::gates::support::listing::read_built_in;
-use crate::gates::{Draft, GateInput};
+use crate::gates::{Check, GateInput};
 
 /// The DNS endpoints at one observation.
 #[derive(Debug, Clone)]
@@ -36,11 +36,11 @@ impl DnsSnapshot {
         let input =
             &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, action: None, run: None, now };
         let ready = ready_dns_endpoints(input)?;
-        let draft = &mut Draft::new(GateId::CorednsReplicas, input);
-        let services = services(draft, input)?;
-        let slices = slices(draft, input, &services)?.items;
-        let nodes = read_built_in(draft, SourceId::Nodes, &facts.nodes)?;
-        let leases = read_built_in(draft, SourceId::Leases, &facts.leases)?;
+        let check = &mut Check::new(GateId::CorednsReplicas, input);
+        let services = services(check, input)?;
+        let slices = slices(check, input, &services)?.items;
+        let nodes = read_built_in(check, SourceId::Nodes, &facts.nodes)?;
+        let leases = read_built_in(check, SourceId::Leases, &facts.leases)?;
         let serving = slices.iter().flat_map(|slice| slice_endpoints(slice)).filter(|found| found.fault.is_none());
         let is_down = |node: &&str| !matches!(state_on_node(input, node, &nodes, &leases), EndpointState::ReadyOn(_));
         Some(Self {

@@ -85,14 +85,14 @@ fn the_night_ends_when_no_request_can_still_start() {
 
 #[test]
 fn a_chat_gets_one_message_and_the_other_receivers_what_they_did_before() {
-    let runs = [routine("n1"), routine("n2"), blocked("WindowFull", "yes")];
+    let runs = vec![routine("n1"), routine("n2"), blocked("WindowFull", "yes")];
     let result = &runs[0].status.as_ref().expect("a status").outbox;
     let webhook = Subscription::Messages(Severity::Info);
     assert!(!gets(result, "chat", CHAT) && gets(result, "hook", webhook));
     assert!(!delivery::as_sent(&result[0], "hook", webhook).content.expect("content").quiet);
 
-    let mut told = night(&runs, &settings("auto"), &[]);
-    let entries = outbox(&mut told);
+    let mut notified = night(&runs, &settings("auto"), &[]);
+    let entries = outbox(&mut notified);
     let text = CHAT.layout(&entries[0], false, &Origin::from_settings(&settings("auto"))).text(2_000, verbatim);
     for part in ["n1, n2 are rebooted and verified", "kernel 6.1 -> 6.2", "n3 skipped (WindowFull)"] {
         assert!(text.contains(part), "{text}");
@@ -103,7 +103,7 @@ fn a_chat_gets_one_message_and_the_other_receivers_what_they_did_before() {
     }
     delivery::mark(&mut entries[0], "chat", &Attempt::Delivered(None), at("01:22:00"));
 
-    let earlier = [told];
+    let earlier = [notified];
     assert!(Night::untold(&runs, &earlier, at("01:23:00")).is_none());
     let mut last = at_close(&runs, &earlier);
     let entries = outbox(&mut last);
@@ -111,7 +111,8 @@ fn a_chat_gets_one_message_and_the_other_receivers_what_they_did_before() {
     assert!(gets(entries, "chat that was down", CHAT) && gets(entries, "hook", webhook));
     assert!(gets(entries, "heartbeat", Subscription::Reports));
 
-    let mut later = at_close(&[routine("n1"), routine("n2"), routine("n4")], &earlier);
+    let runs = vec![routine("n1"), routine("n2"), routine("n4")];
+    let mut later = at_close(&runs, &earlier);
     assert!(gets(outbox(&mut later), "chat", CHAT), "it lacks a result");
 }
 
@@ -129,21 +130,21 @@ fn the_report_of_the_window_tells_the_results_unless_it_is_an_alert() {
 #[test]
 fn a_stuck_request_is_named_and_its_alert_is_left_to_the_windows_report() {
     let runs = [routine("n1"), request("n2", Some("KuredLockHeld"))];
-    let mut told = night(&runs, &settings("auto"), &[]);
-    let entry = &mut outbox(&mut told)[0];
+    let mut notified = night(&runs, &settings("auto"), &[]);
+    let entry = &mut outbox(&mut notified)[0];
     let content = entry.content.clone().expect("content");
     assert!(!delivery::rings(entry) && content.attention.is_empty() && content.short.is_none(), "{entry:?}");
     assert!(entry.text.contains("n2 skipped (KuredLockHeld)"), "{entry:?}");
 
     delivery::mark(entry, "chat", &Attempt::Delivered(None), at("01:22:00"));
-    assert!(gets(outbox(&mut at_close(&runs, &[told])), "chat", CHAT));
+    assert!(gets(outbox(&mut at_close(&runs, &[notified])), "chat", CHAT));
 }
 
 #[test]
 fn a_result_is_told_although_its_window_was_removed_or_its_report_was_left_empty() {
     let runs = [routine("n1")];
     let empty = Night::untold(&runs, &[], at("01:21:00")).expect("a result").new_report();
-    let mut told = night(&runs, &Settings::default(), std::slice::from_ref(&empty));
-    assert_eq!(told.metadata.name, empty.metadata.name);
-    assert!(outbox(&mut told)[0].text.starts_with("n1 is rebooted and verified"));
+    let mut notified = night(&runs, &Settings::default(), std::slice::from_ref(&empty));
+    assert_eq!(notified.metadata.name, empty.metadata.name);
+    assert!(outbox(&mut notified)[0].text.starts_with("n1 is rebooted and verified"));
 }

@@ -14,7 +14,7 @@ use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Subject, Time,
 use crate::facts::{CanaryPod, Cause, Metadata, Node};
 use crate::gates::canary::records::CanaryRecords;
 use crate::gates::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
-use crate::gates::{Draft, Problem};
+use crate::gates::{Check, Problem};
 use crate::mutant;
 use crate::run::actions::failure::START_SECONDS;
 use crate::run::effect::{Effect, PodRole, Preflight};
@@ -220,9 +220,9 @@ fn wait<T>(run: &mut Run<'_>, node: &Node, failed: &CanaryStatus) -> Flow<T> {
         .needs(format!("a working pod network, or `--override {GATE}=WHY` if the reboot is the repair"));
     let outlook = problem.outlook.clone().with_resolution(SelfResolving::Perhaps, None);
     let finding = run.with_gate_input(Moment::Cordoned, |input| {
-        let mut draft = Draft::new(GATE, input);
-        draft.push(problem.with_outlook(outlook));
-        draft.finish_early()
+        let mut check = Check::new(GATE, input);
+        check.push(problem.with_outlook(outlook));
+        check.finish_early()
     });
 
     run.status.findings.insert(0, FindingStatus::from(&finding));

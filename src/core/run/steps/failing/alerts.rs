@@ -5,7 +5,7 @@ use crate::api::{MessageKind, Phase, Reason};
 use crate::config::Severity;
 use crate::gates::recovery;
 use crate::messages::run::{Recovery, RunMessages};
-use crate::messages::{Calls, Notification};
+use crate::messages::{EarlierNotifications, Notification};
 use crate::run::state::Run;
 use crate::run::steps::host_data;
 
@@ -30,7 +30,7 @@ pub(super) fn tell(run: &mut Run<'_>, before: &[String], after: &[String]) {
     let new: Vec<String> = after.iter().filter(|object| !before.contains(object)).cloned().collect();
     if let Some(alert) = alert(run, &new, Severity::Critical) {
         let alert = run.messages().with_reboot_state(alert);
-        run.notify(alert.following(&Calls::default().and(&run.status.outbox), run.input.now));
+        run.notify(alert.unless_notified(&EarlierNotifications::default().and(&run.status.outbox), run.input.now));
     }
 }
 

@@ -7,7 +7,7 @@ use super::{OF_MAINT, input};
 use crate::api::NextStep;
 use crate::facts::FailureKind;
 use crate::gates::testing::{World, known, now};
-use crate::health::{Level, Problem, ProblemKind};
+use crate::health::{HealthEntry, Level, ProblemKind};
 use crate::shutdown::Warning;
 use crate::shutdown::admission::Replacements;
 use crate::state::VERSION;
@@ -64,7 +64,7 @@ impl Setup {
     fn report(&mut self, kind: ProblemKind, level: Level) {
         let next = NextStep::required("Do this", crate::command!("maint unhalt"));
         let summary = format!("a problem: {kind}");
-        self.live.health.problems.push(Problem {
+        self.live.health.problems.push(HealthEntry {
             kind,
             level,
             summary,
@@ -75,6 +75,7 @@ impl Setup {
             undrained: Vec::new(),
             blocked: Vec::new(),
             is_cause: false,
+            is_down: false,
             next,
         });
     }

@@ -41,7 +41,7 @@ fn a_lasting_problem_of_one_node_does_not_make_that_of_another_last() {
             let (status, message, outlook) =
                 (Status::Block, String::new(), Remediation::default_for(reason).with_resolution(heals, None));
             let part = Problem::new(status, reason, message, Vec::new()).with_outlook(outlook);
-            Obstacle::add(&mut obstacles, node, &part);
+            obstacles = Obstacle::group(obstacles, [(node, part)]);
         }
 
         let review = Review { obstacles, nodes: NODES.map(str::to_owned).into(), ..Review::default() };

@@ -72,7 +72,7 @@ impl Cluster {
         self.target["status"]["conditions"][0]["status"] = json!("Unknown");
     }
 
-    fn problem(&self) -> Option<Problem> {
+    fn problem(&self) -> Option<HealthEntry> {
         let runs = Vec::from_iter(self.run.clone());
         let mut facts = Facts {
             nodes: known(&[self.other.clone(), self.target.clone()]),
@@ -99,7 +99,7 @@ impl Cluster {
 
 type Change = fn(&mut Cluster);
 
-fn problem_after(change: Change) -> Option<Problem> {
+fn problem_after(change: Change) -> Option<HealthEntry> {
     let mut cluster = Cluster::removed();
     change(&mut cluster);
     cluster.problem()

@@ -1,4 +1,4 @@
-//! Builds a finding. A draft reads facts, records every failed read, collects problems and reports the worst one.
+//! Builds a finding. A check reads facts, records every failed read, collects problems and reports the worst one.
 
 mod exemptions;
 mod explained;
@@ -26,7 +26,7 @@ pub enum Read<T> {
     Known(T),
     /// The kind does not exist in this cluster.
     Absent,
-    /// The read failed or the data is stale. The draft already contains the unknown.
+    /// The read failed or the data is stale. The check already contains the unknown.
     Unreadable,
     /// The input does not include this source.
     NotQueried,
@@ -34,7 +34,7 @@ pub enum Read<T> {
 
 /// A finding under construction.
 #[derive(Debug, Clone)]
-pub struct Draft<'a> {
+pub struct Check<'a> {
     input: &'a GateInput<'a>,
     gate: GateId,
     problems: Vec<Problem>,
@@ -46,8 +46,8 @@ pub struct Draft<'a> {
     host: Option<String>,
 }
 
-impl<'a> Draft<'a> {
-    /// Creates a draft without problems.
+impl<'a> Check<'a> {
+    /// Creates a check without problems.
     pub fn new(gate: GateId, input: &'a GateInput<'a>) -> Self {
         Self {
             input,
@@ -198,7 +198,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Whether the draft contains a block or an unknown.
+    /// Whether the check contains a block or an unknown.
     pub fn is_blocking(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem.status, Status::Block | Status::Unknown))
     }
@@ -224,7 +224,7 @@ impl<'a> Draft<'a> {
         if self.problems.is_empty() { None } else { Some(self.finish_early()) }
     }
 
-    /// Returns a not-applicable finding, unless the draft contains a problem.
+    /// Returns a not-applicable finding, unless the check contains a problem.
     pub fn not_applicable(self, reason: Reason, message: impl Into<String>) -> Finding {
         self.build(Status::NotApplicable, reason, message.into())
     }
@@ -303,7 +303,7 @@ fn outlook_in_cluster(problem: &Problem, gate: GateId, input: &GateInput<'_>) ->
     outlook.aged(gate, problem.since, input.now)
 }
 
-impl Extend<Problem> for Draft<'_> {
+impl Extend<Problem> for Check<'_> {
     fn extend<T: IntoIterator<Item = Problem>>(&mut self, problems: T) {
         for problem in problems {
             self.push(problem);
@@ -353,12 +353,12 @@ mod tests {
     fn reports_the_worst_problem_and_counts_the_others() {
         let case = Case::default();
         let input = case.input();
-        let mut draft = Draft::new(GateId::Control, &input);
+        let mut check = Check::new(GateId::Control, &input);
         let evidence = || Evidence::new("Node a", "f", "v", "w");
-        draft.warn(Reason::PostCheckMissing, "a warning", evidence());
-        draft.unknown(Reason::ObservationFailed, "an unknown", evidence());
-        draft.block(Reason::Halted, "a block", evidence());
-        let finding = draft.finish("fine");
+        check.warn(Reason::PostCheckMissing, "a warning", evidence());
+        check.unknown(Reason::ObservationFailed, "an unknown", evidence());
+        check.block(Reason::Halted, "a block", evidence());
+        let finding = check.finish("fine");
         assert_eq!((finding.status, finding.reason), (Status::Block, Reason::Halted));
         assert_eq!(finding.message, "a block; and 2 more (ObservationFailed, PostCheckMissing)");
         assert_eq!(finding.evidence.len(), 3);
@@ -368,13 +368,13 @@ mod tests {
     fn a_lasting_block_leads_and_a_passing_one_is_kept() {
         let case = Case::default();
         let input = case.input();
-        let mut draft = Draft::new(GateId::LonghornVolumes, &input);
+        let mut check = Check::new(GateId::LonghornVolumes, &input);
         let reasons = [Reason::LonghornDetachedReplicaOnTarget, Reason::LonghornVolumeRebuilding];
         for reason in reasons.into_iter().rev() {
-            draft.block(reason, "a block", Evidence::new("Volume a", "f", "v", "w"));
+            check.block(reason, "a block", Evidence::new("Volume a", "f", "v", "w"));
         }
 
-        let finding = draft.finish("fine");
+        let finding = check.finish("fine");
         assert_eq!((finding.reason, finding.standing().heals), (reasons[0], SelfResolving::Perhaps));
         assert_eq!(Vec::from_iter(finding.problems.iter().map(|problem| problem.reason)), reasons);
     }
@@ -383,7 +383,7 @@ mod tests {
     fn a_gate_that_ends_early_never_passes() {
         let case = Case::default();
         let input = case.input();
-        assert_eq!(Draft::new(GateId::Control, &input).finish_early().status, Status::Unknown);
+        assert_eq!(Check::new(GateId::Control, &input).finish_early().status, Status::Unknown);
     }
 
     #[test]
@@ -396,15 +396,15 @@ mod tests {
 
         for effect in Reason::ALL.iter().copied().filter(|reason| reason.has(Property::OutlastsRun)) {
             for other in Reason::ALL.iter().copied() {
-                let mut draft = Draft::new(GateId::Workloads, &input);
-                draft.block(other, "a block", evidence());
-                draft.warn(effect, "data", evidence());
-                assert_eq!(effects(&draft.finish("fine")), ["data"], "{effect} beside {other}");
+                let mut check = Check::new(GateId::Workloads, &input);
+                check.block(other, "a block", evidence());
+                check.warn(effect, "data", evidence());
+                assert_eq!(effects(&check.finish("fine")), ["data"], "{effect} beside {other}");
             }
 
-            let mut draft = Draft::new(GateId::Workloads, &input);
-            draft.block(effect, "data", evidence());
-            assert_eq!(effects(&Finding { status: Status::Warn, ..draft.finish("fine") }), ["data"], "{effect}");
+            let mut check = Check::new(GateId::Workloads, &input);
+            check.block(effect, "data", evidence());
+            assert_eq!(effects(&Finding { status: Status::Warn, ..check.finish("fine") }), ["data"], "{effect}");
         }
     }
 
@@ -412,17 +412,17 @@ mod tests {
     fn remediation_comes_from_blocking_problems() {
         let case = Case::default();
         let input = case.input();
-        let mut draft = Draft::new(GateId::Control, &input);
-        let heals = |draft: &Draft<'_>| draft.clone().finish("fine").outlook.map(|remediation| remediation.heals);
-        assert_eq!(heals(&draft), None);
-        draft.warn(Reason::ObserveMode, "stays", Evidence::new("Node a", "f", "v", "w"));
-        assert_eq!(heals(&draft), Some(SelfResolving::No));
-        draft.block(Reason::BackupRunning, "ends", Evidence::new("Node a", "f", "v", "w"));
-        assert_eq!(heals(&draft), Some(SelfResolving::Yes));
+        let mut check = Check::new(GateId::Control, &input);
+        let heals = |check: &Check<'_>| check.clone().finish("fine").outlook.map(|remediation| remediation.heals);
+        assert_eq!(heals(&check), None);
+        check.warn(Reason::ObserveMode, "stays", Evidence::new("Node a", "f", "v", "w"));
+        assert_eq!(heals(&check), Some(SelfResolving::No));
+        check.block(Reason::BackupRunning, "ends", Evidence::new("Node a", "f", "v", "w"));
+        assert_eq!(heals(&check), Some(SelfResolving::Yes));
         let refused: Listed<u8> =
             Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now };
-        let _ = draft.read(SourceId::Nodes, &refused);
-        assert_eq!(heals(&draft), Some(SelfResolving::No));
+        let _ = check.read(SourceId::Nodes, &refused);
+        assert_eq!(heals(&check), Some(SelfResolving::No));
     }
 
     #[test]
@@ -435,10 +435,10 @@ mod tests {
             (SourceId::Maintenances, Reason::TooManyUnavailable, Status::Block),
             (SourceId::Nodes, Reason::KuredLockHeldByMaint, Status::Block),
         ] {
-            let mut draft = Draft::new(GateId::Exclusive, &input);
-            draft.block(reason, "advice", Evidence::new("Node a", "f", "v", "w"));
-            let _ = draft.read(source, &failed);
-            let finding = draft.finish("fine");
+            let mut check = Check::new(GateId::Exclusive, &input);
+            check.block(reason, "advice", Evidence::new("Node a", "f", "v", "w"));
+            let _ = check.read(source, &failed);
+            let finding = check.finish("fine");
             assert_eq!(finding.status, status, "{source} {reason}");
             assert_eq!(finding.evidence.len(), if status == Status::Block { 2 } else { 1 }, "{source} {reason}");
         }
@@ -456,9 +456,9 @@ mod tests {
             world.of(SourceId::Nodes).truncate(nodes);
             let case = world.case();
             let input = case.input();
-            let mut draft = Draft::new(GateId::Control, &input);
-            draft.warn(reason, "", Evidence::new("Node a", "f", "v", "w"));
-            assert_eq!(draft.finish("fine").outlook.map(|outlook| outlook.heals), Some(expected), "{nodes} {reason}");
+            let mut check = Check::new(GateId::Control, &input);
+            check.warn(reason, "", Evidence::new("Node a", "f", "v", "w"));
+            assert_eq!(check.finish("fine").outlook.map(|outlook| outlook.heals), Some(expected), "{nodes} {reason}");
         }
     }
 
@@ -468,9 +468,9 @@ mod tests {
         let input = case.input();
         let old = Some(input.now - jiff::SignedDuration::from_hours(72));
         let finding = |since| {
-            let mut draft = Draft::new(GateId::Upgrades, &input);
-            draft.push(Problem::block(Reason::HelmJobRunning, String::new(), Vec::new()).since(since));
-            Finding { observed_at: Some(input.now), ..draft.finish("fine") }
+            let mut check = Check::new(GateId::Upgrades, &input);
+            check.push(Problem::block(Reason::HelmJobRunning, String::new(), Vec::new()).since(since));
+            Finding { observed_at: Some(input.now), ..check.finish("fine") }
         };
         let mut filled = finding(None);
         filled.set_since(old);
@@ -492,11 +492,11 @@ mod tests {
         let case = Case::default();
         let input = case.input();
         for (reasons, wanted) in rows {
-            let mut draft = Draft::new(GateId::Control, &input);
+            let mut check = Check::new(GateId::Control, &input);
             for (index, reason) in reasons.iter().enumerate() {
-                draft.block(*reason, index.to_string(), Evidence::new("Node a", "f", "v", "w"));
+                check.block(*reason, index.to_string(), Evidence::new("Node a", "f", "v", "w"));
             }
-            assert_eq!(draft.finish("fine").message, wanted, "{reasons:?}");
+            assert_eq!(check.finish("fine").message, wanted, "{reasons:?}");
         }
     }
 
@@ -511,9 +511,9 @@ mod tests {
         };
         let listed: Listed<u8> =
             Observation::Known { value: vec![Item::Valid(1), Item::Malformed(malformed)], at: input.now };
-        let mut draft = Draft::new(GateId::Control, &input);
-        assert!(matches!(draft.read(SourceId::Nodes, &listed), Read::Known(items) if items == [&1]));
-        assert_eq!(draft.finish("fine").status, Status::Unknown);
+        let mut check = Check::new(GateId::Control, &input);
+        assert!(matches!(check.read(SourceId::Nodes, &listed), Read::Known(items) if items == [&1]));
+        assert_eq!(check.finish("fine").status, Status::Unknown);
     }
 
     #[test]
@@ -528,9 +528,9 @@ mod tests {
             (Observation::NotQueried, Status::Pass),
         ];
         for (listed, status) in rows {
-            let mut draft = Draft::new(GateId::Control, &input);
-            let _ = draft.read(SourceId::Nodes, &listed);
-            assert_eq!(draft.finish("fine").status, status, "{listed:?}");
+            let mut check = Check::new(GateId::Control, &input);
+            let _ = check.read(SourceId::Nodes, &listed);
+            assert_eq!(check.finish("fine").status, status, "{listed:?}");
         }
     }
 }

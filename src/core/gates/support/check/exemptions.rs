@@ -118,7 +118,7 @@ mod tests {
     use crate::api::{SourceId, Status};
     use crate::gates::Problem;
     use crate::gates::testing::World;
-    use crate::gates::{Draft, longhorn_volumes};
+    use crate::gates::{Check, longhorn_volumes};
 
     #[test]
     fn annotation_exempts_one_volume() {
@@ -173,10 +173,10 @@ mod tests {
         case.settings.exemptions = ["Pod a/b", "Node n", "DaemonSet a/kured", "PodDisruptionBudget a/b"].map(exempt).to_vec();
         let input = case.input();
         for (gate, reason, status, objects, expected) in rows {
-            let mut draft = Draft::new(*gate, &input);
+            let mut check = Check::new(*gate, &input);
             let evidence: Vec<_> = objects.iter().map(|object| Evidence::new(*object, "f", "v", "w")).collect();
-            draft.push(Problem::new(*status, *reason, String::new(), evidence));
-            assert_eq!(draft.finish("fine").status, *expected, "{gate} {objects:?}");
+            check.push(Problem::new(*status, *reason, String::new(), evidence));
+            assert_eq!(check.finish("fine").status, *expected, "{gate} {objects:?}");
         }
     }
 }

@@ -126,15 +126,18 @@ impl Obstacle {
         }
     }
 
-    /// Adds a problem of a node to the obstacle with the same reason, or with the same change of the whole cluster as its fix.
-    pub fn add(all: &mut Vec<Self>, node: &str, part: &Problem) {
-        let new = Self::of_node(node, part);
-        let is_of_dns = DNS_SHORTAGES.contains(&new.reason);
-        let is_same = |known: &&mut Self| known.reason == new.reason || (is_of_dns && known.fix == new.fix);
-        match all.iter_mut().find(is_same) {
-            Some(known) => known.merge(new),
-            None => all.push(new),
+    /// Groups the problems of nodes after the obstacles in `all`, in their order. Problems belong together if they have the same
+    /// reason, or the same change of the whole cluster as their fix.
+    pub fn group<'a>(mut all: Vec<Self>, problems: impl IntoIterator<Item = (&'a str, Problem)>) -> Vec<Self> {
+        for (node, problem) in problems {
+            let new = Self::of_node(node, &problem);
+            let is_of_dns = DNS_SHORTAGES.contains(&new.reason);
+            match all.iter_mut().find(|known| known.reason == new.reason || (is_of_dns && known.fix == new.fix)) {
+                Some(known) => known.merge(new),
+                None => all.push(new),
+            }
         }
+        all
     }
 
     /// Marks the obstacles that block all of these many nodes as such.
