@@ -185,8 +185,19 @@ impl Client {
         self.call(Method::POST, path, &[("content-type", "application/json")], Some(body)).await
     }
 
+    /// The API server replaces the handler of a new CRD when its status changes, and meanwhile refuses requests with 503.
     pub async fn create(&self, path: &str, body: &Value) -> Result<Value> {
-        self.post(path, body).await?.success(path)
+        const REPEATS: usize = 5;
+
+        let mut response = self.post(path, body).await?;
+        for _ in 0..REPEATS {
+            if response.status != StatusCode::SERVICE_UNAVAILABLE {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            response = self.post(path, body).await?;
+        }
+        response.success(path)
     }
 
     /// Creates an object unless it exists. Checks first, because a duplicate Service with a fixed cluster IP fails with
