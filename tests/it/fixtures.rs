@@ -1,15 +1,27 @@
-//! Evaluates all gates together on cluster fixtures, which describe known incidents and healthy clusters.
+//! Evaluates the gates on cluster fixtures: all gates on known incidents and healthy clusters, and each gate on its own
+//! cases.
 
 mod agreement;
 mod cluster;
+mod entry;
+mod expectation;
+#[path = "../shared/finding.rs"]
+mod finding;
 mod fixture;
 mod fuzz;
+mod gaps;
+mod gates;
 pub mod init;
 mod mutations;
 mod observe;
-#[path = "../../src/core/gates/testing/paths.rs"]
+mod patch;
+#[path = "../shared/mutations.rs"]
 mod paths;
+mod probe;
+mod run;
 mod snapshot;
+mod sources;
+mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,7 +31,9 @@ use maint_core::api::{Moment, Status};
 use maint_core::gates::{GATES, regressions};
 use serde::de::DeserializeOwned;
 
-use self::fixture::{Fixture, RawFixture, format_finding};
+use self::entry::Entry;
+use self::expectation::format_finding;
+use self::fixture::Fixture;
 use crate::repository::files;
 
 const FOLDER: &str = "tests/fixtures/clusters";
@@ -39,7 +53,7 @@ fn read_folder<T: DeserializeOwned>(name: &str) -> Vec<T> {
 }
 
 fn load_fixtures(folder: &str) -> Vec<Fixture> {
-    read_folder::<Vec<RawFixture>>(folder).into_iter().flatten().map(Fixture::from).collect()
+    read_folder::<Vec<Entry>>(folder).into_iter().flatten().flat_map(Entry::fixtures).collect()
 }
 
 fn assert_no_failures(failures: &[String]) {
