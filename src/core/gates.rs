@@ -326,4 +326,16 @@ mod tests {
             assert!(owners + common >= 1, "{reason} belongs to no gate");
         }
     }
+
+    #[test]
+    fn moment_sources_include_declared_sources() {
+        let settings = Settings::default();
+        // The configuration decides when the other gates run. Their own tests cover what they read.
+        for gate in GATES.iter().filter(|gate| gate.policy(&settings) != Policy::Off) {
+            for moment in gate.moments.iter().copied().filter(|moment| gate.applies_at(*moment, &settings)) {
+                let needed = sources_of(moment, &settings);
+                assert!(gate.reads_at(moment).all(|source| needed.contains(&source)), "{} at {moment}", gate.id);
+            }
+        }
+    }
 }

@@ -23,7 +23,7 @@
 //! Runbook: `runbooks/reasons/VolumeAttachment*.md`
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 

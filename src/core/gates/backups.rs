@@ -26,7 +26,7 @@
 mod abandoned;
 mod longhorn;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::BTreeSet;
 

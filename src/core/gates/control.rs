@@ -327,4 +327,4 @@ fn awaits_post_check(input: &GateInput<'_>, node: &Node, verified: &VerifiedBoot
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

@@ -210,4 +210,4 @@ fn check_last_control_plane(
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

@@ -275,4 +275,4 @@ fn without_autoscaler<'a>(
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

@@ -109,4 +109,4 @@ fn rollout_lag(deployment: &Deployment) -> Option<(&'static str, String, String)
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

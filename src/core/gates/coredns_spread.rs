@@ -171,4 +171,4 @@ fn check_remaining_endpoint<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>,
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

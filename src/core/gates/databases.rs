@@ -36,7 +36,7 @@ mod labeled;
 pub(super) mod operator;
 mod replication;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::BTreeSet;
 

@@ -27,7 +27,7 @@
 pub(super) mod operators;
 mod stuck;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::BTreeSet;
 

@@ -319,4 +319,4 @@ fn describe_age(input: &GateInput<'_>, entry: &Entry) -> String {
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

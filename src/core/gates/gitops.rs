@@ -22,7 +22,7 @@
 //! Runbook: `runbooks/reasons/GitOps*.md`
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use super::support::baseline::was_failing;
 use super::support::listing::not_queried;

@@ -17,8 +17,6 @@
 //! When unknown: the latest examination failed, or a unit that storage needs is still starting.
 
 pub(crate) mod pods;
-#[cfg(test)]
-pub(super) mod tests;
 
 use super::{Check, GateInput, GateSpec, Options, Problem};
 use crate::api::host::{is_available, is_storage_unit};

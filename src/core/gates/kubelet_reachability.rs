@@ -396,4 +396,4 @@ fn report_unknown(check: &mut Check<'_>, paths: &[ExpectedPath<'_>]) {
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

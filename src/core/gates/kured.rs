@@ -458,4 +458,4 @@ fn check_leftover_entry<'a>(
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

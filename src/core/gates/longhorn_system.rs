@@ -38,7 +38,7 @@ mod scheduler;
 mod shares;
 mod system;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use super::support::batch::{AffectedIndex, Affects};
 use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};

@@ -39,7 +39,7 @@ mod detached;
 mod local;
 mod other_runs;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 mod transition;
 mod view;
 mod volume;

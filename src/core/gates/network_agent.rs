@@ -28,7 +28,7 @@
 
 mod agents;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::BTreeSet;
 

@@ -146,6 +146,3 @@ fn missing(node: &Node, kind: &str) -> Problem {
 fn field(kind: &str) -> String {
     format!("status.conditions[{kind}]")
 }
-
-#[cfg(test)]
-pub(super) mod tests;

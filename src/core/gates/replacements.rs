@@ -26,7 +26,7 @@ mod control_loops;
 pub(super) mod controllers;
 pub(super) mod node_services;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use super::support::baseline::was_failing;
 use super::support::drain;

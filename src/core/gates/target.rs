@@ -250,4 +250,4 @@ fn require_run<'a>(input: &GateInput<'a>, check: &mut Check<'_>) -> Option<&'a R
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

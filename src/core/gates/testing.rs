@@ -1,12 +1,14 @@
-//! Fixtures for the gate tests: a healthy three-node cluster that each test case changes in one place.
+//! Fixtures for unit tests: a healthy three-node cluster that each test changes in one place. The cases of each gate are
+//! in `tests/fixtures/clusters/gates`.
 
-mod corrupt;
-mod exceptions;
+mod changes;
+#[path = "../../../tests/shared/finding.rs"]
+mod finding;
+mod handover;
 pub(crate) mod longhorn;
+#[path = "../../../tests/shared/mutations.rs"]
 mod paths;
 pub(crate) mod prelude;
-mod properties;
-mod table;
 mod tenants;
 
 use std::collections::BTreeMap;
@@ -14,16 +16,14 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-pub(crate) use self::corrupt::mutations;
 pub(crate) use self::longhorn::{longhorn_engine, longhorn_replica, longhorn_volume};
-pub(crate) use super::support::check::main_message;
+pub(crate) use self::paths::mutations;
 use super::{GateInput, GateSpec, RunContext};
-use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
+use crate::api::{Finding, Moment, SourceId, Strategy, Trigger};
 use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
 use crate::facts::{Alert, Facts, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Matrix, PathResult, PathVerdict, Probe, Readiness};
 pub(crate) use crate::testing::{ago, known, node, node_lease, now, valid};
-use crate::text::command;
 
 /// An owned gate input, so that a test can change any part of it.
 pub(crate) struct Case {
@@ -105,31 +105,10 @@ impl Case {
         }
     }
 
-    /// Evaluates one gate and asserts the invariants of every finding: the reason is declared, a block has evidence,
-    /// and the message has no trailing period.
+    /// Evaluates one gate and asserts the invariants of every finding.
     pub fn evaluate(&self, gate: &GateSpec) -> Finding {
-        let finding = (gate.check)(&self.input());
-        assert_eq!(finding.gate, gate.id);
-        let declared = gate.reasons.contains(&finding.reason) || super::COMMON_REASONS.contains(&finding.reason);
-        assert!(declared, "{} returned undeclared reason {}", gate.id, finding.reason);
-        if finding.status == Status::Block {
-            assert!(!finding.evidence.is_empty(), "{} blocks without evidence: {}", gate.id, finding.message);
-        }
-        assert!(!finding.message.ends_with('.'), "message ends with a period: {}", finding.message);
-        as_shown(finding)
+        finding::checked(gate, &self.input())
     }
-}
-
-/// The finding as a reader sees it. A kubectl command that the gate has not declared would lack the reader's options.
-fn as_shown(mut finding: Finding) -> Finding {
-    let needs = finding.outlook.iter_mut().map(|outlook| &mut outlook.needs);
-    for text in needs.chain([&mut finding.message]) {
-        for (at, _) in text.match_indices("kubectl -") {
-            assert!(command::places(text).any(|place| place.contains(&at)), "an undeclared command: {text}");
-        }
-        *text = command::plain(text).into_owned();
-    }
-    finding
 }
 
 /// A cluster as the documents of each source. A built-in kind without documents is an empty list. Any other kind

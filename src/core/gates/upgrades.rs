@@ -25,7 +25,7 @@
 mod charts;
 mod servers;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use std::collections::BTreeSet;
 

@@ -19,9 +19,6 @@
 //!
 //! Runbooks: `runbooks/reasons/VirtualMachine*.md`
 
-#[cfg(test)]
-pub(super) mod tests;
-
 use super::support::storage::{NodeIndex, required};
 use super::{Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};

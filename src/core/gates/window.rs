@@ -316,4 +316,4 @@ fn hard_stop(input: &GateInput<'_>, check: &mut Check<'_>, stop: &HardStop) -> S
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;

@@ -62,7 +62,7 @@ pub(crate) mod pod_services;
 pub(crate) mod pulls;
 pub(crate) mod recovery;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 mod volume_servers;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -20,109 +20,17 @@ fn quiet() -> World {
     world
 }
 
-fn fires(world: &mut World, name: &str, severity: &str, more: Value) {
-    world.of(Alerts).push(alert(name, severity, more));
-}
-
 fn configured(case: &mut Case) {
     case.settings.alerts.alertmanager = "http://alertmanager:9093".to_owned();
 }
 
 fn firing() -> Case {
-    let mut case = case_of(quiet, UNHEALTHY[0]);
+    let mut world = quiet();
+    world.of(Alerts).push(alert("KubePodCrashLooping", "warning", json!({"namespace": "db", "pod": "web-1"})));
+    let mut case = world.case();
     configured(&mut case);
     case
 }
-
-fn critical_only(case: &mut Case) {
-    case.settings.alerts.severities = vec!["critical".to_owned()];
-}
-fn ignored(case: &mut Case) {
-    case.settings.alerts.ignore = vec!["CPUThrottlingHigh".to_owned()];
-}
-
-const HEALTHY: &[Row] = &[
-    ("only Watchdog and InfoInhibitor", same, start, Pass, Passed, "no blocking alerts in Alertmanager (2 firing)"),
-    ("none at all", |w| w.of(Alerts).clear(), handover, Pass, Passed, "no blocking alerts in Alertmanager (0 firing)"),
-    (
-        "nothing is configured",
-        same,
-        |c| c.settings.alerts.alertmanager.clear(),
-        NotApplicable,
-        NotInstalled,
-        "neither Alertmanager",
-    ),
-    (
-        "kured requests a reboot",
-        |w| fires(w, "RebootRequired", "warning", json!({"node": "worker2"})),
-        start,
-        Pass,
-        Passed,
-        "no blocking alerts in Alertmanager (3 firing)",
-    ),
-    (
-        "the target is cordoned",
-        |w| fires(w, "KubeNodeUnschedulable", "warning", json!({"node": "worker2"})),
-        handover,
-        Pass,
-        Passed,
-        "no blocking alerts in Alertmanager (3 firing)",
-    ),
-    (
-        "maint's own",
-        |w| {
-            fires(w, "maintRunHeld", "critical", json!({}));
-            fires(w, "TargetDown", "critical", json!({"app": "maint"}));
-        },
-        start,
-        Pass,
-        Passed,
-        "no blocking alerts in Alertmanager (4 firing)",
-    ),
-    (
-        "ignored in the settings",
-        |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
-        ignored,
-        Pass,
-        Passed,
-        "no blocking alerts in Alertmanager (3 firing)",
-    ),
-    (
-        "a severity that is not selected",
-        |w| fires(w, "CPUThrottlingHigh", "info", json!({})),
-        critical_only,
-        Pass,
-        Passed,
-        "no blocking alerts in Alertmanager (3 firing)",
-    ),
-];
-
-const UNHEALTHY: &[Row] = &[
-    (
-        "an alert fires",
-        |w| fires(w, "KubePodCrashLooping", "warning", json!({"namespace": "db", "pod": "web-1"})),
-        start,
-        Block,
-        AlertFiring,
-        "alert KubePodCrashLooping [warning] is firing (namespace db, pod web-1)",
-    ),
-    (
-        "another node is cordoned",
-        |w| fires(w, "KubeNodeUnschedulable", "warning", json!({"node": "worker3"})),
-        handover,
-        Block,
-        AlertFiring,
-        "alert KubeNodeUnschedulable [warning] is firing (node worker3)",
-    ),
-    (
-        "a selected severity",
-        |w| fires(w, "EtcdNoLeader", "critical", json!({})),
-        critical_only,
-        Block,
-        AlertFiring,
-        "alert EtcdNoLeader [critical] is firing",
-    ),
-];
 
 #[test]
 fn since_is_when_the_alert_started() {
@@ -161,8 +69,4 @@ fn failed_query_is_unknown_and_follows_the_policy() {
     assert_eq!(case.evaluate(&GATE).status, NotApplicable, "a dump");
     handover(&mut case);
     assert_eq!(case.evaluate(&GATE).status, Unknown, "a run requires data");
-}
-
-pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(quiet, &[HEALTHY, UNHEALTHY].concat()).with(configured)]
 }

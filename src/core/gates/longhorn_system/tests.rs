@@ -1,6 +1,4 @@
-//! Tests for gate `longhorn-system`. Each row makes one change to a healthy Longhorn on three nodes.
-
-mod rows;
+//! Tests for gate `longhorn-system`.
 
 use super::GATE;
 use crate::gates::testing::prelude::*;
@@ -24,37 +22,8 @@ fn set(conditions: &mut Value, kind: &str, status: &str, reason: &str) {
     condition["status"] = json!(status);
     condition["reason"] = json!(reason);
 }
-fn disk<'w>(world: &'w mut World, node: &str) -> &'w mut Value {
-    &mut member(world, node)["spec"]["disks"]["default"]
-}
-fn manager<'w>(world: &'w mut World, node: &str) -> &'w mut Value {
-    world.named(LonghornInstanceManagers, &format!("instance-manager-{node}"))
-}
 fn volume<'w>(world: &'w mut World, name: &str) -> &'w mut Value {
     world.named(LonghornVolumes, name)
-}
-fn replica<'w>(world: &'w mut World, volume: &str, node: &str) -> &'w mut Value {
-    world.named(LonghornReplicas, &format!("{volume}-r-{node}"))
-}
-fn setting(world: &mut World, name: &str, value: &str) {
-    let settings = world.of(LonghornSettings);
-    settings.retain(|setting| setting["metadata"]["name"] != name);
-    settings.push(longhorn_setting(name, value));
-}
-fn without_budget(world: &mut World, node: &str) {
-    let name = format!("instance-manager-{node}");
-    world.of(PodDisruptionBudgets).retain(|budget| budget["metadata"]["name"] != name.as_str());
-}
-fn without_manager(world: &mut World, node: &str) {
-    world.of(LonghornInstanceManagers).retain(|manager| manager["spec"]["nodeID"] != node);
-}
-fn without_replicas(world: &mut World, node: &str) {
-    world.of(LonghornReplicas).retain(|replica| replica["spec"]["nodeID"] != node);
-}
-/// Turns `pvc-b` into a shared volume that is served from the target.
-fn share(world: &mut World, state: &str) {
-    volume(world, "pvc-b")["spec"]["accessMode"] = json!("rwx");
-    volume(world, "pvc-b")["status"]["shareState"] = json!(state);
 }
 
 #[test]
@@ -99,19 +68,4 @@ fn scales_to_five_thousand_volumes() {
         world.of(LonghornAttachments).push(longhorn_attachment(&name, "csi-attacher", "worker1"));
     }
     assert_eq!(world.case().evaluate(&GATE).message, ALL_READY);
-}
-
-#[rustfmt::skip]
-const SOURCES: &[Row] = &[
-    ("not installed", |w| *w = World::healthy(), start, NotApplicable, NotInstalled, ""),
-    ("volumes and no nodes", same, |c| c.facts.longhorn_nodes = absent(), Unknown, ObservationFailed, ""),
-    ("not queried", same, |c| c.facts.longhorn_nodes = Observation::NotQueried, NotApplicable, NotAsked, ""),
-    ("no managers", same, |c| c.facts.longhorn_instance_managers = absent(), Unknown, ObservationFailed, ""),
-    ("no attachments before Longhorn 1.5", same, |c| c.facts.longhorn_attachments = absent(), Pass, Passed, ""),
-    ("old", same, |c| c.now += jiff::SignedDuration::from_secs(31), Unknown, ObservationStale, ""),
-];
-
-pub(in crate::gates) fn tables() -> Vec<Table> {
-    let world = || World::healthy().with_longhorn();
-    vec![Table::new(world, &rows::all()).exact(), Table::new(world, &[rows::PREDICTIONS, SOURCES].concat())]
 }

@@ -1,9 +1,7 @@
-//! Tests for gate `longhorn-volumes`. Each row makes one change to a healthy cluster with three nodes and three
-//! volumes.
+//! Tests for gate `longhorn-volumes`. They start from a healthy cluster with three nodes and three volumes.
 
 mod local;
 mod read_only;
-mod rows;
 
 use super::GATE;
 use crate::config::Scope;
@@ -97,9 +95,6 @@ impl World {
         self.named(Nodes, name)["spec"]["unschedulable"] = json!(true);
     }
 }
-
-/// The message for a healthy cluster.
-pub(super) const PASS_MESSAGE: &str = "3 Longhorn volumes healthy (2 attached)";
 
 #[test]
 fn remediation_says_whether_and_when_a_volume_recovers() {
@@ -239,43 +234,6 @@ fn scales_to_five_thousand_volumes() {
     }
     let finding = world.case().evaluate(&GATE);
     assert_eq!(finding.message, "5000 Longhorn volumes healthy (5000 attached)");
-}
-
-const SOURCES: &[Row] = &[
-    when("not installed").cluster(|w| *w = World::healthy()).does_not_apply(NotInstalled, ""),
-    when("not requested").input(|c| c.facts.longhorn_volumes = Observation::NotQueried).does_not_apply(NotAsked, ""),
-    when("replicas without volumes").input(|c| c.facts.longhorn_volumes = absent()).is_unknown(ObservationFailed, ""),
-    when("replicas absent").input(|c| c.facts.longhorn_replicas = absent()).is_unknown(ObservationFailed, ""),
-    when("engines absent").input(|c| c.facts.longhorn_engines = absent()).is_unknown(ObservationFailed, ""),
-    when("settings absent").input(|c| c.facts.longhorn_settings = absent()).is_unknown(ObservationFailed, ""),
-    when("replicas not requested")
-        .input(|c| c.facts.longhorn_replicas = Observation::NotQueried)
-        .is_unknown(ObservationFailed, ""),
-    when("no tickets before Longhorn 1.5").input(|c| c.facts.longhorn_attachments = absent()).passes(""),
-    when("attachments only supply a timestamp")
-        .input(|c| c.facts.volume_attachments = failed(FailureKind::Forbidden))
-        .passes(""),
-    when("too old").input(|c| c.now += jiff::SignedDuration::from_secs(31)).is_unknown(ObservationStale, ""),
-    when("degraded, without replicas")
-        .cluster(|w| w.fail("pvc-a", "worker3", 9))
-        .input(|c| c.facts.longhorn_replicas = failed(FailureKind::Forbidden))
-        .blocks(LonghornVolumeDegraded, ""),
-    when("degraded, without nodes")
-        .cluster(|w| w.fail("pvc-a", "worker3", 9))
-        .input(|c| c.facts.nodes = failed(FailureKind::Forbidden))
-        .blocks(LonghornVolumeDegraded, ""),
-    when("degraded, without settings")
-        .cluster(|w| w.fail("pvc-a", "worker3", 9))
-        .input(|c| c.facts.longhorn_settings = failed(FailureKind::Forbidden))
-        .blocks(LonghornVolumeDegraded, ""),
-    when("the last replica, without engines")
-        .cluster(|w| w.attach("pvc-d", "worker1", &["worker2"]))
-        .input(|c| c.facts.longhorn_engines = failed(FailureKind::Forbidden))
-        .blocks(LonghornLastReplicaOnTarget, ""),
-];
-
-pub(in crate::gates) fn tables() -> Vec<Table> {
-    vec![Table::new(world, &rows::all()).exact(), Table::new(world, SOURCES), local::table(), read_only::table()]
 }
 
 #[test]

@@ -48,36 +48,6 @@ fn case(moment: Moment, change: fn(&mut Vec<Value>)) -> Case {
     case
 }
 
-/// Other nodes block the start, and the target blocks its verification.
-pub(in crate::gates) fn tables() -> Vec<Table> {
-    type Change = (&'static str, fn(&mut World));
-    let harmless: [Change; 2] = [
-        ("healthy", same),
-        ("an ordinary pod fails", |w| {
-            pods(w, |pods| pods.push(json!({"metadata": {"name": "a"}, "spec": {}, "status": {}})));
-        }),
-    ];
-    let elsewhere: [Change; 2] = [
-        ("another node's crashes", |w| pods(w, |pods| crash(&mut pods[0]))),
-        ("another node's is missing", |w| pods(w, |pods| drop(pods.remove(0)))),
-    ];
-    let on_target: [Change; 2] = [
-        ("the target's crashes", |w| pods(w, |pods| crash(&mut pods[1]))),
-        ("the target's is missing", |w| pods(w, |pods| drop(pods.remove(1)))),
-    ];
-    let table = |changes: [Change; 2], moments, status, reason| {
-        let rows = changes.map(|(name, change)| -> Row { (name, change, run, status, reason, "") });
-        Table::new(world, &rows).at(moments)
-    };
-    vec![
-        table(harmless, GATE.moments, Pass, Passed),
-        table(elsewhere, &[Start, Handover, Settle], Block, StaticPodNotReady),
-        table(elsewhere, &[Verify], Pass, Passed),
-        table(on_target, &[Start, Handover], Warn, StaticPodNotReady),
-        table(on_target, &[Verify, Settle], Block, StaticPodNotReady),
-    ]
-}
-
 #[test]
 fn preexisting_failure_only_warns() {
     let at = |moment| case(moment, |pods| crash(&mut pods[1]));

@@ -332,14 +332,6 @@ fn others_suffix(summary: Reason, rest: &[Problem]) -> String {
     format!("; and {} more{names}", rest.len())
 }
 
-/// The message of a finding without the list of other reasons, which the tests of this module cover.
-#[cfg(test)]
-pub(crate) fn main_message(finding: &Finding) -> &str {
-    let counted = finding.message.rfind("; and ").map_or(0, |at| at + "; and ".len());
-    let names = finding.message[counted..].find(" more (").map(|at| counted + at + " more".len());
-    &finding.message[..names.unwrap_or(finding.message.len())]
-}
-
 /// The maximum age of a probed source, in seconds.
 const DEFAULT_MAX_AGE_SECONDS: i64 = 60;
 

@@ -1,7 +1,7 @@
 //! Checks that each pod that the maintenance stops can come back. [`crate::drain::EvictionHarm`] decides that.
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Subject, Trigger, reboot_command};
 use crate::drain::{

@@ -1,7 +1,7 @@
 //! Warns about a node or its pods that serve a volume to other pods.
 
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use super::impact::read_or_warn;
 use super::obstacles::{is_evicted, pods_elsewhere};

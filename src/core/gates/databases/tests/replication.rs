@@ -7,12 +7,6 @@ fn synchronous(world: &mut World, nodes: &[&str], settings: Value) {
     pg(world)["spec"]["postgresql"] = json!({"synchronous": settings});
 }
 
-fn pin(world: &mut World) {
-    for pod in world.of(CnpgPods) {
-        pod["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": pod["spec"]["nodeName"]});
-    }
-}
-
 fn archive_fails(world: &mut World) {
     let failure =
         json!({"type": "ContinuousArchiving", "status": "False", "reason": "Failing", "message": "exit status 4"});
@@ -24,27 +18,6 @@ fn diverged(world: &mut World, promoted: i64) {
     status["timelineID"] = json!(7);
     status["currentPrimaryTimestamp"] = json!(ago(promoted));
     status["instancesReportedState"] = json!({"pg-1": {"timeLineID": 7}, "pg-2": {"timeLineID": 6}, "pg-3": {}});
-}
-
-#[rustfmt::skip]
-pub(super) fn table() -> Table {
-    const TWO: &[&str] = &["worker1", "worker2"];
-    const THREE: &[&str] = &["worker1", "worker2", "worker3"];
-    const ROWS: &[Row] = &[
-        ("its only standby moves", |w| synchronous(w, TWO, json!({"number": 1})), start, Warn, DatabaseGoesDown, "no commit until its instance on worker2 has moved"),
-        ("it waits for the node", |w| { synchronous(w, TWO, json!({"number": 1})); pin(w); }, start, Warn, DatabaseGoesDown, "no commit while worker2 is down, because it requires 1 synchronous standby"),
-        ("both standbys are required", |w| synchronous(w, THREE, json!({"number": 2})), start, Warn, DatabaseGoesDown, "2 synchronous standbys"),
-        ("a spare standby", |w| synchronous(w, THREE, json!({"number": 1})), start, Pass, Passed, "can tolerate"),
-        ("only preferred", |w| synchronous(w, TWO, json!({"number": 1, "dataDurability": "preferred"})), start, Pass, Passed, "can tolerate"),
-        ("an external standby", |w| synchronous(w, TWO, json!({"number": 1, "standbyNamesPost": ["dr"]})), start, Pass, Passed, "can tolerate"),
-        ("no standby on the node", |w| synchronous(w, &["worker1", "worker3"], json!({"number": 1})), start, Pass, Passed, "can tolerate"),
-        ("the archive fails", archive_fails, start, Block, DatabaseArchivingFails, "(Failing), so pg-1 could not rejoin"),
-        ("with the primary elsewhere", |w| { *w = spread(THREE); archive_fails(w); }, start, Warn, DatabaseArchivingFails, "after a switchover"),
-        ("after the run", archive_fails, settle, Warn, DatabaseArchivingFails, "cannot archive"),
-        ("an earlier timeline", |w| diverged(w, 86_400), start, Warn, DatabaseStandbyDiverged, "(pg-2)"),
-        ("just after a promotion", |w| diverged(w, 300), start, Pass, Passed, "can tolerate"),
-    ];
-    Table::new(three, ROWS)
 }
 
 #[test]

@@ -22,37 +22,6 @@ fn member_of(kind: &str, members: i64, ready: i64) -> World {
     world
 }
 
-/// The strict-local volume of a replicated database only warns.
-pub(super) fn table() -> Table {
-    const LAST: Reason = LonghornLastReplicaOnTarget;
-    fn configured(case: &mut Case) {
-        case.settings = settings("databases = [{ namespace = 'media', pods = 'app=web', instances = 3 }]");
-    }
-    fn single_node(world: &mut World) {
-        *world = member_of("ReplicaSet", 1, 1);
-        world.set(Nodes, &[node("worker2")]);
-        world.of(LonghornVolumes).retain(|volume| volume["metadata"]["name"] == "db");
-    }
-    #[rustfmt::skip]
-    let rows: &[Row] = &[
-        ("CloudNativePG", same, start, Warn, LAST, ""),
-        ("a StatefulSet", |w| *w = member_of("StatefulSet", 3, 3), start, Warn, LAST, ""),
-        ("a configured database", |w| *w = member_of("StrimziPodSet", 3, 3), configured, Warn, LAST, ""),
-        ("a single node", single_node, start, Warn, LAST, ""),
-        ("a restart keeps it attached", same, |c| { scope(c, "service-restart"); c.moment = Handover; }, Warn, LAST, ""),
-        ("a Deployment", |w| *w = member_of("ReplicaSet", 3, 3), start, Block, LAST, ""),
-        ("one instance", |w| *w = member_of("Cluster", 1, 1), start, Block, LAST, ""),
-        ("a member is missing", |w| *w = member_of("StatefulSet", 3, 2), start, Block, LAST, ""),
-        ("it could follow its pod", |w| w.spec("db")["dataLocality"] = json!(""), start, Block, LAST, ""),
-        ("the default policy", |w| drop(w.of(LonghornSettings).remove(0)), start, Block, LAST, ""),
-        ("a power-off", same, |c| scope(c, "power-off"), Block, LAST, ""),
-        ("by config", same, |c| c.settings.longhorn.single_replica = SingleReplica::Block, Block, LAST, ""),
-        ("still attached after the drain", same, |c| c.moment = Handover, Block, LAST, ""),
-        ("unread pods", same, |c| c.facts.target_pods = Observation::NotQueried, Block, LAST, ""),
-    ];
-    Table::new(|| member_of("Cluster", 3, 3), rows)
-}
-
 /// The pod of a Deployment selects the target, which has the only replica of its volume.
 fn pinned_app() -> World {
     let mut world = member_of("ReplicaSet", 1, 1);

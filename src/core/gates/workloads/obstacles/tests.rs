@@ -64,20 +64,6 @@ fn manual_power_off(case: &mut Case) {
     case.scope.name = crate::api::POWER_OFF_SCOPE.to_owned();
 }
 
-/// The pod is the only one of a StatefulSet, and has only an `emptyDir`.
-fn without_persistence(world: &mut World) {
-    *world.of(StatefulSets) = std::mem::take(world.of(ReplicaSets));
-    world.of(TargetPods)[0]["metadata"]["ownerReferences"][0]["kind"] = json!("StatefulSet");
-    world.of(TargetPods)[0]["spec"]["volumes"] = json!([{"name": "db", "emptyDir": {}}]);
-}
-
-/// The only node that the pod selects has got a taint.
-fn tainted(world: &mut World) {
-    world.of(TargetPods)[0]["spec"]["nodeSelector"] = json!({"disk": "ssd"});
-    world.named(Nodes, "worker2")["metadata"]["labels"]["disk"] = json!("ssd");
-    world.named(Nodes, "worker2")["spec"]["taints"] = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
-}
-
 fn on_host_network(world: &mut World) {
     world.of(TargetPods)[0]["spec"]["hostNetwork"] = json!(true);
 }
@@ -107,74 +93,6 @@ fn check_variants(fault: fn(&mut World), reason: Reason, variants: &[Variant]) {
         change(&mut world);
         assert_eq!(verdict(world), (*status, if *status == Pass { Passed } else { reason }), "row {row}");
     }
-}
-
-pub(in crate::gates) fn table() -> Table {
-    fn forbidden(case: &mut Case) {
-        case.facts.persistent_volume_claims = failed(FailureKind::Forbidden);
-    }
-    fn not_queried(case: &mut Case) {
-        case.facts.persistent_volume_claims = Observation::NotQueried;
-    }
-    fn not_queried_in_a_run(case: &mut Case) {
-        not_queried(case);
-        case.run = Some(RunContext::default());
-    }
-    fn before_reboot(case: &mut Case) {
-        handover(case);
-        cordon_only(case);
-    }
-    fn dump_before_reboot(case: &mut Case) {
-        before_reboot(case);
-        not_queried(case);
-        case.run = None;
-    }
-    let driver = "pod shop/web-a needs CSI driver disk.example.com, which is missing on worker3, where it can be";
-    let claim = "pod shop/web-a uses PersistentVolumeClaim shop/data, which is being deleted, so its data can be lost \
-                 when the pod stops; copy the data";
-    let rows: &[Row] = &[
-        ("nothing is deleted", same, start, Pass, Passed, "no pod on worker2 would be lost"),
-        ("a deleted claim", deleted_claim, start, Block, ClaimBeingDeleted, claim),
-        ("a deleted volume", |w| delete(w, PersistentVolumes), start, Block, VolumeBeingDeleted, "PersistentVolume pv"),
-        ("a deleted controller", |w| delete(w, ReplicaSets), start, Block, ControllerBeingDeleted, "shop/web-1"),
-        ("forbidden claims", same, forbidden, Unknown, ObservationFailed, "persistent-volume-claims (forbidden)"),
-        ("an earlier dump", same, not_queried, Warn, NotAsked, "the input contains none"),
-        ("a run without claims", same, not_queried_in_a_run, Unknown, NotAsked, "persistent-volume-claims"),
-        ("a claim deleted during a cordon-only run", deleted_claim, before_reboot, Block, ClaimBeingDeleted, claim),
-        ("a controller deleted during it", |w| delete(w, ReplicaSets), before_reboot, NotApplicable, Passed, ""),
-        ("an earlier dump of it", same, dump_before_reboot, Warn, NotAsked, "the input contains none"),
-        ("a node without the driver", without_driver, start, Warn, VolumeDriverMissing, driver),
-        (
-            "an image on one node",
-            node_content::own_image,
-            manual_power_off,
-            Block,
-            ImageMissingElsewhere,
-            "not listed on worker3",
-        ),
-        (
-            "a host path",
-            node_content::host_data,
-            manual_power_off,
-            Block,
-            HostPathDataLeftBehind,
-            "kubernetes.io/hostname=worker2",
-        ),
-        (
-            "a volume of Podman",
-            node_content::system_data,
-            manual_power_off,
-            Warn,
-            SystemPathLeftBehind,
-            "/var/lib/containers/web",
-        ),
-        ("a later taint", tainted, start, Block, TaintNotTolerated, "does not tolerate the taint dedicated"),
-        ("only an emptyDir", without_persistence, manual_power_off, Block, EmptyDirDataLost, "add a drain rule with"),
-        ("the host network", on_host_network, start, Warn, PodAddressChanges, "a volume that may have to detach"),
-        ("a shared claim", shared, start, Block, ClaimShared, "shop/web-a shares claim shop/data with pod shop/web-b"),
-        ("a tightened level", tightened, start, Warn, PodSecurityViolated, "level baseline (hostNetwork)"),
-    ];
-    Table::new(world, rows)
 }
 
 #[test]

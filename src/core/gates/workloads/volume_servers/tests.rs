@@ -15,10 +15,6 @@ fn world() -> World {
     world
 }
 
-fn skip(world: &mut World, name: &str) {
-    world.named(TargetPods, name)["metadata"]["labels"]["cluster.x-k8s.io/drain"] = json!("skip");
-}
-
 /// The client runs on another node.
 fn remote(world: &mut World) {
     let mut client = world.of(TargetPods).remove(1);
@@ -58,28 +54,6 @@ fn names_the_remote_clients_of_a_server_that_does_not_move() {
     for source in [PersistentVolumes, OtherPods, VolumeServices, VolumeEndpoints] {
         assert!(!selections(source, &case.facts, &case.settings).is_empty(), "{source}");
     }
-}
-
-pub(in crate::gates) fn table() -> Table {
-    use Reason::VolumeServerOnTarget as Serves;
-    fn restart(case: &mut Case) {
-        cordon_only(case);
-        case.scope.reboots = false;
-    }
-    fn unreadable(case: &mut Case) {
-        case.facts.volume_services = failed(FailureKind::Timeout);
-    }
-    let ordered = "pod shop/nfs-a serves a volume to shop/web-a on worker2; it is evicted once these clients are gone";
-    let rows: &[Row] = &[
-        ("a server and its client", same, start, Warn, Serves, ordered),
-        ("the client stays", |w| skip(w, "web-a"), start, Warn, Serves, "shop/web-a on worker2; the server can stop"),
-        ("the server stays", |w| skip(w, "nfs-a"), start, Pass, Passed, ""),
-        ("both go down with the node", same, cordon_only, Warn, Serves, "the server can stop first"),
-        ("both keep running", same, restart, NotApplicable, Passed, ""),
-        ("a server outside the cluster", |w| w.of(VolumeServices).clear(), start, Pass, Passed, ""),
-        ("unreadable Services", same, unreadable, Warn, ObservationFailed, "volume-services"),
-    ];
-    Table::new(world, rows)
 }
 
 #[test]

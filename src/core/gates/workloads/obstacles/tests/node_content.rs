@@ -35,11 +35,6 @@ pub(super) fn host_data(world: &mut World) {
     spec(world)["volumes"] = json!([{"name": "data", "hostPath": {"path": "/srv/web"}}]);
 }
 
-pub(super) fn system_data(world: &mut World) {
-    host_data(world);
-    spec(world)["volumes"][0]["hostPath"]["path"] = json!("/var/lib/containers/web");
-}
-
 #[test]
 fn an_image_must_be_on_each_destination_unless_it_is_pulled() {
     fn without_registry(world: &mut World) {
