@@ -46,11 +46,11 @@ impl Doctor {
         let stage = if self.pre { Stage::BeforeInstall } else { Stage::Installed };
         let mut sources = doctor::sources();
         if !self.pre {
-            sources.extend(init::sources_with(settings).into_iter());
+            sources.extend(init::sources_with(settings));
         }
         let tries_replacements = self.input.is_live() && !self.pre;
         if tries_replacements {
-            sources.extend(shutdown::SOURCES.into_iter());
+            sources.extend(shutdown::SOURCES);
         }
         let mut gathered = self.input.gather(common, settings, sources, None).await?;
 

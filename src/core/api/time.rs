@@ -10,32 +10,36 @@ use serde::{Deserialize, Serialize};
 /// A stored time. Text that is not a valid time is kept and written back unchanged. The default is empty.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
-pub struct Time {
+pub struct Time(Option<Box<Parsed>>);
+
+/// It is boxed, because a status has dozens of times, most of which are not set.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Parsed {
     text: String,
     instant: Option<Timestamp>,
 }
 
 impl Time {
     /// The instant, if the time is valid. Callers fail closed: an invalid deadline has passed.
-    pub const fn instant(&self) -> Option<Timestamp> {
-        self.instant
+    pub fn instant(&self) -> Option<Timestamp> {
+        self.0.as_ref()?.instant
     }
 
     /// The stored text.
     pub fn as_str(&self) -> &str {
-        &self.text
+        self.0.as_ref().map_or("", |parsed| &parsed.text)
     }
 
     /// Whether no time is set.
     pub const fn is_empty(&self) -> bool {
-        self.text.is_empty()
+        self.0.is_none()
     }
 }
 
 impl From<Timestamp> for Time {
     fn from(at: Timestamp) -> Self {
         let at = Timestamp::from_second(at.as_second()).unwrap_or(at);
-        Self { text: at.to_string(), instant: Some(at) }
+        Self(Some(Box::new(Parsed { text: at.to_string(), instant: Some(at) })))
     }
 }
 
@@ -47,19 +51,22 @@ impl From<&str> for Time {
 
 impl From<String> for Time {
     fn from(text: String) -> Self {
-        Self { instant: text.parse().ok(), text }
+        if text.is_empty() {
+            return Self(None);
+        }
+        Self(Some(Box::new(Parsed { instant: text.parse().ok(), text })))
     }
 }
 
 impl From<Time> for String {
     fn from(time: Time) -> Self {
-        time.text
+        time.0.map_or_default(|parsed| parsed.text)
     }
 }
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.text)
+        f.pad(self.as_str())
     }
 }
 
