@@ -103,15 +103,18 @@ pub fn publish(
     if results != QueryResults::default() || old.contains_key(names::STATE_QUERIES_KEY) {
         change.write(names::STATE_QUERIES_KEY, document::to_json(&results));
     }
-    if let Some(grid) = &observed.grid {
-        let is_current = |old: Grid| {
-            old.has_same_verdicts(grid) && grid.at.duration_since(old.at).as_secs() < MATRIX_REFRESH_SECONDS
-        };
-        if change.decision.data.contains_key(names::STATE_MATRIX_KEY) || !Grid::read(old).is_some_and(is_current) {
-            change.write(names::STATE_GRID_KEY, document::to_json(grid));
-        }
+    if let Some(grid) = &observed.grid
+        && (change.decision.data.contains_key(names::STATE_MATRIX_KEY) || !has_current_grid(old, grid))
+    {
+        change.write(names::STATE_GRID_KEY, document::to_json(grid));
     }
     *decision = change.decision;
+}
+
+/// Whether the stored grid has the verdicts of this one, and is not due for a refresh.
+fn has_current_grid(data: &BTreeMap<String, String>, grid: &Grid) -> bool {
+    let Some(old) = Grid::read(data) else { return false };
+    old.has_same_verdicts(grid) && grid.at.duration_since(old.at).as_secs() < MATRIX_REFRESH_SECONDS
 }
 
 /// Returns the data of the ConfigMap `maint-state`, if it was read and exists.

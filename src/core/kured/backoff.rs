@@ -38,10 +38,10 @@ impl Attempt<'_> {
 impl<'a> From<&'a Maintenance> for Attempt<'a> {
     fn from(maintenance: &'a Maintenance) -> Self {
         let status = maintenance.status.as_ref();
-        let started_in = || Some(status?.node.as_ref()?.boot_id_before.as_str());
+        let node = status.and_then(|status| status.node.as_ref());
         Self {
             name: maintenance.name(),
-            boot_id: maintenance.spec.boot_id.as_deref().or_else(started_in),
+            boot_id: maintenance.spec.boot_id.as_deref().or_else(|| node.map(|node| node.boot_id_before.as_str())),
             scope: &maintenance.spec.scope,
             reboots: status.is_some_and(|status| status.reboots),
             outcome: status.map_or("", |status| status.outcome.as_str()),
@@ -86,8 +86,9 @@ impl<'a> Backoff<'a> {
         runs: impl IntoIterator<Item = impl Into<Attempt<'a>>>,
         now: Timestamp,
     ) -> Option<Self> {
-        let counts = |run: &Attempt<'_>| run.boot_id == Some(node.boot_id.as_str()) && run.is_for_reboot();
-        let attempts: Vec<Attempt<'a>> = runs.into_iter().map(Into::into).filter(counts).collect();
+        let runs = runs.into_iter().map(Into::<Attempt<'a>>::into);
+        let attempts: Vec<_> =
+            runs.filter(|run| run.boot_id == Some(node.boot_id.as_str()) && run.is_for_reboot()).collect();
         let last = *attempts.iter().max_by_key(|run| (run.created, run.name))?;
         let times = i32::from(u8::try_from(attempts.len()).unwrap_or(MAX_ATTEMPTS).min(MAX_ATTEMPTS));
         let until = last.created?.checked_add(PER_ATTEMPT.saturating_mul(times)).ok()?;

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use regex_automata::dfa::{Automaton, StartError, dense};
+use regex_automata::dfa::{Automaton, dense};
 use regex_automata::util::primitives::StateID;
 use regex_automata::util::{start, syntax};
 use regex_automata::{Anchored, nfa::thompson};
@@ -39,8 +39,8 @@ pub fn matches(expression: &str) -> Result<Matches, String> {
         .thompson(thompson::Config::new().utf8(false).nfa_size_limit(Some(SIZE_LIMIT)))
         .build(expression)
         .map_err(|error| std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string))?;
-    let describe = |error: StartError| error.to_string();
-    let mut state = automaton.start_state(&start::Config::new().anchored(Anchored::No)).map_err(describe)?;
+    let mut state =
+        automaton.start_state(&start::Config::new().anchored(Anchored::No)).map_err(|error| error.to_string())?;
     for byte in PREFIX.bytes() {
         state = automaton.next_state(state, byte);
         if automaton.is_match_state(state) {

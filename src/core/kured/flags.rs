@@ -207,8 +207,10 @@ impl Flags {
     }
 
     fn given_or_default(&self, flag: Flag) -> Result<Value, FlagProblem> {
-        let default = || parse_value(flag, &[Some(flag.spec().default.to_owned())]);
-        self.values.get(&flag).map_or_else(default, |(value, _)| value.clone())
+        match self.values.get(&flag) {
+            Some((value, _)) => value.clone(),
+            None => parse_value(flag, &[Some(flag.spec().default.to_owned())]),
+        }
     }
 }
 
@@ -294,11 +296,12 @@ fn value_of(
     version: Option<Version>,
 ) -> Option<(Result<Value, FlagProblem>, Origin)> {
     let spec = flag.spec();
-    // An older version ignores the variable of a flag that it does not have.
     let known = version.is_none_or(|version| version >= spec.since);
-    let variable = command.variable(&flag.variable()).filter(|_| known);
+    let variable = command.variable(&flag.variable());
     let wins = version.map(|version| version >= Version::ENVIRONMENT_WINS);
     let variable = match (variable, wins, spec.kind) {
+        // An older version ignores the variable of a flag that it does not have.
+        _ if !known => None,
         // Since 1.16.2, `--blocking-pod-selector` cannot be set from the environment.
         (Some(_), Some(true), Kind::Array) => None,
         // Older versions use viper, which ignores empty variables.
@@ -344,8 +347,10 @@ fn needs_version(flag: Flag, variable: Option<&str>) -> FlagProblem {
 fn parse_value(flag: Flag, given: &[Option<String>]) -> Result<Value, FlagProblem> {
     let mut texts = Vec::new();
     for text in given {
-        let hidden = || problem(flag.as_str(), "", "cannot be determined: its value comes from valueFrom");
-        texts.push(text.as_deref().ok_or_else(hidden)?);
+        let Some(text) = text else {
+            return Err(problem(flag.as_str(), "", "cannot be determined: its value comes from valueFrom"));
+        };
+        texts.push(text.as_str());
     }
     let last = texts.last().copied().unwrap_or_default();
     let invalid = |why: &str| problem(flag.as_str(), last, &format!("has invalid value `{last}`: {why}"));

@@ -29,10 +29,11 @@ crate::api::names! {
 
 /// A kured that reboots nodes with all their pods, because it leaves the drain to maint and does not query it.
 pub fn without_drain(facts: &Facts) -> Option<&DaemonSet> {
-    let skips = |set: &&DaemonSet| {
-        kured_container(set).is_some_and(|kured| skips_drain(&Flags::from_container(kured, Some(NODE))))
-    };
-    facts.daemon_sets.valid().filter(|set| set.desired > 0).find(skips)
+    facts.daemon_sets.valid().find(|set| set.desired > 0 && leaves_drain_to_maint(set))
+}
+
+fn leaves_drain_to_maint(set: &DaemonSet) -> bool {
+    kured_container(set).is_some_and(|kured| skips_drain(&Flags::from_container(kured, Some(NODE))))
 }
 
 /// Judges the pod templates by the rules of gate `kured`. Also returns the causes of [`Gating::NotGated`].

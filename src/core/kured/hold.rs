@@ -37,7 +37,10 @@ pub fn is_maint_entry(entry: &Entry) -> bool {
 /// Whether an entry belongs to a run. If kured dropped the owner field, the node name decides, because a node has at
 /// most one run in flight.
 pub fn belongs_to_run(entry: &Entry, node: &str, maintenance: &str) -> bool {
-    owner_of(entry).map_or_else(|| node_of(entry) == Some(node), |owner| owner == maintenance)
+    match owner_of(entry) {
+        Some(owner) => owner == maintenance,
+        None => node_of(entry) == Some(node),
+    }
 }
 
 /// Why the lock cannot be taken now.
@@ -70,13 +73,12 @@ pub fn take(
     now: Timestamp,
 ) -> Result<Option<String>, AcquireError> {
     let lock = location.lock()?;
-    let owned = |lock: &Lock| lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();
     if location.concurrency <= 1 {
         return match lock {
             Some(lock) if lock.format == Format::Multi => {
                 Err(AcquireError::Format { format: lock.format, concurrency: location.concurrency })
             }
-            Some(lock) if owned(&lock) > 0 => Ok(None),
+            Some(lock) if count_owned(&lock, node, maintenance) > 0 => Ok(None),
             Some(lock) if lock.entries.is_empty() => Ok(Some(entry(node, maintenance, now, None).to_string())),
             Some(lock) => {
                 mutant!(OverwritesLock => return Ok(Some(entry(node, maintenance, now, None).to_string())));
@@ -96,7 +98,7 @@ pub fn take(
     }
     // kured counts all entries, including expired ones until the list is full. With one maint entry per slot, no slot
     // becomes free when another holder leaves.
-    let missing = location.concurrency.saturating_sub(owned(&lock));
+    let missing = location.concurrency.saturating_sub(count_owned(&lock, node, maintenance));
     if missing == 0 {
         return Ok(None);
     }
@@ -106,6 +108,11 @@ pub fn take(
         list.extend((0..missing).map(|index| entry(node, maintenance, now, Some(first + index))));
     }
     Ok(Some(value.to_string()))
+}
+
+/// How many entries of the lock belong to the run.
+fn count_owned(lock: &Lock, node: &str, maintenance: &str) -> usize {
+    lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count()
 }
 
 /// Removes the run's entries. Returns whether the lock changed, and its new value. `None` deletes the annotation, as

@@ -55,11 +55,7 @@ impl Holder {
     }
 
     fn from_entry(entry: &Entry, nodes: &BTreeSet<&str>, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Self {
-        let is_owner = |maintenance: &&&MaintenanceSummary| match owner_of(entry) {
-            Some(owner) => maintenance.metadata.uid == owner,
-            None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
-        };
-        let maintenance = maintenances.iter().find(is_owner);
+        let maintenance = maintenances.iter().find(|maintenance| is_owner(maintenance, entry));
         let node_exists = nodes.contains(entry.node_id.as_str());
         Self {
             name: entry.node_id.clone(),
@@ -73,6 +69,14 @@ impl Holder {
             maintenance: maintenance
                 .map(|maintenance| format!("{} ({})", maintenance.metadata.name, maintenance.phase)),
         }
+    }
+}
+
+/// Whether the entry names the run as its owner, or has no owner and names the node of a run in flight.
+fn is_owner(maintenance: &MaintenanceSummary, entry: &Entry) -> bool {
+    match owner_of(entry) {
+        Some(owner) => maintenance.metadata.uid == owner,
+        None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
     }
 }
 

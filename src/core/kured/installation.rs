@@ -17,11 +17,13 @@ pub struct Installation<'a> {
 
 /// Every DaemonSet that runs kured, in the order given.
 pub fn installations<'a>(daemon_sets: &[&'a DaemonSet]) -> Vec<Installation<'a>> {
-    let of = |daemon_set: &&'a DaemonSet| {
-        let container = kured_container(daemon_set)?;
-        Some(Installation { daemon_set, template: Flags::from_container(container, None) })
-    };
-    daemon_sets.iter().filter_map(of).collect()
+    let mut found = Vec::new();
+    for &daemon_set in daemon_sets {
+        if let Some(container) = kured_container(daemon_set) {
+            found.push(Installation { daemon_set, template: Flags::from_container(container, None) });
+        }
+    }
+    found
 }
 
 impl Installation<'_> {
@@ -50,8 +52,8 @@ pub fn lags_only_away(daemon_set: &DaemonSet, pods: &[&KuredPod], facts: &Facts,
 /// The flags in the template of the DaemonSet that owns one of these kured pods. Node pools can differ in their flags.
 pub fn template_flags(facts: &Facts, pods: &[&Pod]) -> Option<Flags> {
     pods.iter().find_map(|pod| {
-        let owns = |set: &&DaemonSet| super::pods::is_pod_of(set, pod);
-        let container = facts.daemon_sets.valid().filter(owns).find_map(kured_container)?;
+        let mut owners = facts.daemon_sets.valid().filter(|set| super::pods::is_pod_of(set, pod));
+        let container = owners.find_map(kured_container)?;
         Some(Flags::from_container(container, pod.node_name.as_deref()))
     })
 }

@@ -18,17 +18,20 @@ impl Flags {
     /// Fails if the value is unknown, or an entry is not a valid `key=value`. kured panics on an entry without `=`, and
     /// the API server would reject an uncordon with an invalid label.
     pub fn labels(&self, flag: Flag) -> Result<BTreeMap<String, String>, FlagProblem> {
-        let label = |entry: String| match entry.split_once('=') {
-            Some((key, value)) if is_key(key) && (value.is_empty() || is_name(value)) => {
-                Ok((key.to_owned(), value.to_owned()))
-            }
-            _ => Err(FlagProblem {
-                flag: flag.as_str().to_owned(),
-                problem: format!("has invalid value `{entry}`: expected a label as key=value"),
-                value: entry,
-            }),
-        };
-        self.list(flag)?.into_iter().map(label).collect()
+        self.list(flag)?.into_iter().map(|entry| parse_label(flag, entry)).collect()
+    }
+}
+
+fn parse_label(flag: Flag, entry: String) -> Result<(String, String), FlagProblem> {
+    match entry.split_once('=') {
+        Some((key, value)) if is_key(key) && (value.is_empty() || is_name(value)) => {
+            Ok((key.to_owned(), value.to_owned()))
+        }
+        _ => Err(FlagProblem {
+            flag: flag.as_str().to_owned(),
+            problem: format!("has invalid value `{entry}`: expected a label as key=value"),
+            value: entry,
+        }),
     }
 }
 
@@ -42,7 +45,9 @@ fn is_name(text: &str) -> bool {
 
 fn is_key(text: &str) -> bool {
     let Some((prefix, name)) = text.split_once('/') else { return is_name(text) };
-    let is_dns_label =
-        |part: &str| is_name(part) && !part.contains(|letter: char| letter == '_' || letter.is_ascii_uppercase());
     prefix.len() <= PREFIX_LIMIT && prefix.split('.').all(is_dns_label) && is_name(name)
+}
+
+fn is_dns_label(text: &str) -> bool {
+    is_name(text) && !text.contains(|letter: char| letter == '_' || letter.is_ascii_uppercase())
 }

@@ -125,58 +125,41 @@ fn read<T>(value: Result<T, FlagProblem>, issues: &mut Vec<ConfigIssue>) -> Opti
 }
 
 fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
-    let mut push = |status, reason, description: String, value: String, expected: &str| {
-        issues.push(ConfigIssue { status, reason, description, flag: None, value, expected: expected.to_owned() });
+    let version = match &flags.version {
+        Ok(version) => version,
+        Err(unknown) => {
+            issues.push(ConfigIssue {
+                status: Status::Unknown,
+                reason: Reason::KuredVersionUnknown,
+                description: format!("has an unknown version: {unknown}"),
+                flag: None,
+                value: unknown.image.clone(),
+                expected: "a tag such as 1.23.0".to_owned(),
+            });
+            return;
+        }
     };
-    match &flags.version {
-        Err(unknown) => push(
-            Status::Unknown,
-            Reason::KuredVersionUnknown,
-            format!("has an unknown version: {unknown}"),
-            unknown.image.clone(),
-            "a tag such as 1.23.0",
-        ),
-        Ok(version) if version.locks_before_query() => push(
-            Status::Block,
-            Reason::KuredVersionUnsupported,
-            format!(
-                "is version {version}, which takes its lock before it queries maint and keeps it when denied \
-                 (kured#792)"
-            ),
-            version.to_string(),
-            "1.16.2 or newer",
-        ),
-        Ok(version) if !version.is_first_generation() || *version < OLDEST => push(
-            Status::Block,
-            Reason::KuredVersionUnsupported,
-            format!("is version {version}, which maint does not support"),
-            version.to_string(),
-            "1.16.2 to 1.23.0",
-        ),
-        Ok(version)
-            if (version.major, version.minor) > (Version::LATEST_SUPPORTED.major, Version::LATEST_SUPPORTED.minor) =>
-        {
-            push(
-                Status::Warn,
-                Reason::KuredSettingRisky,
-                format!("is version {version}, newer than the latest supported version {}", Version::LATEST_SUPPORTED),
-                version.to_string(),
-                "1.16.2 to 1.23.0",
-            );
-        }
-        Ok(version)
-            if version.multi_always_uncordons() && flags.int(Flag::Concurrency).is_ok_and(|count| count > 1) =>
-        {
-            push(
-                Status::Warn,
-                Reason::KuredSettingRisky,
-                format!("is version {version}, which always uncordons its node if --concurrency is above 1"),
-                version.to_string(),
-                "1.16.2 or newer",
-            );
-        }
-        Ok(_) => {}
-    }
+
+    let latest = Version::LATEST_SUPPORTED;
+    let (status, reason, description, expected) = if version.locks_before_query() {
+        let description = format!(
+            "is version {version}, which takes its lock before it queries maint and keeps it when denied (kured#792)"
+        );
+        (Status::Block, Reason::KuredVersionUnsupported, description, "1.16.2 or newer")
+    } else if !version.is_first_generation() || *version < OLDEST {
+        let description = format!("is version {version}, which maint does not support");
+        (Status::Block, Reason::KuredVersionUnsupported, description, "1.16.2 to 1.23.0")
+    } else if (version.major, version.minor) > (latest.major, latest.minor) {
+        let description = format!("is version {version}, newer than the latest supported version {latest}");
+        (Status::Warn, Reason::KuredSettingRisky, description, "1.16.2 to 1.23.0")
+    } else if version.multi_always_uncordons() && flags.int(Flag::Concurrency).is_ok_and(|count| count > 1) {
+        let description = format!("is version {version}, which always uncordons its node if --concurrency is above 1");
+        (Status::Warn, Reason::KuredSettingRisky, description, "1.16.2 or newer")
+    } else {
+        return;
+    };
+    let (value, expected) = (version.to_string(), expected.to_owned());
+    issues.push(ConfigIssue { status, reason, description, flag: None, value, expected });
 }
 
 /// The `--prometheus-url` that kured should use.
@@ -227,43 +210,40 @@ pub fn queries_any_installation(facts: &Facts) -> bool {
 fn all_urls(facts: &Facts, is_maint: impl Fn(&str, &str) -> bool) -> bool {
     // A placeholder for the node name that the kubelet would substitute.
     const NODE: &str = "a-node";
-    let queries_maint = |container: &Container| {
-        Flags::from_container(container, Some(NODE)).text(Flag::PrometheusUrl).is_ok_and(|url| is_maint(&url, NODE))
-    };
-    matches!(find_locks(facts), LockLocations::Found(_))
-        && facts.daemon_sets.valid().filter_map(kured_container).all(queries_maint)
+    if !matches!(find_locks(facts), LockLocations::Found(_)) {
+        return false;
+    }
+    let mut kureds = facts.daemon_sets.valid().filter_map(kured_container);
+    kureds.all(|kured| prometheus_url(kured, NODE).is_ok_and(|url| is_maint(&url, NODE)))
+}
+
+/// The `--prometheus-url` that the container would have on this node.
+fn prometheus_url(kured: &Container, node: &str) -> Result<String, FlagProblem> {
+    Flags::from_container(kured, Some(node)).text(Flag::PrometheusUrl)
 }
 
 /// Whether any kured may filter alerts by name, so that maint sends its denials as errors, which no filter can drop.
 /// Returns true if the flags cannot be read, or if pods may still have the flags of an older template.
 pub fn filters_alerts(facts: &Facts) -> bool {
-    let filters = |daemon_set: &DaemonSet| {
-        kured_container(daemon_set).is_some_and(|container| {
-            let flags = Flags::from_container(container, None);
-            !daemon_set.is_rolled_out()
-                || flags.origin(Flag::AlertFilterRegexp) != Origin::Default
-                || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
-        })
-    };
-    !matches!(facts.daemon_sets, Observation::Known { .. }) || facts.daemon_sets.valid().any(filters)
+    !matches!(facts.daemon_sets, Observation::Known { .. }) || facts.daemon_sets.valid().any(may_filter_alerts)
+}
+
+fn may_filter_alerts(daemon_set: &DaemonSet) -> bool {
+    let Some(container) = kured_container(daemon_set) else { return false };
+    let flags = Flags::from_container(container, None);
+    !daemon_set.is_rolled_out()
+        || flags.origin(Flag::AlertFilterRegexp) != Origin::Default
+        || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
 }
 
 fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
-    let block = |flag, description: String, value: String, expected: String| ConfigIssue {
-        status: Status::Block,
-        reason: Reason::KuredNotGated,
-        description,
-        flag: Some(flag),
-        value,
-        expected,
-    };
     if let Some(url) = read(flags.text(Flag::PrometheusUrl), issues) {
         if url.is_empty() {
             let description = "reboots without querying maint: --prometheus-url is not set".to_owned();
-            issues.push(block(Flag::PrometheusUrl, description, "not set".to_owned(), expected_url(settings)));
+            issues.push(not_gated(Flag::PrometheusUrl, description, "not set".to_owned(), expected_url(settings)));
         } else if let Err(why) = validate_url(&url, node, settings) {
             let description = format!("does not query maint correctly at --prometheus-url {url}: {why}");
-            issues.push(block(Flag::PrometheusUrl, description, url, expected_url(settings)));
+            issues.push(not_gated(Flag::PrometheusUrl, description, url, expected_url(settings)));
         }
     }
     // kured takes the lock under this name.
@@ -272,13 +252,17 @@ fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<
     {
         let shown = if name.is_empty() { "an empty name".to_owned() } else { name.clone() };
         let description = format!("takes its lock as {shown}: KURED_NODE_ID must be the name of its node");
-        issues.push(block(
+        issues.push(not_gated(
             Flag::NodeId,
             description,
             shown,
             "fieldRef spec.nodeName in variable KURED_NODE_ID".to_owned(),
         ));
     }
+}
+
+fn not_gated(flag: Flag, description: String, value: String, expected: String) -> ConfigIssue {
+    ConfigIssue { status: Status::Block, reason: Reason::KuredNotGated, description, flag: Some(flag), value, expected }
 }
 
 /// Whether kured leaves the drain to maint, and reboots without it. A URL that is meant for maint and is wrong makes kured wait.
@@ -405,14 +389,6 @@ fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue
 
 /// Warns about flags that do not block a run but make it less safe.
 fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
-    let warn = |flag: Flag, description: String, expected: &str| ConfigIssue {
-        status: Status::Warn,
-        reason: Reason::KuredSettingRisky,
-        description,
-        flag: Some(flag),
-        value: flags.format_value(flag),
-        expected: expected.to_owned(),
-    };
     if let Some(ttl) = read(flags.nanoseconds(Flag::LockTtl), issues)
         && ttl > 0
     {
@@ -420,16 +396,17 @@ fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
             "lets its lock expire after {}, even if its node has not recovered (--lock-ttl)",
             flags.format_value(Flag::LockTtl)
         );
-        issues.push(warn(Flag::LockTtl, description, "0"));
+        issues.push(risky(flags, Flag::LockTtl, description, "0"));
     }
     if let Some(timeout) = read(flags.nanoseconds(Flag::DrainTimeout), issues)
         && timeout <= 0
     {
         let description = "has no drain timeout (--drain-timeout 0)".to_owned();
-        issues.push(warn(Flag::DrainTimeout, description, "15m"));
+        issues.push(risky(flags, Flag::DrainTimeout, description, "15m"));
     }
     if read(flags.bool(Flag::ForceReboot), issues) == Some(true) {
-        issues.push(warn(Flag::ForceReboot, "reboots even if its drain fails (--force-reboot)".to_owned(), "false"));
+        let description = "reboots even if its drain fails (--force-reboot)".to_owned();
+        issues.push(risky(flags, Flag::ForceReboot, description, "false"));
     }
     if let Some(delay) = read(flags.nanoseconds(Flag::LockReleaseDelay), issues)
         && delay > 0
@@ -438,7 +415,7 @@ fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
             "keeps its lock for {} after the reboot, and the run waits for it (--lock-release-delay)",
             flags.format_value(Flag::LockReleaseDelay)
         );
-        issues.push(warn(Flag::LockReleaseDelay, description, "0"));
+        issues.push(risky(flags, Flag::LockReleaseDelay, description, "0"));
     }
     for flag in Flags::DELAYS {
         if read(flags.nanoseconds(flag), issues).is_some_and(|delay| delay > 0) {
@@ -447,26 +424,29 @@ fn check_risky_flags(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
                  time, but no gate can stop the reboot meanwhile",
                 flags.format_value(flag)
             );
-            issues.push(warn(flag, description, "0"));
+            issues.push(risky(flags, flag, description, "0"));
         }
+    }
+}
+
+fn risky(flags: &Flags, flag: Flag, description: String, expected: &str) -> ConfigIssue {
+    ConfigIssue {
+        status: Status::Warn,
+        reason: Reason::KuredSettingRisky,
+        description,
+        flag: Some(flag),
+        value: flags.format_value(flag),
+        expected: expected.to_owned(),
     }
 }
 
 fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut Vec<ConfigIssue>) {
     let Some(window) = read(Window::from_flags(flags), issues) else { return };
     let mistake = window.midnight_warning().map_or_else(String::new, |mistake| format!(" ({mistake})"));
-    let issue = |status, description: String| ConfigIssue {
-        status,
-        reason: Reason::KuredWindowTooNarrow,
-        description,
-        flag: Some(Flag::StartTime),
-        value: window.description().to_owned(),
-        expected: "no kured window, or one that covers all of maint's windows".to_owned(),
-    };
     let Some(closes) = window.closes_at(now) else {
         let next = window.opens_at(now).map_or_else(|| "never".to_owned(), |at| format!("at {at}"));
         let description = format!("is outside its own window, {}, which opens {next}{mistake}", window.description());
-        issues.push(issue(Status::Block, description));
+        issues.push(window_issue(&window, Status::Block, description));
         return;
     };
     let needed = settings.run.drain_timeout_seconds + settings.run.handover_timeout_seconds;
@@ -478,9 +458,20 @@ fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut
             crate::text::duration(left),
             crate::text::duration(needed)
         );
-        issues.push(issue(Status::Warn, description));
+        issues.push(window_issue(&window, Status::Warn, description));
     } else if !mistake.is_empty() {
-        issues.push(issue(Status::Warn, format!("has a misleading window{mistake}")));
+        issues.push(window_issue(&window, Status::Warn, format!("has a misleading window{mistake}")));
+    }
+}
+
+fn window_issue(window: &Window, status: Status, description: String) -> ConfigIssue {
+    ConfigIssue {
+        status,
+        reason: Reason::KuredWindowTooNarrow,
+        description,
+        flag: Some(Flag::StartTime),
+        value: window.description().to_owned(),
+        expected: "no kured window, or one that covers all of maint's windows".to_owned(),
     }
 }
 

@@ -60,8 +60,8 @@ impl LockLocation {
     /// Whether the pod belongs to a DaemonSet that takes this lock.
     pub fn is_taken_by(&self, pod: &Pod) -> bool {
         let Some(OwnerReference { kind, name: owner, .. }) = &pod.controller else { return false };
-        let of = |(namespace, name): &(String, String)| *namespace == pod.metadata.namespace && name == owner;
-        kind == "DaemonSet" && self.runners.iter().any(of)
+        kind == "DaemonSet"
+            && self.runners.iter().any(|(namespace, name)| *namespace == pod.metadata.namespace && name == owner)
     }
 
     /// Whether the lock's format matches `--concurrency`. True for a free or malformed lock.
@@ -167,36 +167,44 @@ pub fn lock_annotations<'a>(
             Err(problem) => problems.push((*daemon_set, problem)),
         }
     }
-    let of = |daemon_set: &&'a DaemonSet| {
-        let daemon_set = *daemon_set;
-        keys.iter()
-            .filter(|key| !daemon_set.metadata.is_untrusted && daemon_set.metadata.annotations.contains_key(*key))
-            .map(|key| (daemon_set, key.clone()))
-            .collect::<Vec<_>>()
-    };
-    (daemon_sets.iter().flat_map(of).collect(), problems)
+
+    let mut found = Vec::new();
+    for &daemon_set in daemon_sets.iter().filter(|set| !set.metadata.is_untrusted) {
+        let present = keys.iter().filter(|key| daemon_set.metadata.annotations.contains_key(*key));
+        found.extend(present.map(|key| (daemon_set, key.clone())));
+    }
+    (found, problems)
 }
 
 /// The kured container of a trusted DaemonSet, identified by its command or else by its image.
 pub fn kured_container(daemon_set: &DaemonSet) -> Option<&Container> {
-    container_of(&daemon_set.containers).filter(|_| !daemon_set.metadata.is_untrusted)
+    if daemon_set.metadata.is_untrusted {
+        return None;
+    }
+    container_of(&daemon_set.containers)
 }
 
 /// Finds the kured container in a list.
 pub fn container_of(containers: &[Container]) -> Option<&Container> {
-    let program =
-        |container: &&Container| container.command.first().is_some_and(|arg| arg.rsplit('/').next() == Some("kured"));
-    let image = |container: &&Container| {
-        let name = container.image.split('@').next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
-        name.split(':').next() == Some("kured")
-    };
-    containers.iter().find(program).or_else(|| containers.iter().find(image))
+    let by_command = containers.iter().find(|container| has_kured_command(container));
+    by_command.or_else(|| containers.iter().find(|container| has_kured_image(container)))
+}
+
+fn has_kured_command(container: &Container) -> bool {
+    container.command.first().is_some_and(|arg| arg.rsplit('/').next() == Some("kured"))
+}
+
+fn has_kured_image(container: &Container) -> bool {
+    let name = container.image.split('@').next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
+    name.split(':').next() == Some("kured")
 }
 
 /// A lock on a trusted DaemonSet that does not run kured.
 fn leftover_lock(daemon_set: &DaemonSet) -> Option<LockLocation> {
-    let text =
-        daemon_set.metadata.annotations.get(ANNOTATION_KURED_LOCK).filter(|_| !daemon_set.metadata.is_untrusted)?;
+    if daemon_set.metadata.is_untrusted {
+        return None;
+    }
+    let text = daemon_set.metadata.annotations.get(ANNOTATION_KURED_LOCK)?;
     Some(LockLocation {
         namespace: daemon_set.metadata.namespace.clone(),
         name: daemon_set.metadata.name.clone(),

@@ -14,13 +14,14 @@ pub fn flags_for_node(facts: &Facts, node: &str) -> Vec<Flags> {
 /// Each kured that is responsible for a node. While no pod of kured is known there, that is every kured.
 pub(super) fn daemon_sets_for_node<'a>(facts: &'a Facts, node: &str) -> Vec<&'a DaemonSet> {
     let mut sets: Vec<&DaemonSet> = facts.daemon_sets.valid().filter(|set| kured_container(set).is_some()).collect();
-    let runs_on_node = |set: &&DaemonSet| {
-        facts.target_pods.valid().any(|pod| pod.node_name.as_deref() == Some(node) && is_pod_of(set, pod))
-    };
-    if sets.len() > 1 && sets.iter().any(runs_on_node) {
-        sets.retain(runs_on_node);
+    if sets.len() > 1 && sets.iter().any(|set| runs_on_node(set, facts, node)) {
+        sets.retain(|set| runs_on_node(set, facts, node));
     }
     sets
+}
+
+fn runs_on_node(set: &DaemonSet, facts: &Facts, node: &str) -> bool {
+    facts.target_pods.valid().any(|pod| pod.node_name.as_deref() == Some(node) && is_pod_of(set, pod))
 }
 
 pub(super) fn is_pod_of(set: &DaemonSet, pod: &Pod) -> bool {
@@ -34,16 +35,16 @@ impl Flags {
     /// # Errors
     /// The flag is unknown, or a selector is invalid. kured reboots no node with an invalid one.
     pub fn blocking_selectors(&self) -> Result<Vec<PodSelection>, FlagProblem> {
-        let flag = Flag::BlockingPodSelector;
-        let parse = |text: String| {
-            text.parse().map_err(|why| FlagProblem {
-                flag: flag.as_str().to_owned(),
-                problem: format!("is invalid: {why}"),
-                value: text,
-            })
-        };
-        self.list(flag)?.into_iter().map(parse).collect()
+        self.list(Flag::BlockingPodSelector)?.into_iter().map(parse_blocking_selector).collect()
     }
+}
+
+fn parse_blocking_selector(text: String) -> Result<PodSelection, FlagProblem> {
+    text.parse().map_err(|why| FlagProblem {
+        flag: Flag::BlockingPodSelector.as_str().to_owned(),
+        problem: format!("is invalid: {why}"),
+        value: text,
+    })
 }
 
 /// The longest `--drain-grace-period` for the pods of a node, in seconds, if one is set.

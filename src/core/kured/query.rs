@@ -103,10 +103,12 @@ fn evaluate(query: &KuredQuery<'_>) -> Result<(), QueryDecision> {
     let maintenance = match (active.next(), active.next()) {
         (None, _) => {
             check_mode(query, None)?;
-            let when = Backoff::for_node(node, query.maintenances, query.now).map_or_else(
-                || "yet".to_owned(),
-                |backoff| format!("before {}, because the last run did not reboot it", Time::from(backoff.until)),
-            );
+            let when = match Backoff::for_node(node, query.maintenances, query.now) {
+                Some(backoff) => {
+                    format!("before {}, because the last run did not reboot it", Time::from(backoff.until))
+                }
+                None => "yet".to_owned(),
+            };
             return Err(QueryDecision::deny(format!("reboot request for {name} received; no run is planned {when}")));
         }
         (Some(only), None) => only,
@@ -227,12 +229,15 @@ fn check_canceled(maintenance: &Maintenance) -> Result<(), QueryDecision> {
 fn deny_for_phase(node: &str, maintenance: &Maintenance, status: &MaintenanceStatus) -> QueryDecision {
     let name = maintenance.metadata.name.as_deref().unwrap_or_default();
     let phase = maintenance.phase();
-    let cause = blocking_finding(status)
-        .or_else(|| Some(status.unlabeled_message().to_owned()).filter(|message| !message.is_empty()));
+    let cause = blocking_finding(status).or_else(|| match status.unlabeled_message() {
+        "" => None,
+        message => Some(message.to_owned()),
+    });
     match phase {
-        Phase::Pending => QueryDecision::deny(
-            cause.map_or_else(|| format!("{node} is queued"), |why| format!("{node} is waiting: {why}")),
-        ),
+        Phase::Pending => match cause {
+            Some(why) => QueryDecision::deny(format!("{node} is waiting: {why}")),
+            None => QueryDecision::deny(format!("{node} is queued")),
+        },
         Phase::Cordoning => {
             QueryDecision::deny(format!("{node} is being cordoned and will be drained before it reboots"))
         }
@@ -257,8 +262,8 @@ fn deny_for_phase(node: &str, maintenance: &Maintenance, status: &MaintenanceSta
 
 /// The most severe blocking finding, as `gate Reason (message)`. Findings are sorted by severity.
 fn blocking_finding(status: &MaintenanceStatus) -> Option<String> {
-    let blocks = |status: &str| status == Status::Block.as_str() || status == Status::Unknown.as_str();
-    let found = status.findings.iter().find(|finding| blocks(finding.status.as_str()))?;
+    let blocking = [Status::Block.as_str(), Status::Unknown.as_str()];
+    let found = status.findings.iter().find(|finding| blocking.contains(&finding.status.as_str()))?;
     Some(format!("{} {} ({})", found.gate, found.reason, found.message))
 }
 

@@ -30,35 +30,53 @@ pub fn redacted(container: &Container) -> Container {
         value.get_or_insert_with(|| format!("$$({name})"));
     }
     let line = CommandLine::from_container(&literal, None);
-    let value_of = |flag: Option<Flag>, text: &str| -> String {
-        if text.is_empty() || flag.is_some_and(|flag| !PRIVATE.contains(&flag)) {
-            return text.to_owned();
-        }
-        // A value that depends on `valueFrom` must stay unknown.
-        let references = external.iter().map(String::as_str).filter(|reference| text.contains(reference));
-        [REDACTED].into_iter().chain(references).collect()
-    };
+
+    let mut env = Vec::new();
+    for ((name, written), (_, expanded)) in container.env.iter().zip(&line.variables) {
+        let value = written.as_ref().and(expanded.as_deref());
+        env.push((name.clone(), value.map(|text| redacted_value(flag_of_variable(name), text, &external))));
+    }
+    let args = redacted_args(&line, &external);
+    Container { command: line.program.iter().cloned().collect(), args, env, ..container.clone() }
+}
+
+/// The flag whose value a variable affects.
+fn flag_of_variable(name: &str) -> Option<Flag> {
+    match Flag::ALL.iter().copied().find(|flag| flag.variable() == name) {
+        None if name == zone::VARIABLE => Some(Flag::TimeZone),
+        flag => flag,
+    }
+}
+
+fn redacted_args(line: &CommandLine, external: &[String]) -> Vec<String> {
+    let mut args = Vec::new();
     let mut awaits_value = None;
-    let argument = |text: &str| {
+    for text in line.args.iter().filter_map(|(_, expanded)| expanded.as_deref()) {
         if awaits_value.is_some() || !text.starts_with('-') {
-            return value_of(awaits_value.take(), text);
+            args.push(redacted_value(awaits_value.take(), text, external));
+            continue;
         }
+
         let (name, rest) =
             text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric() && c != '-').unwrap_or(text.len()));
         let flag: Option<Flag> = name.strip_prefix("--").and_then(|name| name.parse().ok());
         awaits_value = flag.filter(|flag| rest.is_empty() && flag.spec().kind != Kind::Bool);
-        match rest.strip_prefix('=') {
-            Some(value) => format!("{name}={}", value_of(flag, value)),
-            None => format!("{name}{}", value_of(None, rest)),
-        }
-    };
-    let args = line.args.iter().filter_map(|(_, expanded)| expanded.as_deref()).map(argument).collect();
-    let env = container.env.iter().zip(&line.variables).map(|((name, written), (_, expanded))| {
-        let flag = Flag::ALL.iter().copied().find(|flag| flag.variable() == *name);
-        let flag = flag.or((name == zone::VARIABLE).then_some(Flag::TimeZone));
-        (name.clone(), written.as_ref().and(expanded.as_deref()).map(|text| value_of(flag, text)))
-    });
-    Container { command: line.program.iter().cloned().collect(), args, env: env.collect(), ..container.clone() }
+        args.push(match rest.strip_prefix('=') {
+            Some(value) => format!("{name}={}", redacted_value(flag, value, external)),
+            None => format!("{name}{}", redacted_value(None, rest, external)),
+        });
+    }
+    args
+}
+
+/// `external` has the references to the variables from `valueFrom`.
+fn redacted_value(flag: Option<Flag>, text: &str, external: &[String]) -> String {
+    if text.is_empty() || flag.is_some_and(|flag| !PRIVATE.contains(&flag)) {
+        return text.to_owned();
+    }
+    // A value that depends on `valueFrom` must stay unknown.
+    let references = external.iter().map(String::as_str).filter(|reference| text.contains(reference));
+    [REDACTED].into_iter().chain(references).collect()
 }
 
 #[cfg(test)]

@@ -19,6 +19,15 @@ pub enum ReleaseRequest<'a> {
     Garbage,
 }
 
+impl ReleaseRequest<'_> {
+    fn removes(self, entry: &Entry) -> bool {
+        match self {
+            Self::Holder(holder) => entry.node_id == holder,
+            Self::Garbage => true,
+        }
+    }
+}
+
 /// A conditional write, which applies only if the value is still `before`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
@@ -69,17 +78,8 @@ pub fn release(
         (Err(error), ReleaseRequest::Holder(_)) => return Err(ReleaseError::Malformed(error.to_string())),
     };
     let holders = lock.entries.iter().map(|entry| entry.node_id.clone()).collect::<Vec<_>>().join(", ");
-    let is_removed = |name: &str| match request {
-        ReleaseRequest::Holder(holder) => name == holder,
-        ReleaseRequest::Garbage => true,
-    };
-    for entry in lock.entries.iter().filter(|entry| is_removed(&entry.node_id)) {
-        let needs = |maintenance: &&&MaintenanceSummary| {
-            let is_owner = belongs_to_run(entry, &maintenance.node_name, &maintenance.metadata.uid);
-            // Removing kured's entry for a node with a run in flight would let another kured take the lock.
-            maintenance.in_flight() && (is_owner || maintenance.node_name == entry.node_id)
-        };
-        if let Some(maintenance) = maintenances.iter().find(needs) {
+    for entry in lock.entries.iter().filter(|entry| request.removes(entry)) {
+        if let Some(maintenance) = maintenances.iter().find(|maintenance| needs_entry(maintenance, entry)) {
             let name = maintenance.metadata.name.clone();
             return Err(ReleaseError::InFlight(format!("{name} ({})", maintenance.phase), name));
         }
@@ -95,14 +95,20 @@ pub fn release(
         }
         ReleaseRequest::Holder(_) => {}
     }
-    let mut removed = lock.entries.iter().filter(|entry| is_removed(&entry.node_id));
+    let mut removed = lock.entries.iter().filter(|entry| request.removes(entry));
     let needs_yes = !removed.all(|entry| is_orphaned(entry, nodes.contains(entry.node_id.as_str())));
     let mut rest = lock.clone();
-    rest.entries.retain(|entry| !is_removed(&entry.node_id));
+    rest.entries.retain(|entry| !request.removes(entry));
     let removed = lock.entries.len() - rest.entries.len();
     // A single lock is released by deleting it, as kured does.
     let after = (rest.format == Format::Multi).then(|| rest.to_text());
     Ok(Change { before, after, removed, needs_yes })
+}
+
+fn needs_entry(maintenance: &MaintenanceSummary, entry: &Entry) -> bool {
+    let is_owner = belongs_to_run(entry, &maintenance.node_name, &maintenance.metadata.uid);
+    // Removing kured's entry for a node with a run in flight would let another kured take the lock.
+    maintenance.in_flight() && (is_owner || maintenance.node_name == entry.node_id)
 }
 
 /// Whether an entry belongs to a deleted node, and not to an existing node, maint or a manual lock.

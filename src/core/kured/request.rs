@@ -60,12 +60,15 @@ pub fn kured_pods(facts: &Facts) -> Result<Vec<&Pod>, String> {
 
 /// Classifies a query by the peer address of its connection. Headers are never used.
 pub fn source_of(address: Option<&str>, node: &Node, pods: &[&Pod]) -> QueryOrigin {
-    let known = |address: &str| {
-        let of = |list: &[String]| list.iter().any(|entry| entry == address);
-        of(&node.internal_ips) || pods.iter().any(|pod| of(&pod.ips))
-    };
     // Anything on the host network has the node's address, so it counts only if kured runs on the node.
-    if !pods.is_empty() && address.is_some_and(known) { QueryOrigin::Kured } else { QueryOrigin::Elsewhere }
+    if pods.is_empty() {
+        return QueryOrigin::Elsewhere;
+    }
+    let mut known = node.internal_ips.iter().chain(pods.iter().flat_map(|pod| &pod.ips));
+    match address {
+        Some(address) if known.any(|entry| entry == address) => QueryOrigin::Kured,
+        _ => QueryOrigin::Elsewhere,
+    }
 }
 
 /// Whether a query is confirmed as a reboot request. `required` is whether kured's `kured_reboot_required` is 1.
@@ -145,9 +148,10 @@ pub fn held_back_query<'a>(
     if query::tracking_queries(maintenances).next().is_some() || maintenances.iter().any(still_has_sentinel) {
         return None;
     }
-    let is_due =
-        |backoff: &Backoff<'_>| backoff.requested_at().is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
-    let backoff = Backoff::for_node(node, maintenances, now).filter(is_due)?;
+    let backoff = Backoff::for_node(node, maintenances, now)?;
+    if backoff.requested_at().is_some_and(|at| now.duration_since(at) < REFRESH_INTERVAL) {
+        return None;
+    }
     let maintenance = maintenances.iter().find(|maintenance| maintenance.name() == backoff.last.name)?;
     Some((maintenance, last_query(maintenance, decision, source, reboot_required, now)))
 }
@@ -187,8 +191,8 @@ fn maintenance_name(node: &str, boot: &str, attempts: usize, maintenances: &[Mai
     }
     let cut: String = node.chars().take(MAX_NODE_CHARS).collect();
     let node = cut.trim_end_matches(['-', '.']);
-    let taken = |name: &String| maintenances.iter().any(|maintenance| maintenance.metadata.name.as_ref() == Some(name));
-    (attempts + 1..=attempts + 1 + maintenances.len()).map(|n| format!("{node}-{boot}-{n}")).find(|name| !taken(name))
+    let mut names = (attempts + 1..=attempts + 1 + maintenances.len()).map(|n| format!("{node}-{boot}-{n}"));
+    names.find(|name| maintenances.iter().all(|maintenance| maintenance.metadata.name.as_ref() != Some(name)))
 }
 
 /// The `maint.dev/asked` annotation to write, or `None` if no write is due. It is written immediately for a newer

@@ -17,25 +17,29 @@ pub fn lint_resolver(pod: &KuredPod, flags: &Flags, settings: &Settings) -> Opti
     if settings.kured.hosts.iter().chain(&resolver.aliases).any(|name| name == host) {
         return None;
     }
-    let issue = |flag, why: String, value: String, expected: String| ConfigIssue {
+    if resolver.is_of_node() {
+        // Chart 6.1.0 sets no dnsPolicy, and charts 4.0.4 to 4.7.0 default to hostNetwork.
+        let (network, expected) =
+            if resolver.host_network { ("hostNetwork and ", "ClusterFirstWithHostNet") } else { ("", "ClusterFirst") };
+        let why = format!("with {network}dnsPolicy {}, its pod uses the node's resolver", resolver.policy);
+        return Some(unresolvable(host, None, &why, resolver.policy.clone(), expected.to_owned()));
+    }
+    let (own, domain) = (&pod.metadata.namespace, format!("{}.svc.", settings.namespace));
+    let is_searched = *own == settings.namespace || resolver.searches.iter().any(|search| search.starts_with(&domain));
+    if host.contains('.') || is_searched {
+        return None;
+    }
+    let why = format!("its pod is in namespace {own}, and the short name works only in {}", settings.namespace);
+    Some(unresolvable(host, Some(Flag::PrometheusUrl), &why, url.clone(), expected_url(settings)))
+}
+
+fn unresolvable(host: &str, flag: Option<Flag>, why: &str, value: String, expected: String) -> ConfigIssue {
+    ConfigIssue {
         status: Status::Block,
         reason: Reason::KuredNotGated,
         description: format!("cannot resolve {host}: {why} (if it can, add {host} to [kured] hosts)"),
         flag,
         value,
         expected,
-    };
-    if resolver.is_of_node() {
-        // Chart 6.1.0 sets no dnsPolicy, and charts 4.0.4 to 4.7.0 default to hostNetwork.
-        let (network, expected) =
-            if resolver.host_network { ("hostNetwork and ", "ClusterFirstWithHostNet") } else { ("", "ClusterFirst") };
-        let why = format!("with {network}dnsPolicy {}, its pod uses the node's resolver", resolver.policy);
-        return Some(issue(None, why, resolver.policy.clone(), expected.to_owned()));
     }
-    let (own, domain) = (&pod.metadata.namespace, format!("{}.svc.", settings.namespace));
-    let is_searched = *own == settings.namespace || resolver.searches.iter().any(|search| search.starts_with(&domain));
-    (!host.contains('.') && !is_searched).then(|| {
-        let why = format!("its pod is in namespace {own}, and the short name works only in {}", settings.namespace);
-        issue(Some(Flag::PrometheusUrl), why, url.clone(), expected_url(settings))
-    })
 }

@@ -56,10 +56,6 @@ impl QueryDecision {
     /// Builds the HTTP response. If `filtered` is set, a denial is sent as an error, because `--alert-filter-regexp`
     /// can drop a sample but not an error.
     pub fn reply(&self, filtered: bool, now: Timestamp) -> Reply {
-        let vector = |samples: serde_json::Value| {
-            let body = json!({"status": "success", "data": {"resultType": "vector", "result": samples}});
-            Reply { status: 200, body: body.to_string() }
-        };
         match self {
             Self::Allow => vector(json!([])),
             Self::Deny(_) if !filtered => vector(json!([{
@@ -72,6 +68,12 @@ impl QueryDecision {
             }
         }
     }
+}
+
+/// A successful response with these samples.
+fn vector(samples: serde_json::Value) -> Reply {
+    let body = json!({"status": "success", "data": {"resultType": "vector", "result": samples}});
+    Reply { status: 200, body: body.to_string() }
 }
 
 /// The value that marks an allowed query in the `maint.dev/asked` annotation.

@@ -89,7 +89,7 @@ pub fn of_image(image: &str) -> Result<Version, UnknownVersion> {
 
 fn number(text: &str) -> Option<u32> {
     let plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    plain.then(|| text.parse().ok()).flatten()
+    if plain { text.parse().ok() } else { None }
 }
 
 #[cfg(test)]

@@ -37,22 +37,13 @@ impl Window {
     /// A flag is unreadable or invalid, or the window depends on an unknown zone. kured does not start with an invalid
     /// flag.
     pub fn from_flags(flags: &Flags) -> Result<Self, FlagProblem> {
-        let invalid = |flag: Flag, value: &str, expected: &str| FlagProblem {
-            flag: flag.as_str().to_owned(),
-            value: value.to_owned(),
-            problem: format!("has invalid value `{value}`: expected {expected}; kured will not start"),
-        };
         let mut days = BTreeSet::new();
         for text in flags.list(Flag::RebootDays)?.iter().filter(|text| !text.is_empty()) {
             let day = kured_weekday(text)
                 .ok_or_else(|| invalid(Flag::RebootDays, text, "days such as mon, or 0 to 6 from Sunday"))?;
             days.insert(day.to_sunday_zero_offset());
         }
-        let at = |flag: Flag| -> Result<Time, FlagProblem> {
-            let text = flags.text(flag)?;
-            kured_time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
-        };
-        let (start, end) = (at(Flag::StartTime)?, at(Flag::EndTime)?);
+        let (start, end) = (time_of(flags, Flag::StartTime)?, time_of(flags, Flag::EndTime)?);
         let mut name = flags.text(Flag::TimeZone)?;
         let depends_on_zone = !days.is_empty() && !covers_week(&days, start, end);
         let zone = match name.as_str() {
@@ -98,20 +89,23 @@ impl Window {
             return None;
         }
         let zone = self.zone()?;
-        let is_listed = |day: &Weekday| self.days.contains(&day.to_sunday_zero_offset());
+        let week = Weekday::Monday.cycle_forward().take(7);
         let days: Vec<config::Weekday> =
-            Weekday::Monday.cycle_forward().take(7).filter(is_listed).map(Into::into).collect();
-        let window = |name: &str, start, end| config::Window {
+            week.filter(|day| self.days.contains(&day.to_sunday_zero_offset())).map(Into::into).collect();
+
+        let (start, end) = (TimeOfDay::starting_with(self.start), TimeOfDay::ending_with(self.end));
+        let parts = if self.midnight_warning().is_none() {
+            vec![("reboots", start, end)]
+        } else if end == TimeOfDay::MIDNIGHT {
+            vec![("late", start, TimeOfDay::MIDNIGHT)]
+        } else {
+            vec![("early", TimeOfDay::MIDNIGHT, end), ("late", start, TimeOfDay::MIDNIGHT)]
+        };
+        let windows = parts.into_iter().map(|(name, start, end)| config::Window {
             end: Some(end),
             ..config::Window::weekly(name, &days, start, zone.clone())
-        };
-        let (start, end) = (TimeOfDay::starting_with(self.start), TimeOfDay::ending_with(self.end));
-        Some(if self.midnight_warning().is_none() {
-            vec![window("reboots", start, end)]
-        } else {
-            let early = (end != TimeOfDay::MIDNIGHT).then(|| window("early", TimeOfDay::MIDNIGHT, end));
-            early.into_iter().chain([window("late", start, TimeOfDay::MIDNIGHT)]).collect()
-        })
+        });
+        Some(windows.collect())
     }
 
     /// Whether it is open on every day, for all but a negligible time.
@@ -176,18 +170,27 @@ impl Window {
         let end = at(date, self.end).and_then(|end| end.checked_add(1.second()).ok());
         let midnight = at(date, Time::midnight());
         let tomorrow = date.tomorrow().ok().and_then(|next| at(next, Time::midnight()));
-        let mut push = |from: Option<Zoned>, to: Option<Zoned>| {
-            if let (Some(from), Some(to)) = (from, to) {
+
+        let parts = if self.start <= self.end { vec![(start, end)] } else { vec![(midnight, end), (start, tomorrow)] };
+        for part in parts {
+            if let (Some(from), Some(to)) = part {
                 spans.push((from.timestamp(), to.timestamp()));
             }
-        };
-        if self.start <= self.end {
-            push(start, end);
-        } else {
-            push(midnight, end);
-            push(start, tomorrow);
         }
     }
+}
+
+fn invalid(flag: Flag, value: &str, expected: &str) -> FlagProblem {
+    FlagProblem {
+        flag: flag.as_str().to_owned(),
+        value: value.to_owned(),
+        problem: format!("has invalid value `{value}`: expected {expected}; kured will not start"),
+    }
+}
+
+fn time_of(flags: &Flags, flag: Flag) -> Result<Time, FlagProblem> {
+    let text = flags.text(flag)?;
+    kured_time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
 }
 
 fn covers_week(days: &BTreeSet<i8>, start: Time, end: Time) -> bool {

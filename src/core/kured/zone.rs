@@ -36,17 +36,22 @@ impl LocalZone {
         if !file.has_root() {
             return Self::Named(value.to_owned());
         }
-        let in_database =
-            |file: &Path| file.strip_prefix(DATABASE).ok().map(|name| Self::Named(name.display().to_string()));
+        if let Some(zone) = Self::in_database(file) {
+            return zone;
+        }
+
         let mounted = mounts.iter().filter_map(|mount| Some((mount, file.strip_prefix(&mount.path).ok()?)));
-        let innermost = mounted.min_by_key(|(_, rest)| rest.components().count());
-        in_database(file).unwrap_or_else(|| match innermost {
-            None => Self::Named(String::new()),
-            Some((mount, rest)) => {
-                let on_node = mount.host_path.as_ref().and_then(|path| in_database(&Path::new(path).join(rest)));
-                on_node.unwrap_or_else(|| Self::Unknown(format!("the mounted file {value}")))
-            }
-        })
+        let Some((mount, rest)) = mounted.min_by_key(|(_, rest)| rest.components().count()) else {
+            return Self::Named(String::new());
+        };
+        let on_node = mount.host_path.as_ref().and_then(|path| Self::in_database(&Path::new(path).join(rest)));
+        on_node.unwrap_or_else(|| Self::Unknown(format!("the mounted file {value}")))
+    }
+
+    /// The zone of a file in the time zone database.
+    fn in_database(file: &Path) -> Option<Self> {
+        let name = file.strip_prefix(DATABASE).ok()?;
+        Some(Self::Named(name.display().to_string()))
     }
 
     /// The zone, or what maint would have to read to know it.

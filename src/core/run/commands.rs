@@ -34,10 +34,10 @@ impl Run<'_> {
 
     /// Held: a cancel drops a resume that waits to retry the action.
     pub fn cancel_retry(&mut self) -> Flow {
-        let cancel = self.new_cancel().filter(|command| !command.accept);
-        let Some(command) = cancel.filter(|_| retry::is_retry_requested(self.input.maintenance)) else {
+        let Some(command) = self.new_cancel() else { return Continue(()) };
+        if command.accept || !retry::is_retry_requested(self.input.maintenance) {
             return Continue(());
-        };
+        }
         self.acknowledge_resume();
         enter(Phase::Held, format!("{} cancelled the retry of the action", command.author()))
     }
@@ -47,7 +47,8 @@ impl Run<'_> {
     pub fn return_to_hold_if_accepted(&mut self) -> Flow {
         let was_unsettled = self.status.last_hold().is_some_and(|hold| hold.outcome == Outcome::NotSettled.as_str());
         let is_unsettled = was_unsettled || self.status.phase == Phase::Settling;
-        let mut commands = self.new_cancel().into_iter().chain(self.new_resume().filter(|_| is_unsettled));
+        let resume = if is_unsettled { self.new_resume() } else { None };
+        let mut commands = self.new_cancel().into_iter().chain(resume);
         let Some(command) = commands.find(|command| command.accept && self.input.maintenance.has_left_hold()) else {
             return Continue(());
         };
@@ -58,7 +59,10 @@ impl Run<'_> {
 
     /// Acknowledges a cancel that comes after commit, unless the phase handles it.
     pub fn acknowledge_late_cancel(&mut self, phase: Phase) {
-        let Some(command) = self.new_cancel().filter(|_| phase.is_committed()) else { return };
+        if !phase.is_committed() {
+            return;
+        }
+        let Some(command) = self.new_cancel() else { return };
         match (phase, command.accept) {
             // The Held phase handles it.
             (Phase::Held, true) => return,

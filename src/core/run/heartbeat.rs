@@ -7,18 +7,21 @@ use crate::facts::{Facts, Node};
 
 /// The node's new resourceVersion, if nothing that maint reads has changed but the times of its heartbeats.
 pub fn version_after_heartbeat(before: &Node, facts: &Facts) -> Option<String> {
-    let without_heartbeats = |node: &Node| {
-        let mut node = node.clone();
-        node.metadata.resource_version.clear();
-        for condition in &mut node.conditions {
-            condition.last_heartbeat = None;
-        }
-        node
-    };
     let now = facts.nodes.named(&before.metadata.name)?;
     let version = &now.metadata.resource_version;
-    (*version != before.metadata.resource_version && without_heartbeats(now) == without_heartbeats(before))
-        .then(|| version.clone())
+    if *version == before.metadata.resource_version || without_heartbeats(now) != without_heartbeats(before) {
+        return None;
+    }
+    Some(version.clone())
+}
+
+fn without_heartbeats(node: &Node) -> Node {
+    let mut node = node.clone();
+    node.metadata.resource_version.clear();
+    for condition in &mut node.conditions {
+        condition.last_heartbeat = None;
+    }
+    node
 }
 
 impl Effect {

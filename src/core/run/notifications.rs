@@ -27,8 +27,10 @@ impl Run<'_> {
         // While maint is down, it cannot report that the node has not returned.
         let goes_down = if expects_outage(&self.status) {
             Some(GoesDown::Api)
+        } else if self.leader_position() == LeaderPosition::Elsewhere {
+            None
         } else {
-            (self.leader_position() != LeaderPosition::Elsewhere).then_some(GoesDown::OnlyReplica)
+            Some(GoesDown::OnlyReplica)
         };
 
         // The other warnings are predictions, or the result has them.
@@ -68,7 +70,7 @@ impl Run<'_> {
     /// Stores why the run is held or has failed, if it is either.
     fn store_explanation(&mut self, effects: Vec<String>) {
         // A request that never started has not changed its node.
-        let is_cordoned = self.is_cordoned().filter(|_| self.status.node.is_some());
+        let is_cordoned = if self.status.node.is_some() { self.is_cordoned() } else { None };
         let continues = self.settings().when_healed == WhenHealed::Finish;
         let circumstances = Circumstances { is_cordoned, continues, effects };
         self.status.explanation = explain_run(self.name(), &self.input.maintenance.spec, &self.status, &circumstances);
@@ -83,10 +85,15 @@ impl Run<'_> {
             .iter()
             .chain(&[Reason::KubeletPathUnknown])
             .any(|reason| self.status.outcome.reason() == Some(*reason));
-        let rebuilds = if is_path && self.status.cordon_off_at.is_none() { blocked_rebuilds(self) } else { None };
+        let mut effects = Vec::new();
+        if is_path && self.status.cordon_off_at.is_none() {
+            effects.extend(blocked_rebuilds(self));
+        }
         let hooks = hooks::outstanding(&self.status).join(", ");
-        let hooks = (!hooks.is_empty()).then(|| format!("These post-hooks run only when the run continues: {hooks}"));
-        self.store_explanation(rebuilds.into_iter().chain(hooks).collect());
+        if !hooks.is_empty() {
+            effects.push(format!("These post-hooks run only when the run continues: {hooks}"));
+        }
+        self.store_explanation(effects);
 
         let current: Vec<_> =
             self.evaluated.iter().flat_map(|(_, findings)| findings).map(FindingStatus::from).collect();
@@ -142,10 +149,15 @@ impl Run<'_> {
     /// notification as its answer.
     fn repeated_hold_since(&self, reason: &str) -> Option<Timestamp> {
         let resumed = self.status.heard_resume.as_ref().and_then(|command| command.at.instant());
-        let is_same = |content: &Content| content.outcome == self.status.outcome.as_str() && content.reason == reason;
         let holds = self.status.outbox.iter().rev().filter(|entry| entry.kind == MessageKind::Held.as_str());
-        let repeated = holds.take_while(|entry| entry.content.as_ref().is_some_and(is_same));
+        let repeated = holds
+            .take_while(|entry| entry.content.as_ref().is_some_and(|content| self.has_same_cause(content, reason)));
         repeated.filter_map(|entry| entry.created_at.instant()).filter(|at| resumed < Some(*at)).last()
+    }
+
+    /// Whether a notification was about the run's outcome, for this reason.
+    fn has_same_cause(&self, content: &Content, reason: &str) -> bool {
+        content.outcome == self.status.outcome.as_str() && content.reason == reason
     }
 
     /// Reports the result, which resolves every open notification of the run but that of a pod away from its data.

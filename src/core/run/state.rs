@@ -147,7 +147,7 @@ impl<'a> Run<'a> {
 
     /// The items of a list that was read successfully and is not stale.
     pub fn current<T>(&self, listed: &'a Listed<T>, max_age_seconds: i64) -> Option<&'a Vec<Item<T>>> {
-        listed.known().filter(|_| listed.is_current(self.input.now, max_age_seconds))
+        if listed.is_current(self.input.now, max_age_seconds) { listed.known() } else { None }
     }
 
     pub fn target(&self) -> Target<'a> {

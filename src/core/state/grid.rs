@@ -43,18 +43,24 @@ pub struct Grid {
 impl Grid {
     /// Reduces a sweep. Returns `None` if it probed nothing.
     pub fn from_matrix(matrix: &Matrix) -> Option<Self> {
+        if matrix.paths.is_empty() {
+            return None;
+        }
+
         let failed = || matrix.paths.iter().filter(|path| path.verdict != PathVerdict::Reachable);
         let servers = failed_first(&matrix.servers, &failed().map(|path| &path.server).collect(), MAX_SERVERS);
         let nodes = failed_first(&matrix.nodes, &failed().map(|path| &path.node).collect(), MAX_NODES);
         let mut nodes: BTreeMap<_, _> = nodes.into_iter().map(|node| (node, vec![None; servers.len()])).collect();
         for path in &matrix.paths {
-            let column = servers.iter().position(|server| *server == path.server);
-            if let Some(verdict) = nodes.get_mut(&path.node).zip(column).and_then(|(row, at)| row.get_mut(at)) {
+            if let Some(column) = servers.iter().position(|server| *server == path.server)
+                && let Some(row) = nodes.get_mut(&path.node)
+                && let Some(verdict) = row.get_mut(column)
+            {
                 *verdict = Some(path.verdict);
             }
         }
         let failures = failed().map(|path| format!("{} -> {}: {}", path.server, path.node, path.detail));
-        (!matrix.paths.is_empty()).then(|| Self {
+        Some(Self {
             at: Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at),
             paths: matrix.paths.len(),
             reachable: matrix.paths.len() - failed().count(),

@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use crate::api::names;
 use crate::config::Settings;
-use crate::facts::{ConfigMap, Lease, Listed};
+use crate::facts::{Lease, Listed};
 use crate::state::{Published, QueryResults, VERSION};
 use crate::text;
 
@@ -146,10 +146,13 @@ impl Installation {
                 (namespace, if is_found { Presence::Here } else { not_found(search) }, doubt)
             }
         };
-        let is_state =
-            |map: &&ConfigMap| map.metadata.name == names::STATE_CONFIG_MAP && map.metadata.namespace == namespace;
-        let state = search.traces.states.valid().find(is_state).filter(|_| presence == Presence::Here);
-        let state = state.map(|map| map.data.clone());
+        let mut states = search.traces.states.valid();
+        let state = match states
+            .find(|map| map.metadata.name == names::STATE_CONFIG_MAP && map.metadata.namespace == namespace)
+        {
+            Some(map) if presence == Presence::Here => Some(map.data.clone()),
+            _ => None,
+        };
         let published = match (&state, failure(&search.traces.states)) {
             (Some(data), _) => Published::read(data),
             (None, Some((_, detail))) => Err(detail.to_owned()),
@@ -234,8 +237,8 @@ impl Installation {
     /// Whether maint was just installed, and its settings are about to be published. Its pods are Ready at once, but the
     /// first leader starts one lease duration after it has created the Lease.
     pub fn is_starting(&self, own_lease: &Listed<Lease>, now: Timestamp) -> bool {
-        let is_new = |created: Timestamp| now.duration_since(created).as_secs().abs() <= LEADING_SECONDS;
-        self.lacks_state() && own_lease.valid().any(|lease| lease.metadata.created.is_some_and(is_new))
+        let mut created = own_lease.valid().filter_map(|lease| lease.metadata.created);
+        self.lacks_state() && created.any(|at| now.duration_since(at).as_secs().abs() <= LEADING_SECONDS)
     }
 
     /// Why the built-in defaults cannot stand in for the settings of a live cluster, if so. The Lease matters only if the
@@ -246,7 +249,8 @@ impl Installation {
         }
         match self.read_error.as_deref().or_else(|| fault(own_lease)) {
             Some(error) => Some(UnknownSettings::Unread(error.to_owned())),
-            None => self.is_starting(own_lease, now).then_some(UnknownSettings::Starting),
+            None if self.is_starting(own_lease, now) => Some(UnknownSettings::Starting),
+            None => None,
         }
     }
 

@@ -59,11 +59,9 @@ impl ObservedState {
         let gates = match evaluation {
             Some((Moment::Start | Moment::Settle, findings)) => {
                 let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-                // A custom gate that refers to the node has a different result for each node.
-                let per_node = |gate| settings.custom.iter().any(|other| other.gate() == gate && other.is_per_node());
                 findings
                     .iter()
-                    .filter(|finding| !per_node(finding.gate))
+                    .filter(|finding| !is_per_node(finding.gate, settings))
                     .map(|finding| (finding.gate, ObservedGate::from_finding(finding, now)))
                     .collect()
             }
@@ -103,6 +101,11 @@ impl ObservedState {
             self.gates.insert(gate, seen);
         }
     }
+}
+
+/// A custom gate that refers to the node has a different result for each node.
+fn is_per_node(gate: GateId, settings: &Settings) -> bool {
+    settings.custom.iter().any(|custom| custom.gate() == gate && custom.is_per_node())
 }
 
 impl ObservedGate {
@@ -168,17 +171,22 @@ fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Opti
         .flat_map(|endpoint| endpoint.addresses.iter().map(String::as_str))
         .collect();
     let servers: Vec<&&Node> = nodes.iter().filter(|node| node.is_control_plane()).collect();
-    let is_listed = |node: &Node| node.addresses().iter().any(|ip| listed.contains(ip.as_str()));
-    let is_server_ip = |ip: &str| servers.iter().any(|node| node.addresses().iter().any(|own| own == ip));
-    if servers.is_empty() || !servers.iter().all(|node| is_listed(node)) || !listed.iter().all(|ip| is_server_ip(ip)) {
+    if servers.is_empty() {
         return None;
     }
+    let are_all_listed = servers.iter().all(|node| node.addresses().iter().any(|ip| listed.contains(ip.as_str())));
+    let server_ips: BTreeSet<String> = servers.iter().flat_map(|node| node.addresses()).collect();
+    if !are_all_listed || !listed.iter().all(|ip| server_ips.contains(*ip)) {
+        return None;
+    }
+
     let port = settings.control_plane.api_server_port;
-    let address = |node: &Node| {
-        let ip = node.internal_ips.first()?;
-        Some(if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") })
-    };
-    servers.iter().map(|node| Some((node.metadata.name.clone(), address(node)?))).collect()
+    servers.iter().map(|node| Some((node.metadata.name.clone(), server_address(node, port)?))).collect()
+}
+
+fn server_address(node: &Node, port: u16) -> Option<String> {
+    let ip = node.internal_ips.first()?;
+    Some(if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") })
 }
 
 /// Returns the summary of a sweep that covered every path and found all reachable.

@@ -51,10 +51,7 @@ impl Stored {
         settings.hooks.iter_mut().for_each(|hook| hook.redact(REDACTED));
         // Settings hold only strings, numbers, lists and maps with string keys, so this cannot fail.
         let mut settings = serde_json::to_value(settings).unwrap_or_default();
-        // The body of a webhook may contain a routing key.
-        let redact =
-            |key: &str, text: &str| if key == "template" { Some(REDACTED.to_owned()) } else { redact_url(text) };
-        edit_strings(&mut settings, "", &redact);
+        edit_strings(&mut settings, "", &redact_string);
         Self { version: VERSION.to_owned(), term, settings, rolls: true, skips: true }
     }
 
@@ -65,6 +62,12 @@ impl Stored {
     pub(super) fn to_json(&self) -> String {
         document::to_json(self)
     }
+}
+
+/// What replaces a string of the settings, if it may contain a secret.
+fn redact_string(key: &str, text: &str) -> Option<String> {
+    // The body of a webhook may contain a routing key.
+    if key == "template" { Some(REDACTED.to_owned()) } else { redact_url(text) }
 }
 
 /// What the latest leader published.
@@ -92,8 +95,7 @@ impl Published {
         if !settings.is_object() {
             return Err("`settings` is not an object".to_owned());
         }
-        let is_local = |key: &str| key.ends_with("_file") || key.ends_with("_env");
-        edit_strings(&mut settings, "", &|key, text| is_local(key).then(|| format!("{IN_POD}{text}")));
+        edit_strings(&mut settings, "", &mark_as_in_pod);
         let mut ignored = Vec::new();
         while ignored.len() <= MAX_IGNORED {
             let error = match serde_path_to_error::deserialize(&settings) {
@@ -109,6 +111,12 @@ impl Published {
         }
         Err(format!("more than {MAX_IGNORED} entries are unknown"))
     }
+}
+
+/// What replaces a string of the settings, if it names a file or a variable of the leader's pod.
+fn mark_as_in_pod(key: &str, text: &str) -> Option<String> {
+    let is_local = key.ends_with("_file") || key.ends_with("_env");
+    is_local.then(|| format!("{IN_POD}{text}"))
 }
 
 /// Replaces each string for which `edit` returns a value. `edit` also gets the key that holds the string.

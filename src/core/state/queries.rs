@@ -62,17 +62,15 @@ impl QueryResults {
     pub(super) fn from_facts(facts: &Facts, settings: &Settings) -> Self {
         let mut results = BTreeMap::new();
         for (gate, listed) in [(GateId::Alerts, &facts.alerts), (GateId::Kured, &facts.kured_alerts)] {
-            results.extend(
-                QueryResult::from_observation(listed, |items| alerts(items)).map(|result| (key(gate, ""), result)),
-            );
+            if let Some(result) = QueryResult::from_observation(listed, |items| alerts(items)) {
+                results.insert(key(gate, ""), result);
+            }
         }
         for ((id, node), observed) in &facts.custom {
-            if settings.custom.iter().any(|gate| gate.id == *id && is_external(gate)) {
-                let problems = |found: &CustomResult| {
-                    Outcome::Problems(found.iter().map(|(reason, evidence)| (*reason, evidence.into())).collect())
-                };
-                let key = key(GateId::Custom(*id), node);
-                results.extend(QueryResult::from_observation(observed, problems).map(|result| (key, result)));
+            if settings.custom.iter().any(|gate| gate.id == *id && is_external(gate))
+                && let Some(result) = QueryResult::from_observation(observed, problems)
+            {
+                results.insert(key(GateId::Custom(*id), node), result);
             }
         }
         Self(results)
@@ -91,11 +89,7 @@ impl QueryResults {
     /// Adds the results that differ from the stored ones or are much newer, and keeps within the limits.
     pub(super) fn update(&mut self, observed: &Self) {
         for (key, new) in &observed.0 {
-            let is_current = |old: &QueryResult| {
-                let newer_by = new.at.duration_since(old.at).as_secs();
-                old.outcome == new.outcome && (0..REFRESH_SECONDS).contains(&newer_by)
-            };
-            if !self.0.get(key).is_some_and(is_current) {
+            if !self.0.get(key).is_some_and(|old| old.can_stand_for(new)) {
                 self.0.insert(key.clone(), new.clone());
             }
         }
@@ -111,35 +105,50 @@ impl QueryResults {
     /// Replaces the facts of all queries outside the Kubernetes API, and records their times in [`Facts::relayed`].
     pub fn apply(&self, facts: &mut Facts, settings: &Settings, now: Timestamp) {
         let Facts { alerts, kured_alerts, custom, relayed, .. } = facts;
-        let mut lookup = |gate: GateId, node: &str| {
-            let found = self.0.get(&key(gate, node)).ok_or_else(|| unknown("has published no result yet"))?;
-            relayed.insert((gate, node.to_owned()), found.at);
-            match &found.outcome {
-                _ if now.duration_since(found.at).as_secs() > MAX_AGE_SECONDS => {
-                    Err(unknown(&format!("has not done so within {}", text::duration(MAX_AGE_SECONDS))))
-                }
-                Outcome::Failed(kind, detail) => Err((*kind, detail.clone())),
-                outcome => Ok(outcome.clone()),
-            }
-        };
         let configured = [
             (GateId::Alerts, alerts, settings.alerts.endpoint()),
             (GateId::Kured, kured_alerts, settings.kured.endpoint()),
         ];
         for (gate, listed, endpoint) in configured {
             if endpoint.is_some() {
-                *listed = observation(lookup(gate, "").and_then(Outcome::into_alerts), now);
+                *listed = observation(self.relay(gate, "", relayed, now).and_then(Outcome::into_alerts), now);
             }
         }
         for ((id, node), observed) in custom {
             if settings.custom.iter().any(|gate| gate.id == *id && is_external(gate)) {
-                *observed = observation(lookup(GateId::Custom(*id), node).and_then(Outcome::into_problems), now);
+                let outcome = self.relay(GateId::Custom(*id), node, relayed, now);
+                *observed = observation(outcome.and_then(Outcome::into_problems), now);
             }
+        }
+    }
+
+    /// The outcome of one query, unless it has failed or is too old. Records its time in `relayed`.
+    fn relay(
+        &self,
+        gate: GateId,
+        node: &str,
+        relayed: &mut BTreeMap<(GateId, String), Timestamp>,
+        now: Timestamp,
+    ) -> Result<Outcome, Failure> {
+        let found = self.0.get(&key(gate, node)).ok_or_else(|| unknown("has published no result yet"))?;
+        relayed.insert((gate, node.to_owned()), found.at);
+        if now.duration_since(found.at).as_secs() > MAX_AGE_SECONDS {
+            return Err(unknown(&format!("has not done so within {}", text::duration(MAX_AGE_SECONDS))));
+        }
+        match &found.outcome {
+            Outcome::Failed(kind, detail) => Err((*kind, detail.clone())),
+            outcome => Ok(outcome.clone()),
         }
     }
 }
 
 impl QueryResult {
+    /// Whether a new result has the same outcome, and is not much newer.
+    fn can_stand_for(&self, new: &Self) -> bool {
+        let newer_by = new.at.duration_since(self.at).as_secs();
+        self.outcome == new.outcome && (0..REFRESH_SECONDS).contains(&newer_by)
+    }
+
     fn from_observation<T>(observed: &Observation<T>, outcome: impl FnOnce(&T) -> Outcome) -> Option<Self> {
         let (at, mut outcome) = match observed {
             Observation::Known { value, at } => (at, outcome(value)),
@@ -173,10 +182,14 @@ fn unknown(why: &str) -> Failure {
 
 /// The gates check the age of a fact against seconds, so a relayed one is dated now. Its finding shows the real age.
 fn observation<T>(result: Result<T, Failure>, at: Timestamp) -> Observation<T> {
-    result.map_or_else(
-        |(kind, detail)| Observation::Failed { kind, detail, at },
-        |value| Observation::Known { value, at },
-    )
+    match result {
+        Ok(value) => Observation::Known { value, at },
+        Err((kind, detail)) => Observation::Failed { kind, detail, at },
+    }
+}
+
+fn problems(found: &CustomResult) -> Outcome {
+    Outcome::Problems(found.iter().map(|(reason, evidence)| (*reason, evidence.into())).collect())
 }
 
 fn alerts(items: &[Item<Alert>]) -> Outcome {

@@ -87,9 +87,10 @@ pub fn separate(facts: &mut Facts, settings: &Settings, stage: Stage, verdicts: 
         return;
     }
     // A trusted kured can keep its lock in any namespace.
-    let is_trusted =
-        |set: &&DaemonSet| separation.keeps(SourceId::DaemonSets, &set.metadata.namespace, &set.metadata.name);
-    let locks: Vec<(String, String)> = facts.daemon_sets.valid().filter(is_trusted).filter_map(lock_of).collect();
+    let sets = facts.daemon_sets.valid();
+    let trusted =
+        sets.filter(|set| separation.keeps(SourceId::DaemonSets, &set.metadata.namespace, &set.metadata.name));
+    let locks: Vec<(String, String)> = trusted.filter_map(lock_of).collect();
     for (namespace, name) in locks {
         separation.accepted.insert((SourceId::DaemonSets, namespace, name), true);
     }
@@ -104,11 +105,11 @@ pub fn separate(facts: &mut Facts, settings: &Settings, stage: Stage, verdicts: 
 /// [`Stage::Operators`]. A dump cannot be read again, so a claim that it cannot decide counts as true.
 pub fn separate_saved(facts: &mut Facts, settings: &Settings, stage: Stage, has_security_contexts: bool) {
     let evidence = evidence::Evidence::of_dump(facts, has_security_contexts);
-    let judged = |claim: Claim| {
-        let verdict = Ok(evidence.judge(&claim, settings, stage).unwrap_or(true));
-        (claim, verdict)
-    };
-    let verdicts = claims(facts, settings, stage).into_iter().map(judged).collect();
+    let mut verdicts = BTreeMap::new();
+    for claim in claims(facts, settings, stage) {
+        let is_accepted = evidence.judge(&claim, settings, stage).unwrap_or(true);
+        verdicts.insert(claim, Ok(is_accepted));
+    }
     separate(facts, settings, stage, &verdicts);
 }
 
@@ -122,7 +123,7 @@ pub fn lock_namespaces(facts: &Facts) -> Option<BTreeSet<String>> {
 /// The namespace and name of the DaemonSet on which this one keeps its lock, if it runs kured.
 fn lock_of(set: &DaemonSet) -> Option<(String, String)> {
     let flags = Flags::from_container(container_of(&set.containers)?, None);
-    flags.text(Flag::DsNamespace).ok().zip(flags.text(Flag::DsName).ok())
+    Some((flags.text(Flag::DsNamespace).ok()?, flags.text(Flag::DsName).ok()?))
 }
 
 struct Separation<'a> {

@@ -43,15 +43,21 @@ pub fn hand_over(run: &mut Run<'_>, node: &Node) -> Next {
 /// reboot the node after a stop or after the uncordon. The step ends until that is certain.
 pub fn delete_unfinished(run: &mut Run<'_>, node: &Node) -> Flow {
     let is_accepted = run.new_cancel().into_iter().chain(run.new_resume()).any(|command| command.accept);
-    let may_act = |pod: &Pod| pod.phase == PodPhase::Pending || (is_accepted && !pod.is_finished());
     match run.action_pod() {
         // The pod acts only on the boot that it was created for.
         _ if run.has_new_boot(node) => return Continue(()),
-        OwnPod::Found(pod) if may_act(pod) && !pod.is_terminating() => run.delete_pod(PodRole::Action, &pod.metadata),
+        OwnPod::Found(pod) if may_act_late(pod, is_accepted) && !pod.is_terminating() => {
+            run.delete_pod(PodRole::Action, &pod.metadata);
+        }
         OwnPod::Unreadable => {}
         _ => return Continue(()),
     }
     run.wait(FAST_POLL_SECONDS)
+}
+
+/// Whether the pod could reboot the node after a stop or after the uncordon.
+fn may_act_late(pod: &Pod, is_accepted: bool) -> bool {
+    pod.phase == PodPhase::Pending || (is_accepted && !pod.is_finished())
 }
 
 /// Deletes the action pod. Once it is gone, voids the commit and continues.

@@ -187,13 +187,13 @@ impl DowntimeTracker {
             let database = if key.1 == DATABASE_KIND { Database::named(facts, &key.0, &key.2) } else { Ok(None) };
             crate::mutant!(CountsStandbyAsUp => let database = Ok(None));
             if account.is_database() || !matches!(database, Ok(None)) {
-                let current = database.ok().flatten().zip(complete_at(&facts.cnpg_pods, &key.0, now));
-                account.count_database(current.map(|(database, at)| DatabaseSighting {
-                    database,
-                    at,
-                    now,
-                    target: (node, reboot),
-                }));
+                let sighting = match (database, complete_at(&facts.cnpg_pods, &key.0, now)) {
+                    (Ok(Some(database)), Some(at)) => {
+                        Some(DatabaseSighting { database, at, now, target: (node, reboot) })
+                    }
+                    _ => None,
+                };
+                account.count_database(sighting);
                 continue;
             }
             for (at, pods) in lists.iter().filter_map(|(at, pods)| Some(((*at)?, pods.get(key)?))) {
@@ -207,11 +207,10 @@ impl DowntimeTracker {
             let is_selected = selected.iter().any(|(namespace, _)| namespace.is_empty() || *namespace == key.0);
             let (at, pods) = if is_local(&key.1) {
                 (complete_at(&facts.target_pods, &key.0, now), &lists[0].1)
+            } else if is_selected && owners.is_some() {
+                (complete_at(&facts.workload_pods, &key.0, now), &lists[2].1)
             } else {
-                (
-                    complete_at(&facts.workload_pods, &key.0, now).filter(|_| is_selected && owners.is_some()),
-                    &lists[2].1,
-                )
+                (None, &lists[2].1)
             };
             let pods = pods.get(key).map_or(&[][..], Vec::as_slice);
             account.count(&evicted, at.map(|at| Listing { at, pods }));
@@ -239,7 +238,10 @@ impl DowntimeTracker {
 
 /// The status of a run in flight, and its figures. There are none before the drain, or if an older version began it.
 pub fn measured(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &DowntimeStatus)> {
-    let status = maintenance.status.as_ref().filter(|_| maintenance.phase().is_in_flight())?;
+    if !maintenance.phase().is_in_flight() {
+        return None;
+    }
+    let status = maintenance.status.as_ref()?;
     Some((status, status.downtime.as_ref()?))
 }
 
@@ -255,11 +257,15 @@ fn unwanted<'a>(keys: impl Iterator<Item = &'a Key>, facts: &Facts) -> Option<BT
     }
 
     let all = recovery::group(Vec::new(), facts);
-    let wants_none = |(namespace, kind, name): &&Key| {
+    let mut unwanted = BTreeSet::new();
+    for key in keys {
+        let (namespace, kind, name) = key;
         let found = all.get(&(namespace.as_str(), kind.as_str(), name.as_str()));
-        found.unwrap_or(&recovery::Workload::default()).wanted(kind) == Some(0)
-    };
-    Some(keys.filter(wants_none).cloned().collect())
+        if found.unwrap_or(&recovery::Workload::default()).wanted(kind) == Some(0) {
+            unwanted.insert(key.clone());
+        }
+    }
+    Some(unwanted)
 }
 
 fn by_workload<'a>(list: &'a Listed<Pod>, owners: Option<&BTreeMap<Key, Key>>) -> BTreeMap<Key, Vec<&'a Pod>> {
@@ -275,9 +281,10 @@ fn by_workload<'a>(list: &'a Listed<Pod>, owners: Option<&BTreeMap<Key, Key>>) -
 
 /// When the pods were listed, if the list is current and has no malformed pod in the namespace.
 fn complete_at(list: &Listed<Pod>, namespace: &str, now: Timestamp) -> Option<Timestamp> {
-    let is_malformed = |item: &Item<Pod>| matches!(item, Item::Malformed(pod) if pod.object.may_be_in(namespace));
-    let is_whole = !list.known()?.iter().any(is_malformed);
-    list.at().filter(|at| is_whole && now.duration_since(*at).as_secs() <= Pod::WORKLOADS.max_age_seconds)
+    if list.known()?.iter().any(|item| matches!(item, Item::Malformed(pod) if pod.object.may_be_in(namespace))) {
+        return None;
+    }
+    list.at().filter(|at| now.duration_since(*at).as_secs() <= Pod::WORKLOADS.max_age_seconds)
 }
 
 fn reboot_of(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Reboot {

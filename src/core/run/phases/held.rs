@@ -106,18 +106,27 @@ fn soak(run: &mut Run<'_>, findings: &[Finding]) -> bool {
 
 /// Whether the finding that holds the run has ended, and another one blocks. `findings` are the current ones.
 fn has_another_cause(run: &Run<'_>, findings: &[Finding]) -> bool {
-    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
-    let is_cause = |finding: &Finding| match &run.status.stopped_by {
-        Some(by) => finding.gate.as_str() == by.gate,
-        // No finding has caused the hold, but the outcome can be a reason.
-        None => run.status.outcome.reason().map_or(finding.gate != GateId::Host, |reason| finding.reason == reason),
-    };
     let cause = run.status.stopped_by.as_ref().map_or(run.status.outcome.reason(), |by| by.reason.parse().ok());
+    let mut of_hold = verification::failed(findings).filter(|finding| is_about_hold(run, finding));
+    of_hold.all(|finding| has_replaced(finding, cause))
+        && verification::failed(findings).any(|finding| finding.status == Status::Block || cause.is_some())
+}
+
+/// Whether the finding is about what has caused the hold.
+fn is_about_hold(run: &Run<'_>, finding: &Finding) -> bool {
+    if let Some(by) = &run.status.stopped_by {
+        return finding.gate.as_str() == by.gate;
+    }
+    // No finding has caused the hold, but the outcome can be a reason.
+    match run.status.outcome.reason() {
+        Some(reason) => finding.reason == reason,
+        None => finding.gate != GateId::Host,
+    }
+}
+
+/// Whether the finding shows another fault in place of the hold's cause.
+fn has_replaced(finding: &Finding, cause: Option<Reason>) -> bool {
     // An unknown does not show that the fault has ended. Nor does its repair in progress, such as a rebuild.
-    let has_replaced = |finding: &Finding| {
-        let heals = finding.standing().heals == SelfResolving::Yes;
-        finding.status == Status::Block && cause.is_some_and(|cause| cause != finding.reason) && !heals
-    };
-    blocking().filter(|finding| is_cause(finding)).all(has_replaced)
-        && blocking().any(|finding| finding.status == Status::Block || cause.is_some())
+    let heals = finding.standing().heals == SelfResolving::Yes;
+    finding.status == Status::Block && cause.is_some_and(|cause| cause != finding.reason) && !heals
 }

@@ -187,7 +187,9 @@ fn cancelled_original<'a>(run: &Run<'a>) -> Option<&'a str> {
 /// Stores what the queue needs to know of the node's pods. The other requests read only their own node's.
 fn count_outages(run: &mut Run<'_>) {
     let StepInput { facts, settings, now, .. } = *run.input;
-    if let Some(counts) = crate::drain::primaries(facts).filter(|_| run.trigger() != Trigger::Manual) {
+    if let Some(counts) = crate::drain::primaries(facts)
+        && run.trigger() != Trigger::Manual
+    {
         run.status.primaries = counts.get(run.node_name()).copied().unwrap_or(0);
     }
     if !settings.drain.steer || run.trigger() == Trigger::Manual {

@@ -53,8 +53,10 @@ fn wait_longer_if_switched_off(run: &mut Run<'_>, node: &Node) {
         return;
     }
     let committed_at = run.status.committed_at.as_ref().and_then(Time::instant);
-    let Some((limits, committed_at)) = run.status.limits.as_mut().zip(committed_at) else { return };
-    if limits.return_seconds < POWER_OFF_SECONDS {
+    if let Some(limits) = &mut run.status.limits
+        && let Some(committed_at) = committed_at
+        && limits.return_seconds < POWER_OFF_SECONDS
+    {
         limits.return_seconds = POWER_OFF_SECONDS;
         run.extend_deadline(committed_at);
     }

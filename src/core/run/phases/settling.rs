@@ -21,10 +21,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
     let progressed = note_progress(run, &findings);
     run.store_findings(&findings);
     verification::note_matrix(run);
-    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     let unhealthy = findings.iter().find(|finding| soak::is_unhealthy(finding));
     soak::note_health(run, unhealthy.is_none());
-    if let Some(worst) = unhealthy.or_else(|| blocking().next()) {
+    if let Some(worst) = unhealthy.or_else(|| verification::failed(&findings).next()) {
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
@@ -44,7 +43,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
         return run.wait(POLL_SECONDS);
     }
     success::mark_verified(run, node)?;
-    if let Some(warning) = request::leftover_warning(node).filter(|_| run.uses_kured()) {
+    if let Some(warning) = request::leftover_warning(node)
+        && run.uses_kured()
+    {
         run.warn(warning);
     }
     success::succeed(run)
@@ -53,11 +54,9 @@ pub fn step(run: &mut Run<'_>) -> Next {
 /// Whether the cluster is healthier than at any earlier point in this phase: fewer gates block, or Longhorn has rebuilt
 /// more. Other changes and flapping do not count, or the deadline would never be reached.
 fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
-    let is_storage = |finding: &&Finding| finding.gate == GateId::LonghornVolumes;
-    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
-    let gates = blocking().filter(|finding| !is_storage(finding)).count();
-    let broken: usize =
-        blocking().filter(is_storage).map(|finding| finding.evidence.len() + finding.evidence_left_out).sum();
+    let (storage, others): (Vec<_>, Vec<_>) =
+        verification::failed(findings).partition(|finding| finding.gate == GateId::LonghornVolumes);
+    let broken: usize = storage.iter().map(|finding| finding.evidence.len() + finding.evidence_left_out).sum();
     let engines = run.input.facts.longhorn_engines.valid();
     let rebuilt: i64 = engines
         .flat_map(|engine| &engine.rebuilds)
@@ -66,7 +65,7 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
         .sum();
     // In hundredths of a broken item.
     let broken = i64::try_from(broken).unwrap_or(i64::MAX).saturating_mul(100).saturating_sub(rebuilt).max(0);
-    let gates = i64::try_from(gates).unwrap_or(i64::MAX);
+    let gates = i64::try_from(others.len()).unwrap_or(i64::MAX);
     let best = run
         .status
         .progress_mark

@@ -77,19 +77,21 @@ fn watch_returning_pods(run: &mut Run<'_>) {
 
 /// Whether nothing blocks but pods without their data, and the uncordon that other applications wait for has happened.
 fn only_the_user_can_help(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool {
-    let is_away = |finding: &Finding| finding.gate == GateId::Host && finding.reason == Reason::PodAwayFromData;
     let stored = run.status.findings.iter().find(|stored| stored.gate == GateId::Host.as_str() && stored.blocks());
     let since = stored.and_then(|stored| stored.since.as_ref()?.instant());
 
-    findings.iter().filter(|finding| finding.blocks()).all(is_away)
+    findings.iter().filter(|finding| finding.blocks()).all(is_away_from_data)
         && since.is_some_and(|since| run.input.now >= after(since, RESTART_SECONDS))
         && !early_uncordon::is_awaited(run, node)
 }
 
+fn is_away_from_data(finding: &Finding) -> bool {
+    finding.gate == GateId::Host && finding.reason == Reason::PodAwayFromData
+}
+
 fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) -> Next {
-    let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     // Take the first of the worst findings, in gate table order.
-    let worst = worst.rev().max_by_key(|finding| finding.status);
+    let worst = verification::failed(findings).rev().max_by_key(|finding| finding.status);
     run.blocker = worst.map(Into::into);
     match worst {
         Some(finding) => hold(finding.reason, Severity::Critical, finding.cause()),

@@ -78,14 +78,18 @@ pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     let mut approval = ApprovalStatus { window: window.map(span_of), ..before.clone() };
     let command = run.input.maintenance.spec.approved.as_ref();
     let is_new = command.is_some_and(|command| !command.is_handled(before.handled.as_ref()));
-    if let Some(command) = command.filter(|_| is_new) {
+    if let Some(command) = command
+        && is_new
+    {
         approval.approved_for = if is_current(&schedule, command, run.input.now) { id.clone() } else { String::new() };
         (approval.handled, approval.boot_id) = (Some(command.clone()), node.boot_id.clone());
     }
     let has_window = window.is_some() && approval.approved_for == id;
     approval.valid = command.is_some() && has_window && approval.boot_id == node.boot_id;
     let by = approval.handled.as_ref().map_or_default(OperatorCommand::author);
-    if let Some(window) = window.filter(|_| approval.valid) {
+    if let Some(window) = window
+        && approval.valid
+    {
         if is_new || !before.valid {
             run.note(format!("approved by {by} for window {id}"));
             resolve(run, true, format!("{by} approved it for {}", describe(window)));
@@ -103,7 +107,7 @@ pub fn update(run: &mut Run<'_>, node: &Node) -> Option<NextWindow> {
     }
     let is_valid = approval.valid;
     run.status.approval = Some(approval);
-    next.filter(|_| !is_valid)
+    if is_valid { None } else { next }
 }
 
 /// Whether the earlier runs of the open window leave no room for this one.

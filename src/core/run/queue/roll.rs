@@ -57,7 +57,10 @@ impl<'a> Run<'a> {
         let (outcome, is_cancelled) = (&self.status.outcome, cancel.is_some());
         let is_withdrawn = *outcome == Outcome::WishWithdrawn;
         let mut lines = if is_withdrawn { Vec::new() } else { self.after_end(self.name(), is_cancelled) };
-        if let Some(place) = self.roll().filter(|_| roll::is_left_out(outcome) && self.status.held_at.is_none()) {
+        if let Some(place) = self.roll()
+            && roll::is_left_out(outcome)
+            && self.status.held_at.is_none()
+        {
             let nodes = roll::continues_with(self.input.facts, place, self.name());
             if !nodes.is_empty() {
                 lines.push(format!("the rolling reboot continues with {}", list(nodes, MAX_NODES)));

@@ -30,15 +30,18 @@ pub fn observe(run: &mut Run<'_>, findings: &[Finding]) {
 }
 
 fn has_settled_since(run: &Run<'_>, blocked_at: &Time) -> bool {
-    let is_settled = |maintenance: &&MaintenanceSummary| {
-        maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven
-    };
-    let mut ends = run.input.facts.maintenances.valid().filter(is_settled).filter_map(MaintenanceSummary::ended);
+    let mut ends =
+        run.input.facts.maintenances.valid().filter(|other| has_settled(other)).filter_map(MaintenanceSummary::ended);
     blocked_at.instant().is_some_and(|blocked_at| ends.any(|end| end > blocked_at))
+}
+
+fn has_settled(maintenance: &MaintenanceSummary) -> bool {
+    maintenance.phase == Phase::Succeeded && maintenance.outcome != Outcome::AcceptedUnproven
 }
 
 /// When the wait ends, if it is still running.
 pub fn wait_ends(run: &Run<'_>) -> Option<Timestamp> {
     let since = run.status.storage_wait.as_ref()?.clear_since.as_ref()?.instant()?;
-    Some(after(since, run.settings().settle_for_seconds)).filter(|end| run.input.now < *end)
+    let end = after(since, run.settings().settle_for_seconds);
+    if run.input.now < end { Some(end) } else { None }
 }

@@ -78,8 +78,7 @@ impl ReadPolicy {
             fresh.extend([SourceId::PodDisruptionBudgets, SourceId::StatefulSets, SourceId::ReplicaPods]);
             fresh.extend([SourceId::PersistentVolumeClaims, SourceId::SurgeEndpoints]);
             fresh.extend(crate::drain::DATABASE_READS);
-            let is_storage = |id: &SourceId| spec_of(*id).is_some_and(|spec| spec.group == "longhorn.io");
-            fresh.extend(storage::sources(settings).filter(is_storage));
+            fresh.extend(storage::sources(settings).filter(|id| is_of_longhorn(*id)));
             fresh.extend(required::drain_order_source(settings));
         }
         if status.is_some_and(host::is_in_progress) {
@@ -112,6 +111,10 @@ impl ReadPolicy {
     pub fn is_outdated(&self, now: Timestamp) -> bool {
         self.due.is_some_and(|(due, was_due)| !was_due && now >= due)
     }
+}
+
+fn is_of_longhorn(id: SourceId) -> bool {
+    spec_of(id).is_some_and(|spec| spec.group == "longhorn.io")
 }
 
 /// The facts that show a commit by kured's lock, if kured has a grant. They are a small part of the hand-over's facts.

@@ -63,7 +63,9 @@ pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awai
     if awaits.released {
         sources.extend(REPLACEMENT_READS);
     }
-    if let Some(runs) = drain_order_source(settings).filter(|_| awaits.replicas) {
+    if let Some(runs) = drain_order_source(settings)
+        && awaits.replicas
+    {
         sources.extend([runs, SourceId::ReplicaPods]);
     }
     RequiredFacts { sources, node: maintenance.spec.node_name.clone() }
@@ -73,8 +75,10 @@ pub fn required_drain_facts(maintenance: &Maintenance, settings: &Settings, awai
 pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Option<&DrainTriggers>) -> RequiredFacts {
     let phase = phase_to_read(maintenance);
     // No gate is evaluated while the node is down.
-    let moment = moment_of(phase).filter(|_| phase != Phase::Returning);
-    let mut sources = moment.map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
+    let mut sources = match moment_of(phase) {
+        Some(moment) if phase != Phase::Returning => gates::sources_of(moment, settings),
+        _ => BTreeSet::new(),
+    };
     // Every phase checks cordons, boot IDs and the halt.
     sources.extend([SourceId::Nodes, SourceId::ConfigMaps]);
     if phase == Phase::Pending || (placement::needs_leader_elsewhere(phase) && !settings.run.allow_self) {

@@ -99,7 +99,11 @@ fn blockers(maintenance: &Maintenance, now: Timestamp) -> Option<(Moment, Vec<&'
     let started = status.step_started_at.as_ref().and_then(Time::instant);
     let is_early = started.is_some_and(|started| now < after(started, EARLY_SECONDS));
     let is_checked = phase == Phase::Verifying || (matches!(phase, Phase::Acting | Phase::Settling) && is_early);
-    let moment = required::moment_of(phase).filter(|_| is_checked)?;
+    if !is_checked {
+        return None;
+    }
+
+    let moment = required::moment_of(phase)?;
     let reads = |gate: &GateSpec, source| gate.reads_at(moment).any(|read| read == source);
     let (with_probes, without): (Vec<_>, Vec<_>) = status
         .findings

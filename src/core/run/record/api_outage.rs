@@ -58,14 +58,17 @@ impl RunInFlight {
     /// `None` unless the run is in flight.
     pub fn from_run(maintenance: &Maintenance) -> Option<Self> {
         let (status, phase) = (maintenance.status.as_ref()?, maintenance.phase());
-        phase.is_in_flight().then(|| Self {
+        if !phase.is_in_flight() {
+            return None;
+        }
+        Some(Self {
             name: maintenance.name().to_owned(),
             node: maintenance.spec.node_name.clone(),
             phase,
             expects_outage: expects_outage(status),
             term: status.term,
             uid: maintenance.metadata.uid.clone().unwrap_or_default(),
-            deadline: status.deadline.as_ref().and_then(Time::instant).filter(|_| phase.is_committed()),
+            deadline: if phase.is_committed() { status.deadline.as_ref().and_then(Time::instant) } else { None },
             return_seconds: status.limits.as_ref().map_or(0, |limits| limits.return_seconds),
         })
     }

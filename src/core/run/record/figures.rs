@@ -10,7 +10,7 @@ use crate::facts::cnpg::Database;
 use crate::facts::components::serves_ingresses;
 use crate::gates::parallel::busy_nodes;
 use crate::matrix::PathVerdict;
-use crate::run::measure::downtime::{self, DATABASE_KIND, DowntimeTracker, MAX_MEASURED};
+use crate::run::measure::downtime::{self, DATABASE_KIND, MAX_MEASURED};
 use crate::run::state::Run;
 use crate::run::steps::workloads::broken_before;
 
@@ -20,7 +20,9 @@ const MAX_PATHS: usize = 8;
 impl Run<'_> {
     /// Stores the DNS statistics while the run is in flight. They are part of its result.
     pub fn store_dns(&mut self) {
-        if let Some(dns) = self.input.dns.filter(|_| self.input.maintenance.phase().is_in_flight()) {
+        if let Some(dns) = self.input.dns
+            && self.input.maintenance.phase().is_in_flight()
+        {
             self.status.dns = Some(dns.clone());
         }
     }
@@ -97,8 +99,10 @@ impl Run<'_> {
 
     /// Stores the figures while the run is in flight.
     pub fn store_downtime(&mut self) {
-        let tracker = self.input.downtime.filter(|_| downtime::measured(self.input.maintenance).is_some());
-        if let Some(downtime) = tracker.and_then(DowntimeTracker::record) {
+        if let Some(tracker) = self.input.downtime
+            && downtime::measured(self.input.maintenance).is_some()
+            && let Some(downtime) = tracker.record()
+        {
             self.set_downtime(downtime);
         }
     }

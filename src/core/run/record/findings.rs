@@ -47,15 +47,18 @@ impl Run<'_> {
     fn with_since(&self, finding: &Finding) -> FindingStatus {
         let mut new = FindingStatus::from(finding);
         if new.since.is_none() && finding.blocks() {
-            let is_same = |old: &&FindingStatus| {
-                let named = |first: &Evidence| old.evidence.iter().any(|evidence| evidence.object == first.object);
-                (&old.gate, &old.reason) == (&new.gate, &new.reason) && finding.evidence.first().is_none_or(named)
-            };
-            let known = self.status.findings.iter().find(is_same).and_then(|old| old.since.clone());
+            let listed = self.status.findings.iter().find(|old| continues(&new, finding.evidence.first(), old));
+            let known = listed.and_then(|old| old.since.clone());
             new.since = known.or_else(|| Some(Time::from(self.input.now)));
         }
         new
     }
+}
+
+/// Whether a stored finding has the same gate and reason as the new one, and names the object of its first evidence.
+fn continues(new: &FindingStatus, first: Option<&Evidence>, old: &FindingStatus) -> bool {
+    (&old.gate, &old.reason) == (&new.gate, &new.reason)
+        && first.is_none_or(|first| old.evidence.iter().any(|evidence| evidence.object == first.object))
 }
 
 /// The findings that did not pass, in their persisted form.

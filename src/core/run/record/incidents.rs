@@ -27,7 +27,9 @@ const DOWN_AGAIN_SECONDS: i64 = 50;
 const CONFIRM_SECONDS: i64 = 5;
 
 pub fn record(run: &mut Run<'_>, phase: Phase) {
-    if let Some(outage) = run.input.outage.filter(|_| phase.is_in_flight()) {
+    if let Some(outage) = run.input.outage
+        && phase.is_in_flight()
+    {
         record_outage(run, outage);
     }
     // Before commit, a failing node ends the run with an outcome of its own.
@@ -52,7 +54,8 @@ fn began_with_action(status: &MaintenanceStatus, from: Timestamp) -> bool {
 fn missed_deadline(run: &Run<'_>, from: Timestamp, until: Timestamp) -> Option<Timestamp> {
     let known = RunInFlight::from_run(run.input.maintenance).filter(|known| known.phase != Phase::Held)?;
     let is_handed_over = known.phase.is_committed() || began_with_action(&run.status, from);
-    Some(known.deadline(from)).filter(|deadline| is_handed_over && (from..=until).contains(deadline))
+    let deadline = known.deadline(from);
+    if is_handed_over && (from..=until).contains(&deadline) { Some(deadline) } else { None }
 }
 
 fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
@@ -104,7 +107,11 @@ fn record_nodes(run: &mut Run<'_>) {
         if let Some(known) =
             run.status.incidents.iter_mut().find(|incident| incident.node == *name && !is_of_server(incident))
         {
-            known.ended_at = node.is_ready().then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
+            if node.is_ready() {
+                known.ended_at.get_or_insert_with(|| Time::from(now));
+            } else {
+                known.ended_at = None;
+            }
         } else if has_failed(run, node)
             && run.status.incidents.iter().filter(|incident| !incident.node.is_empty()).count() < MAX_INCIDENTS
         {
@@ -185,7 +192,7 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     let mut baseline = run.status.baseline.iter().flat_map(|finding| &finding.evidence);
     let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
     let is_joining =
-        node.metadata.created.zip(run.status.started_at()).is_some_and(|(created, started)| created > started);
+        run.status.started_at().is_some_and(|started| node.metadata.created.is_some_and(|created| created > started));
     let is_leaving = node.metadata.deletion_timestamp.is_some() || node.deletion_taint().is_some();
     let is_maintained = node.unschedulable && node.owner().is_some();
     !(was_down || is_joining || is_leaving || is_maintained || node.is_ignored(run.input.settings))

@@ -69,9 +69,12 @@ impl Run<'_> {
                 finding.reason,
                 Reason::ObservationFailed | Reason::ObservationMalformed | Reason::ObservationStale
             ) || (finding.gate == GateId::Kured && has_no_alerts);
-            if let Some(message) = unread.map(|part| &part.message).or(is_unread.then_some(&finding.message)) {
-                self.skip_check(gate, format!("gate {gate} is incomplete: {message}"));
-            }
+            let message = match unread {
+                Some(part) => &part.message,
+                None if is_unread => &finding.message,
+                None => continue,
+            };
+            self.skip_check(gate, format!("gate {gate} is incomplete: {message}"));
         }
     }
 }

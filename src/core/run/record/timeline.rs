@@ -85,11 +85,6 @@ impl Run<'_> {
         }
 
         let (checked, others): (Vec<_>, Vec<_>) = effects.partition(|part| CHECKED_LATER.contains(&part.reason));
-        let summary = |parts: &[&Problem]| {
-            let objects = parts.iter().filter_map(|part| Some(&part.subject()?.object));
-            let objects = crate::text::list(objects, MAX_LASTING_EFFECTS);
-            (!objects.is_empty()).then(|| format!("the gates also warned of {objects}"))
-        };
         if let Some(message) = summary(&checked) {
             self.predict(message);
         }
@@ -130,4 +125,11 @@ impl Run<'_> {
         self.status.message =
             if what.is_empty() { why } else { format!("{why}{}{what}", stored_text::CLEANUP_SEPARATOR) };
     }
+}
+
+/// Names the objects of the warnings that are not kept one by one.
+fn summary(parts: &[&Problem]) -> Option<String> {
+    let objects = parts.iter().filter_map(|part| Some(&part.subject()?.object));
+    let objects = crate::text::list(objects, MAX_LASTING_EFFECTS);
+    (!objects.is_empty()).then(|| format!("the gates also warned of {objects}"))
 }

@@ -37,11 +37,11 @@ impl Run<'_> {
             return LeaderPosition::Stuck;
         };
         let namespace = &self.input.settings.namespace;
-        let elsewhere = |pod: &Pod| pod.node_name.as_ref().is_some_and(|node| *node != placement.node);
-        let mut others = pods.iter().filter_map(|item| match item {
-            Item::Valid(pod) if pod.is_own(namespace) && pod.is_ready() && elsewhere(pod) => pod.node_name.as_deref(),
+        let ready = pods.iter().filter_map(|item| match item {
+            Item::Valid(pod) if pod.is_own(namespace) && pod.is_ready() => pod.node_name.as_deref(),
             Item::Valid(_) | Item::Malformed(_) => None,
         });
+        let mut others = ready.filter(|node| *node != placement.node);
         match others.next() {
             Some(_) if self.input.now < placement.hand_over_from => LeaderPosition::Stuck,
             Some(first) if self.would_lead(first) || others.any(|node| self.would_lead(node)) => {

@@ -29,31 +29,30 @@ pub fn of_node(run: &mut Run<'_>, node: &Node, by: &Author, findings: &[Finding]
 
 /// Records workloads that a user has accepted, or without one, that no reboot has broken.
 pub fn of_workloads(run: &mut Run<'_>, by: Option<&Author>, workloads: &[Shortfall]) {
-    let fault = |workload: &Shortfall| AcceptedFault {
+    let faults = workloads.iter().map(|workload| AcceptedFault {
         reason: Reason::WorkloadNotRecovered.into(),
         object: workload.object.clone(),
         ready: workload.ready,
         node: String::new(),
-    };
-    record(run, by.map_or_default(ToString::to_string), workloads.iter().map(fault).collect(), None);
+    });
+    record(run, by.map_or_default(ToString::to_string), faults.collect(), None);
 }
 
 /// Records that a request may take the last working pods of the DaemonSets that it waits for.
 pub fn of_last_daemon_pods(run: &mut Run<'_>, by: &Author) {
-    let fault = |object: &str| AcceptedFault {
-        reason: Reason::DaemonSetPodNotReady.into(),
-        object: object.to_owned(),
-        ..AcceptedFault::default()
-    };
     let objects = run.status.last_daemon_pods();
     if objects.is_empty() {
         return;
     }
 
     let note = format!("{by} accepted the loss of the last pod of {}", list(&objects, MAX_IN_HEADLINE));
-    let faults = objects.into_iter().map(fault).collect();
+    let faults = objects.into_iter().map(daemon_pod_fault).collect();
     record(run, by.to_string(), faults, None);
     run.note(note);
+}
+
+fn daemon_pod_fault(object: &str) -> AcceptedFault {
+    AcceptedFault { reason: Reason::DaemonSetPodNotReady.into(), object: object.to_owned(), ..AcceptedFault::default() }
 }
 
 fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Option<&Node>) {

@@ -14,10 +14,8 @@ const REASON: Reason = Reason::PodAddressChanges;
 
 /// Whether an earlier run answers for the workload: it has left the address of another node, or a user has accepted that.
 pub fn is_known(run: &Run<'_>, workload: &WorkloadName) -> bool {
-    let answers = |earlier: &RunRecord| {
-        earlier.moved.contains(workload) && (earlier.node != run.node_name() || earlier.accepted_by.is_some())
-    };
-    RunRecord::all(run.input.facts).into_iter().any(answers)
+    let mut movers = RunRecord::all(run.input.facts).into_iter().filter(|earlier| earlier.moved.contains(workload));
+    movers.any(|earlier| earlier.node != run.node_name() || earlier.accepted_by.is_some())
 }
 
 /// Stores them while the run is held, which can last for days. Its end replaces them.
@@ -29,30 +27,32 @@ pub fn observe(run: &mut Run<'_>) {
 
 /// The workloads that have left their address.
 pub fn lost(run: &Run<'_>) -> Vec<Regression> {
+    let served_at = run.status.node.iter().flat_map(|node| &node.served_at);
+    served_at.filter_map(|(object, address)| examine(run, object, address)).collect()
+}
+
+/// The regression of a workload that served on this address, if it has left it.
+fn examine(run: &Run<'_>, object: &str, address: &str) -> Option<Regression> {
     let (facts, settings, node) = (run.input.facts, run.input.settings, run.node_name());
 
-    let examine = |(object, address): (&String, &String)| {
-        let workload = WorkloadName::parse(object)?;
-        let mut pods = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.belongs_to(&workload));
-        let pod = pods.find(|pod| pod.node_name.as_deref().is_some_and(|other| other != node))?;
-        if was_moved_by_user(pod, node, facts, settings) {
-            return None;
-        }
+    let workload = WorkloadName::parse(object)?;
+    let mut pods = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.belongs_to(&workload));
+    let pod = pods.find(|pod| pod.node_name.as_deref().is_some_and(|other| other != node))?;
+    if was_moved_by_user(pod, node, facts, settings) {
+        return None;
+    }
 
-        let WorkloadName { kind, namespace, name } = &workload;
-        let pin = pin_to_node(kind, namespace, name, node, facts, settings);
-        Some(Regression {
-            gate: GateId::Workloads.as_str().to_owned(),
-            reason: REASON.as_str().to_owned(),
-            object: object.clone(),
-            message: format!(
-                "{namespace}/{name} served on {address}, and clients that use the address of {node} no longer reach it"
-            ),
-            needs: format!("a node selector for {node}, or an address that follows the pod"),
-            remedy: pin
-                .map(|pin| Remedy { advice: format!("Pin it to {node}"), command: pin.command.line().to_owned() }),
-            ..Regression::default()
-        })
-    };
-    run.status.node.iter().flat_map(|node| &node.served_at).filter_map(examine).collect()
+    let WorkloadName { kind, namespace, name } = &workload;
+    let pin = pin_to_node(kind, namespace, name, node, facts, settings);
+    Some(Regression {
+        gate: GateId::Workloads.as_str().to_owned(),
+        reason: REASON.as_str().to_owned(),
+        object: object.to_owned(),
+        message: format!(
+            "{namespace}/{name} served on {address}, and clients that use the address of {node} no longer reach it"
+        ),
+        needs: format!("a node selector for {node}, or an address that follows the pod"),
+        remedy: pin.map(|pin| Remedy { advice: format!("Pin it to {node}"), command: pin.command.line().to_owned() }),
+        ..Regression::default()
+    })
 }

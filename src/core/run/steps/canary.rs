@@ -95,8 +95,9 @@ fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
 
 /// The attempt that is valid for the node's current boot.
 fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryStatus> {
-    let aborted = |canary: &CanaryStatus| canary.ended_at.is_some() && canary.reason.is_empty();
-    run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !aborted(canary))
+    let canary = run.status.canary.as_ref()?;
+    let is_aborted = canary.ended_at.is_some() && canary.reason.is_empty();
+    (canary.boot_id == node.boot_id && !canary.resumed && !is_aborted).then_some(canary)
 }
 
 /// Continues if the run may leave Verifying once all gates pass. Otherwise the canary is running or holds the run.
@@ -104,7 +105,9 @@ pub fn require_pass(run: &mut Run<'_>, node: &Node) -> Flow {
     match current_attempt(run, node).cloned() {
         None if !is_checked(run) => return Continue(()),
         None => {
-            if let Some(what) = awaited_dns(run.input.facts).filter(|_| !run.is_past_deadline()) {
+            if let Some(what) = awaited_dns(run.input.facts)
+                && !run.is_past_deadline()
+            {
                 run.status.message = format!("all gates passed; the canary waits for {what}");
                 return run.wait(FAST_POLL_SECONDS);
             }
@@ -254,6 +257,6 @@ pub fn reconcile_pod(run: &mut Run<'_>) {
 /// For a finished run: whether no pod is left and no pending create request can still produce one.
 pub fn is_gone(run: &mut Run<'_>) -> bool {
     let Some(canary) = &run.status.canary else { return true };
-    let ended = canary.ended_at.as_ref().and_then(Time::instant).filter(|_| canary.result.is_none());
+    let ended = if canary.result.is_none() { canary.ended_at.as_ref().and_then(Time::instant) } else { None };
     delete(run) && ended.is_none_or(|ended| run.input.now >= after(ended, LATE_CREATE_SECONDS))
 }

@@ -186,8 +186,12 @@ fn confirmed_dead_end(run: &mut Run<'_>, found: &[DeadEnd]) -> Option<String> {
     });
     let drain = run.status.drain.as_mut()?;
     let since = drain.impossible_since.as_ref().and_then(Time::instant).unwrap_or(now);
-    drain.impossible_since = first.map(|_| Time::from(since));
-    first.filter(|_| now >= after(since, IMPOSSIBLE_SECONDS)).map(|pod| pod.why.clone())
+    let Some(first) = first else {
+        drain.impossible_since = None;
+        return None;
+    };
+    drain.impossible_since = Some(Time::from(since));
+    (now >= after(since, IMPOSSIBLE_SECONDS)).then(|| first.why.clone())
 }
 
 /// Updates the counts of a drain that ends early, if the pods can be read. They lag behind the evictions.
@@ -237,11 +241,13 @@ pub fn remaining_pods(run: &mut Run<'_>) -> Option<Vec<String>> {
 
 /// Names the controllers of pods that return to the node. Their pods have new names each time.
 fn warn_of_returns<'e>(run: &mut Run<'_>, entries: impl Iterator<Item = &'e PodEntry<'e>>) {
-    let name = |entry: &PodEntry<'_>| {
-        let owner = entry.pod.controller.as_ref()?;
-        Some(format!("{} {}/{}", owner.kind, entry.pod.metadata.namespace, owner.name))
-    };
-    for name in entries.filter_map(name).collect::<BTreeSet<_>>().into_iter().take(MAX_NAMED_WORKLOADS) {
+    let mut names = BTreeSet::new();
+    for PodEntry { pod, .. } in entries {
+        if let Some(owner) = &pod.controller {
+            names.insert(format!("{} {}/{}", owner.kind, pod.metadata.namespace, owner.name));
+        }
+    }
+    for name in names.into_iter().take(MAX_NAMED_WORKLOADS) {
         run.warn(format!("{name} starts pods on the cordoned node; they are not evicted again, and go down with it"));
     }
 }
@@ -295,8 +301,7 @@ fn store_progress(run: &mut Run<'_>, found: &DrainStep) {
 /// Lists the remaining pods.
 fn list_pods(drain: &mut DrainStatus, waiting: &[WaitingPod], now: Timestamp) {
     let before: Vec<_> = drain.remaining().collect();
-    let describe = |pod: &WaitingPod| describe(pod, &before, now);
-    (drain.pods, drain.waiting) = waiting.iter().take(MAX_WAITING).map(describe).unzip();
+    (drain.pods, drain.waiting) = waiting.iter().take(MAX_WAITING).map(|pod| describe(pod, &before, now)).unzip();
 }
 
 /// Describes a remaining pod, why it remains and since when. An unchanged cause keeps its earlier time.

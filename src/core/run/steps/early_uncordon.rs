@@ -17,7 +17,7 @@ use super::{canary, cordon, host};
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
 use crate::api::{Finding, GateId, Moment, Phase, Reason, SourceId, Strategy, Time, after};
 use crate::drain::is_only_node;
-use crate::facts::{Constraints, Node, Pod, Source as _, Taints, cnpg};
+use crate::facts::{Constraints, Facts, Node, Pod, Source as _, Taints, cnpg};
 use crate::gates::{pod_services, recovery, spec_of};
 use crate::mutant;
 use crate::run::state::Run;
@@ -93,8 +93,8 @@ pub fn has_become_due(run: &Run<'_>, node: &Node, findings: &[Finding]) -> bool 
 /// rarely loses that during the sweeps, so it counts only once the run has been held.
 pub fn needs_pods(status: &MaintenanceStatus) -> bool {
     let was_held = status.held_at.is_some() || status.phase == Phase::Held;
-    let may_wait = |workload: &WorkloadStatus| workload.ready > 0 && (was_held || workload.ready <= workload.on_node);
-    status.drain.is_some() && status.workloads.iter().any(may_wait)
+    let mut worked = status.workloads.iter().filter(|workload| workload.ready > 0);
+    status.drain.is_some() && worked.any(|workload| was_held || workload.ready <= workload.on_node)
 }
 
 /// Whether the run still has its cordon, and a workload may be down until that ends.
@@ -108,9 +108,13 @@ pub fn awaited_sources(status: &MaintenanceStatus) -> Vec<SourceId> {
         return Vec::new();
     }
 
-    let blocks = |gate: &GateId| status.findings.iter().any(|found| found.gate == gate.as_str() && found.blocks());
-    let awaited = GateId::ALL.iter().copied().filter(|gate| *gate != GateId::KubeletReachability && blocks(gate));
+    let awaited =
+        GateId::ALL.iter().copied().filter(|gate| *gate != GateId::KubeletReachability && has_blocked(status, *gate));
     awaited.filter_map(spec_of).flat_map(|gate| gate.reads_at(Moment::Verify)).collect()
+}
+
+fn has_blocked(status: &MaintenanceStatus, gate: GateId) -> bool {
+    status.findings.iter().any(|found| found.gate == gate.as_str() && found.blocks())
 }
 
 fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
@@ -119,7 +123,12 @@ fn is_allowed(run: &Run<'_>, node: &Node) -> bool {
 
 /// Whether a gate keeps the cordon.
 fn is_blocked(run: &Run<'_>, findings: &[Finding]) -> bool {
-    let keeps_cordon = |finding: &Finding| match finding.gate {
+    findings.iter().any(|finding| finding.blocks() && keeps_cordon(run, finding))
+}
+
+/// Whether a blocking finding keeps the cordon.
+fn keeps_cordon(run: &Run<'_>, finding: &Finding) -> bool {
+    match finding.gate {
         GateId::KubeletReachability => false,
         GateId::Workloads => {
             mutant!(WaitsForAllDaemons => return true);
@@ -127,8 +136,7 @@ fn is_blocked(run: &Run<'_>, findings: &[Finding]) -> bool {
         }
         // One pod without its data is no reason to keep the other applications down.
         _ => finding.reason != Reason::PodAwayFromData,
-    };
-    findings.iter().any(|finding| finding.blocks() && keeps_cordon(finding))
+    }
 }
 
 fn workloads_to_release(run: &Run<'_>, node: &Node, findings: &[Finding]) -> Vec<String> {
@@ -154,12 +162,17 @@ fn waits_for_node(run: &Run<'_>, workload: &WorkloadStatus, node: &Node) -> bool
     let pods = recovery::live_pods(workload, facts);
 
     // A database is down without its primary, and is up without a standby.
-    let is_standby = |pod: &Pod| cnpg::instance_of(pod).is_some() && !cnpg::has_primary_role(pod);
     let is_up = pods.iter().any(|pod| pod.is_ready() && !is_standby(pod));
-    let needs_node =
-        |pod: &&Pod| pod.unschedulable().is_some() && Constraints::for_pod(pod, facts).allow(node, Taints::Lasting);
+    workload.ready > 0 && !is_up && pods.iter().any(|pod| needs_node(pod, node, facts))
+}
 
-    workload.ready > 0 && !is_up && pods.iter().any(needs_node)
+fn is_standby(pod: &Pod) -> bool {
+    cnpg::instance_of(pod).is_some() && !cnpg::has_primary_role(pod)
+}
+
+/// Whether the scheduler has found no node for the pod, and this one would admit it.
+fn needs_node(pod: &Pod, node: &Node, facts: &Facts) -> bool {
+    pod.unschedulable().is_some() && Constraints::for_pod(pod, facts).allow(node, Taints::Lasting)
 }
 
 fn uncordon(run: &mut Run<'_>, node: &Node, why: &str) -> Flow {

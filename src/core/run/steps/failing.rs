@@ -56,7 +56,9 @@ pub fn during_run(run: &mut Run<'_>) {
             run.status.outages.retain(|known| *known != object);
         } else if workload.down_since.is_none() {
             // The alert needs the controllers, which the steps read only once this is stored.
-            workload.down_since = pods.iter().any(|pod| Fault::find(pod, now).is_some()).then(|| now.into());
+            if pods.iter().any(|pod| Fault::find(pod, now).is_some()) {
+                workload.down_since = Some(now.into());
+            }
         } else if !is_known && pods.iter().any(|pod| has_lasting_fault(run, workload, pod)) {
             run.status.outages.push(object);
         }
@@ -95,7 +97,11 @@ pub(super) fn all_returned_at<'p>(run: &Run<'_>, pods: impl IntoIterator<Item = 
         if pod.unschedulable().is_some() || (!pod.is_ready() && Fault::find(pod, run.input.now).is_none()) {
             return None;
         }
-        latest = latest.max(working::readiness_changed(pod).filter(|_| pod.is_ready()).unwrap_or(latest));
+        if let Some(changed) = working::readiness_changed(pod)
+            && pod.is_ready()
+        {
+            latest = latest.max(changed);
+        }
     }
     Some(latest)
 }
@@ -140,8 +146,9 @@ pub fn after_run(run: &mut Run<'_>) {
     run.status.unrecovered.retain(Regression::is_away_from_data);
     for one in &failing {
         // The state of a crashing pod changes with each restart, which is not worth a write.
-        let is_same = |known: &&Regression| known.object == one.object && (known.state == one.state || !one.is_known);
-        run.status.unrecovered.push(left_down.iter().find(is_same).cloned().unwrap_or_else(|| one.entry()));
+        let same =
+            left_down.iter().find(|known| known.object == one.object && (known.state == one.state || !one.is_known));
+        run.status.unrecovered.push(same.cloned().unwrap_or_else(|| one.entry()));
     }
     alerts::tell(run, &before, &objects(&run.status.unrecovered));
     if run.status.has_failing_workloads() && ended.is_some_and(|ended| now >= after(ended, RECENT_SECONDS)) {
@@ -161,15 +168,13 @@ fn stop_waiting(run: &mut Run<'_>, why: &str) {
 /// The workloads that have failed since the end of the run. Also notes since when each lacks a working pod.
 fn watched(run: &mut Run<'_>) -> Vec<Shortfall> {
     let facts = run.input.facts;
-    let Some(current) = recovery::all(facts).filter(|_| facts.nodes.is_complete()) else {
+    let current = match recovery::all(facts) {
+        Some(current) if facts.nodes.is_complete() => current,
         // A failed read changes nothing.
-        return run
-            .status
-            .unrecovered
-            .iter()
-            .filter(|known| known.software.is_some())
-            .map(Shortfall::of_entry)
-            .collect();
+        _ => {
+            let known = run.status.unrecovered.iter().filter(|known| known.software.is_some());
+            return known.map(Shortfall::of_entry).collect();
+        }
     };
 
     let mut all: Vec<WorkloadStatus> = run.status.watched().cloned().collect();

@@ -85,8 +85,8 @@ pub fn has_active_job(status: &MaintenanceStatus) -> bool {
 
 /// The hooks whose post step is due and has not started.
 pub fn outstanding(status: &MaintenanceStatus) -> Vec<&str> {
-    let is_due = |hook: &&HookStatus| hook.started && post_state(hook) == Some(HookState::Waiting);
-    status.hooks.iter().filter(is_due).map(|hook| hook.name.as_str()).collect()
+    let due = status.hooks.iter().filter(|hook| hook.started && post_state(hook) == Some(HookState::Waiting));
+    due.map(|hook| hook.name.as_str()).collect()
 }
 
 fn post_state(hook: &HookStatus) -> Option<HookState> {
@@ -108,8 +108,8 @@ fn unfinished_step(run: &Run<'_>, hook: &HookStatus) -> Option<HookStage> {
 /// Whether the run may not end yet. `node` is `None` if the node is gone.
 pub fn must_revert(run: &Run<'_>, node: Option<&Node>) -> bool {
     mutant!(SkipsPostHooks if run.status.phase == Phase::BackingOut => return false);
-    let is_open = |hook: &HookStatus| unfinished_step(run, hook).is_some() || has_failed(hook);
-    node.is_some_and(load_balancers::is_excluded_by_maint) || run.status.hooks.iter().any(is_open)
+    node.is_some_and(load_balancers::is_excluded_by_maint)
+        || run.status.hooks.iter().any(|hook| unfinished_step(run, hook).is_some() || has_failed(hook))
 }
 
 fn has_failed(hook: &HookStatus) -> bool {
@@ -132,9 +132,14 @@ pub fn revert(run: &mut Run<'_>, node: Option<&Node>) -> Next {
 }
 
 fn hold_for_failures(run: &mut Run<'_>) -> Next {
-    let describe = |hook: &HookStatus| Some(format!("post-hook {} failed: {}", hook.name, hook.post.as_ref()?.message));
-    let failed = run.status.hooks.iter().rev().filter(|hook| has_failed(hook));
-    let mut clauses: Vec<String> = failed.filter_map(describe).collect();
+    let mut clauses = Vec::new();
+    for hook in run.status.hooks.iter().rev() {
+        if has_failed(hook)
+            && let Some(post) = &hook.post
+        {
+            clauses.push(format!("post-hook {} failed: {}", hook.name, post.message));
+        }
+    }
     if run.status.phase == Phase::BackingOut {
         clauses.push(format!("the run was ending with {}: {}", run.status.outcome, run.status.ends_because));
     }

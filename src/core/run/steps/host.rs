@@ -193,8 +193,10 @@ fn examine(run: &mut Run<'_>, node: &Node) {
 
     let started = host.started_at.as_ref().and_then(Time::instant);
     let is_late = started.is_none_or(|started| now >= after(started, TIMEOUT_SECONDS));
-    if let Some(examined) = outcome(run, node).or_else(|| is_late.then(|| Examined::late(node))) {
+    if let Some(examined) = outcome(run, node) {
         store(run, node, examined);
+    } else if is_late {
+        store(run, node, Examined::late(node));
     }
 }
 
@@ -205,9 +207,11 @@ fn obstacle(run: &Run<'_>, node: &Node) -> Option<&'static str> {
         Some(why)
     } else if settings.image.is_none() {
         Some("maint does not know its own image")
-    } else {
+    } else if !node.is_ready() {
         // The operator has overridden gate `target`.
-        (!node.is_ready()).then_some("the node was not Ready")
+        Some("the node was not Ready")
+    } else {
+        None
     }
 }
 
@@ -305,9 +309,8 @@ pub fn reconcile_pods(run: &mut Run<'_>) {
 
 /// Whether a new pod would run, and not join earlier ones that the kubelet has failed to remove.
 fn can_start_pod(run: &Run<'_>) -> bool {
-    let is_stuck = |pod: &&Pod| is_own_pod(run, pod) && !pod.is_finished();
     matches!(run.target(), Target::Found(node) if node.is_ready())
-        && run.input.facts.action_pods.valid().find(is_stuck).is_none()
+        && !run.input.facts.action_pods.valid().any(|pod| is_own_pod(run, pod) && !pod.is_finished())
 }
 
 /// Deletes the pods of the run's examinations, except the one with this name.
@@ -334,7 +337,9 @@ pub fn warn_of_changes(run: &mut Run<'_>) {
     let (Some(before), Some(after)) = (&host.before, &host.after) else { return };
     for (reason, message, _) in warnings(run.node_name(), &host, before, after) {
         run.warn(format!("{message}; see {}", Command::explain(reason).code()));
-        if let Some(host) = run.status.host.as_mut().filter(|_| reason == Reason::NewerKernelInstalled) {
+        if let Some(host) = &mut run.status.host
+            && reason == Reason::NewerKernelInstalled
+        {
             host.reported_kernel = after.newer_kernel.clone();
         }
     }

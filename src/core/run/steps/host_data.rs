@@ -94,10 +94,11 @@ pub fn track(run: &mut Run<'_>) {
 
     let has_ended = entries.is_empty() && !before.is_empty();
     // The timeline still has the move of a pod that is no longer on the wrong node.
-    let is_over = |message: &String| {
-        before.iter().any(|known| known.message == *message) && entries.iter().all(|entry| entry.message != *message)
-    };
-    run.status.warnings.retain(|warning| !is_over(warning));
+    for known in &before {
+        if entries.iter().all(|entry| entry.message != known.message) {
+            run.status.warnings.retain(|warning| *warning != known.message);
+        }
+    }
     run.status.unrecovered.retain(|entry| !entry.is_away_from_data());
     run.status.unrecovered.splice(..0, entries);
     if !new.is_empty() {
@@ -117,8 +118,9 @@ fn warn_of_replacements(run: &mut Run<'_>) {
     }
 
     let new = facts.workload_pods.valid().filter(|pod| pod.is_live() && pod.metadata.created > started);
-    let lost = |pod| loss_by_replacement(pod, run.node_name(), &node.stays, facts, run.input.settings);
-    let losses: Vec<String> = new.filter_map(lost).collect();
+    let losses: Vec<String> = new
+        .filter_map(|pod| loss_by_replacement(pod, run.node_name(), &node.stays, facts, run.input.settings))
+        .collect();
     for loss in losses {
         run.warn(loss);
     }
@@ -126,18 +128,20 @@ fn warn_of_replacements(run: &mut Run<'_>) {
 
 /// The workloads to examine. A finished run answers only for those that it still waits for.
 fn followed<'r>(run: &'r Run<'_>) -> Vec<&'r WorkloadStatus> {
-    let is_awaited = |object: String| run.status.unrecovered.iter().any(|entry| entry.object == object);
     let is_in_flight = run.status.phase.effective().is_in_flight();
-    run.status.workloads.iter().filter(|workload| is_in_flight || is_awaited(workload.to_string())).collect()
+    run.status.workloads.iter().filter(|workload| is_in_flight || is_awaited(&run.status, workload)).collect()
+}
+
+fn is_awaited(status: &MaintenanceStatus, workload: &WorkloadStatus) -> bool {
+    let object = workload.to_string();
+    status.unrecovered.iter().any(|entry| entry.object == object)
 }
 
 /// The entry of a workload that is away from its data, or was and is not back yet.
 fn examine(run: &Run<'_>, recorded: &WorkloadStatus, workload: &Workload<'_>, was_away: bool) -> Option<Regression> {
     let (facts, node) = (run.input.facts, run.node_name());
-    let is_returning =
-        |pod: &Pod| was_away && recorded.ready > 0 && pod.node_name.as_deref() == Some(node) && !pod.is_ready();
-    let is_placed = |pod: &Pod| pod.is_live() && pod.node_name.is_some() && !is_returning(pod);
-    let pods: Vec<&Pod> = workload.pods.iter().copied().filter(|pod| is_placed(pod)).collect();
+    let returns_to = if was_away && recorded.ready > 0 { Some(node) } else { None };
+    let pods: Vec<&Pod> = workload.pods.iter().copied().filter(|pod| is_placed(pod, returns_to)).collect();
 
     let WorkloadStatus { namespace, kind, name, .. } = recorded;
     let name = WorkloadName { namespace: namespace.clone(), kind: kind.clone(), name: name.clone() };
@@ -150,11 +154,19 @@ fn examine(run: &Run<'_>, recorded: &WorkloadStatus, workload: &Workload<'_>, wa
     }
 
     // The remedy deletes the pod, and its replacement can go to the wrong node again.
-    let lacks_pod = workload.count(is_placed) < workload.wanted(kind).unwrap_or(recorded.ready);
-    (was_away && lacks_pod && comparison.is_vacant(node)).then(|| {
-        let needs = format!("a Ready pod on {node}, which must be Ready and uncordoned for that");
-        entry(recorded, format!("{recorded} is not back with its data on {node} yet"), needs)
-    })
+    let lacks_pod = workload.count(|pod| is_placed(pod, returns_to)) < workload.wanted(kind).unwrap_or(recorded.ready);
+    if !(was_away && lacks_pod && comparison.is_vacant(node)) {
+        return None;
+    }
+    let needs = format!("a Ready pod on {node}, which must be Ready and uncordoned for that");
+    Some(entry(recorded, format!("{recorded} is not back with its data on {node} yet"), needs))
+}
+
+/// Whether a live pod has a node. One on the node that its workload `returns_to` counts only once it is Ready.
+fn is_placed(pod: &Pod, returns_to: Option<&str>) -> bool {
+    let Some(node) = pod.node_name.as_deref() else { return false };
+    let is_returning = returns_to == Some(node) && !pod.is_ready();
+    pod.is_live() && !is_returning
 }
 
 /// Where the pods of a workload were at the cordon.

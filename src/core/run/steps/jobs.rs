@@ -68,11 +68,9 @@ fn latest_drain(run: &Run<'_>, view: &DrainView<'_>) -> Option<Timestamp> {
 
 /// Warns of the Jobs that the run interrupts, at the end of the drain or at the commit.
 pub fn record_interruptions(run: &mut Run<'_>, phase: Phase) {
-    if phase == Phase::Draining {
-        let evicted = run.status.drain.as_ref().and_then(DrainStatus::interrupted_jobs);
-        if let Some(jobs) = evicted.filter(|_| run.status.phase != Phase::Draining) {
-            run.warn(format!("the drain interrupted {jobs}"));
-        }
+    let ends_drain = phase == Phase::Draining && run.status.phase != Phase::Draining;
+    if ends_drain && let Some(jobs) = run.status.drain.as_ref().and_then(DrainStatus::interrupted_jobs) {
+        run.warn(format!("the drain interrupted {jobs}"));
     }
 
     // A Job can itself be the external action.

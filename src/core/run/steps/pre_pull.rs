@@ -73,7 +73,10 @@ pub fn is_in_progress(status: &MaintenanceStatus) -> bool {
 
 /// Stores the results of the pulls that have ended, and forgets those that are too old.
 pub fn observe(run: &mut Run<'_>) {
-    let Some(mut state) = run.status.pre_pull.clone().filter(|_| run.status.phase == Phase::Pending) else { return };
+    if run.status.phase != Phase::Pending {
+        return;
+    }
+    let Some(mut state) = run.status.pre_pull.clone() else { return };
     let now = run.input.now;
 
     let is_late = has_come(state.started_at.as_ref(), PULL_SECONDS, now);
@@ -98,17 +101,14 @@ fn assess(run: &Run<'_>) -> Option<Assessment> {
     run.with_gate_input(Moment::Start, |input| {
         let mut needed = pulls::needed(input)?;
         // A node lists an image once it has pulled it, which must not bring the turn of one more node.
-        let tried = |pull: &NeededPull<'_>| {
-            let same = known.iter().filter(|known| known.image == pull.image && known.always == pull.is_always);
-            same.filter(|known| matches!(known.state(), PullState::Pulling | PullState::Pulled)).count()
-        };
-        needed.retain(|pull| known.iter().any(|known| pull.is(known)) || tried(pull) < MAX_PULLING_NODES);
+        needed.retain(|pull| known.iter().any(|known| pull.is(known)) || count_tried(pull, known) < MAX_PULLING_NODES);
 
         let all = needed.len();
         needed.retain(|pull| pull.image.len() <= MAX_NAME_BYTES);
         needed.truncate(MAX_PULLS);
 
-        let finding = Some(pulls::check(input, &needed, known)).filter(|finding| finding.status != Status::Pass);
+        let finding = pulls::check(input, &needed, known);
+        let finding = if finding.status == Status::Pass { None } else { Some(finding) };
         let pulls = needed.iter().map(|pull| {
             known.iter().find(|known| pull.is(known)).cloned().unwrap_or_else(|| PullStatus {
                 image: pull.image.to_owned(),
@@ -119,6 +119,12 @@ fn assess(run: &Run<'_>) -> Option<Assessment> {
         });
         Some(Assessment { finding, pulls: pulls.collect(), left_out: all - needed.len() })
     })
+}
+
+/// The number of nodes that pull the same image in the same way, or have done so.
+fn count_tried(pull: &NeededPull<'_>, known: &[PullStatus]) -> usize {
+    let same = known.iter().filter(|known| known.image == pull.image && known.always == pull.is_always);
+    same.filter(|known| matches!(known.state(), PullState::Pulling | PullState::Pulled)).count()
 }
 
 /// The failed pulls that keep the request waiting. Repeats those that are due, on one node for each image. The other
@@ -147,8 +153,8 @@ pub fn require_images(run: &mut Run<'_>) -> Flow {
     let Some(Assessment { pulls, .. }) = assess(run) else { return Continue(()) };
 
     // A failure that does not block is not waited for, even while it is being repeated.
-    let is_open = |pull: &&PullStatus| matches!(pull.state(), PullState::Waiting | PullState::Pulling);
-    let open: Vec<PullStatus> = pulls.iter().filter(is_open).cloned().collect();
+    let mut open = pulls.clone();
+    open.retain(|pull| matches!(pull.state(), PullState::Waiting | PullState::Pulling));
     start(run, &pulls, &open);
     if open.is_empty() {
         return Continue(());
@@ -166,12 +172,14 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
         return;
     }
     let mut state: Box<PrePullStatus> = run.status.pre_pull.take().unwrap_or_default();
-    let is_needed = |pull: &PullStatus| needed.iter().any(|needed| needed.key() == pull.key());
     let was_in_progress = run.input.maintenance.status.as_ref().is_some_and(is_in_progress);
 
     // A failure keeps its pause while its node is briefly no destination.
     let has_room = state.pulls.len() < MAX_PULLS;
-    state.pulls.retain(|pull| is_needed(pull) || (has_room && !pull.is_in_progress()));
+    state.pulls.retain(|pull| {
+        let is_needed = needed.iter().any(|needed| needed.key() == pull.key());
+        is_needed || (has_room && !pull.is_in_progress())
+    });
 
     for pull in due {
         let busy: Vec<&PullStatus> = state.pulls.iter().filter(|other| other.is_in_progress()).collect();
@@ -187,9 +195,7 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
     }
 
     // A step without a rejected request ends the leader's back-off, which would grow with each further refusal.
-    let was_just_refused =
-        |pull: &PullStatus| !pull.refusal.is_empty() && !has_come(pull.ended_at.as_ref(), 1, run.input.now);
-    let pauses = state.pulls.iter().any(was_just_refused);
+    let pauses = state.pulls.iter().any(|pull| was_just_refused(pull, run.input.now));
     if pauses {
         run.requeue_in(1);
     }
@@ -203,6 +209,10 @@ fn start(run: &mut Run<'_>, needed: &[PullStatus], due: &[PullStatus]) {
         }
     }
     run.status.pre_pull = Some(state);
+}
+
+fn was_just_refused(pull: &PullStatus, now: Timestamp) -> bool {
+    !pull.refusal.is_empty() && !has_come(pull.ended_at.as_ref(), 1, now)
 }
 
 /// Runs when the request starts: warns of the images that it goes without.

@@ -32,8 +32,10 @@ pub fn hand_over_blocker<'a>(input: &'a StepInput<'a>) -> Option<String> {
         Break(transition) => return Some(transition.why().unwrap_or(&run.status.message).to_owned()),
     };
     let gate = Run::worst(&findings).map(|worst| format!("{} ({})", worst.gate, worst.reason));
-    let is_refused = allow_hand_over(run, &findings).is_break();
-    is_refused.then(|| gate.unwrap_or_else(|| "the node may no longer be drained".to_owned()))
+    if allow_hand_over(run, &findings).is_continue() {
+        return None;
+    }
+    Some(gate.unwrap_or_else(|| "the node may no longer be drained".to_owned()))
 }
 
 /// Pods that appear after the drain and cannot stay block the run like a gate.

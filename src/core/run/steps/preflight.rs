@@ -55,9 +55,10 @@ fn passes(run: &mut Run<'_>, node: &Node, of: Preflight) -> Flow<bool> {
     let name = action_pod_name(run);
     let found = run.own_pod(&name);
     if let Some(failure) = failure::before_commit(run, found, &name) {
-        let image = PodImage::for_preflight(&of, settings).filter(|_| Cause::is_about_image(&failure.reason));
-        let remedy = image.map(|image| image.remedy(node));
-        let remedy = remedy.or_else(|| failure::remedy(&of, &failure, &run.input.maintenance.spec));
+        let remedy = match PodImage::for_preflight(&of, settings) {
+            Some(image) if Cause::is_about_image(&failure.reason) => Some(image.remedy(node)),
+            _ => failure::remedy(&of, &failure, &run.input.maintenance.spec),
+        };
         let summary = "the preflight check of the action failed before the cordon";
         return failure::back_out_for(run, failure, summary, remedy.as_deref());
     }

@@ -53,8 +53,10 @@ fn find(run: &Run<'_>) -> Vec<Regression> {
     // A run that rolls back or leaves its node cordoned does not wait for the cluster to recover. Only the damage to
     // volumes that cannot end by itself is known by then.
     let has_disrupted = run.status.drain.is_some() || run.status.returned_at.is_some();
-    let gate = storage::gate(run.input.settings).filter(|_| has_disrupted);
-    let finding = gate.and_then(|gate| run.with_gate_input(Moment::Settle, |input| gate.evaluate(input)));
+    let finding = match storage::gate(run.input.settings) {
+        Some(gate) if has_disrupted => run.with_gate_input(Moment::Settle, |input| gate.evaluate(input)),
+        _ => None,
+    };
     compare(run, finding.as_slice(), SelfResolving::No)
 }
 

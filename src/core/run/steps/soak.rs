@@ -45,7 +45,6 @@ pub fn due(status: &MaintenanceStatus, settings: &RunSettings) -> Option<Timesta
 
 /// Verifying: counts a sweep whose paths work, if it is far enough from the last one. A broken path resets the count.
 pub fn count_sweep(run: &mut Run<'_>, findings: &[Finding], all_pass: bool) {
-    let breaks_path = |finding: &Finding| finding.gate == GateId::KubeletReachability && finding.blocks();
     if !all_pass && findings.iter().any(breaks_path) {
         (run.status.healthy_sweeps, run.status.last_sweep) = (0, None);
         return run.require_step_in(RECOVERY_POLL_SECONDS);
@@ -54,7 +53,9 @@ pub fn count_sweep(run: &mut Run<'_>, findings: &[Finding], all_pass: bool) {
     let most = if all_pass { needed } else { (needed - 2).max(0) };
     if run.status.healthy_sweeps >= most {
         run.status.healthy_sweeps = most;
-        run.status.last_sweep.take_if(|_| most == 0);
+        if most == 0 {
+            run.status.last_sweep = None;
+        }
         return;
     }
 
@@ -74,6 +75,10 @@ pub fn count_sweep(run: &mut Run<'_>, findings: &[Finding], all_pass: bool) {
         // A canary that has failed before the sweeps may have been too early for the node's network.
         canary::resume(run);
     }
+}
+
+fn breaks_path(finding: &Finding) -> bool {
+    finding.gate == GateId::KubeletReachability && finding.blocks()
 }
 
 /// Whether a step of Verifying also reads for the gates of `settle`. That is of no use while its own gates block, or

@@ -161,8 +161,11 @@ pub fn restore(run: &mut Run<'_>) -> bool {
 
 /// Whether the pods were listed too early to show the last request.
 fn may_be_raised_yet(entry: &RaisedTolerations, listed_at: Option<Timestamp>) -> bool {
-    let tried_at = entry.tried_at.as_ref().and_then(Time::instant).filter(|_| !entry.is_restoring);
-    tried_at.zip(listed_at).is_some_and(|(tried, listed)| (tried..after(tried, RETRY_SECONDS)).contains(&listed))
+    if entry.is_restoring {
+        return false;
+    }
+    let Some(tried) = entry.tried_at.as_ref().and_then(Time::instant) else { return false };
+    listed_at.is_some_and(|listed| (tried..after(tried, RETRY_SECONDS)).contains(&listed))
 }
 
 /// The taints of a node that was down outlast its return by some seconds.

@@ -97,9 +97,13 @@ pub fn note_matrix(run: &mut Run<'_>) {
 
 /// Whether verification passes. A hold or halt does not fail it, and only keeps the cordon.
 pub fn all_pass(findings: &[Finding]) -> bool {
-    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
-    mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
-    blocking().next().is_none()
+    mutant!(RedTunnelPasses => return failed(findings).all(|finding| finding.gate == GateId::KubeletReachability));
+    failed(findings).next().is_none()
+}
+
+/// The findings that fail verification. A hold or halt is none of them.
+pub fn failed(findings: &[Finding]) -> impl DoubleEndedIterator<Item = &Finding> {
+    findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control)
 }
 
 /// Whether the time for these findings, which are stored already, is over. One failed read or lost probe at the deadline
@@ -110,15 +114,17 @@ pub fn is_hold_due(run: &Run<'_>, findings: &[Finding]) -> bool {
         return run.is_past_deadline();
     };
 
-    let is_unknown = |finding: &Finding| {
-        finding.status == Status::Unknown || finding.problems.iter().any(|part| part.status == Status::Unknown)
-    };
     let has_new_broken_path = run.status.findings.iter().any(|stored| {
         let is_new = stored.since.as_ref().and_then(Time::instant) >= Some(after(deadline, -LOST_PROBE_SECONDS));
         stored.gate == GateId::KubeletReachability.as_str() && stored.blocks() && is_new
     });
     let may_pass = has_new_broken_path || findings.iter().any(|finding| finding.blocks() && is_unknown(finding));
     run.is_past_deadline() && !may_pass
+}
+
+/// Whether the finding or one of its parts has no result.
+fn is_unknown(finding: &Finding) -> bool {
+    finding.status == Status::Unknown || finding.problems.iter().any(|part| part.status == Status::Unknown)
 }
 
 /// Continues as if verification had passed.

@@ -93,9 +93,14 @@ pub fn join(run: &mut Run<'_>) {
 /// The workload of a pod that came to the node after the cordon, if the run does not have it yet.
 fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
     let facts = run.input.facts;
-    let (namespace, kind, name) =
-        recovery::key_of_pod(pod, facts).filter(|_| recovery::is_replaced(pod) && pod.is_live())?;
-    (!run.status.workloads.iter().any(|known| recovery::belongs_to(pod, known, facts))).then(|| WorkloadStatus {
+    let (namespace, kind, name) = recovery::key_of_pod(pod, facts)?;
+    if !recovery::is_replaced(pod) || !pod.is_live() {
+        return None;
+    }
+    if run.status.workloads.iter().any(|known| recovery::belongs_to(pod, known, facts)) {
+        return None;
+    }
+    Some(WorkloadStatus {
         kind: kind.to_owned(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),
@@ -154,13 +159,16 @@ pub fn waits(run: &mut Run<'_>) -> bool {
     }
 
     let needs_read = !awaited.is_empty() || run.status.other_workloads.is_some();
-    let failure = needs_read.then(|| run.with_gate_input(Moment::Settle, recovery::read_failure)).flatten();
+    let failure = if needs_read { run.with_gate_input(Moment::Settle, recovery::read_failure) } else { None };
     if failure.is_none() && (awaited.is_empty() || run.status.deadline_extended) {
         return false;
     }
 
     run.status.deadline.get_or_insert_with(|| Time::from(after(run.input.now, RECOVERY_SECONDS)));
-    if let Some(why) = failure.as_ref().filter(|_| run.is_past_deadline() && !run.status.deadline_extended) {
+    if let Some(why) = &failure
+        && run.is_past_deadline()
+        && !run.status.deadline_extended
+    {
         extend_deadline(run, why);
     }
     if run.is_past_deadline() {

@@ -58,7 +58,7 @@ impl Availability {
             self.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: now });
         }
         let LeaseResponse::Lease(seen) = response else { return };
-        let renewed = seen.record.renewed.filter(|_| !seen.record.holder.is_empty());
+        let renewed = if seen.record.holder.is_empty() { None } else { seen.record.renewed };
         // A replica that started after an outage can only see that the takeover was slower than after a crash.
         if let (Some(from), Some(until)) = (std::mem::replace(&mut self.renewed, renewed), renewed)
             && from.checked_add(limits.lease + limits.renew_deadline).is_ok_and(|latest| until > latest)

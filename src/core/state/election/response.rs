@@ -78,8 +78,8 @@ impl State {
         if self.can_acquire(at) {
             return self.acquire(at, wall, seen);
         }
-        let is_other = |holder: &String| !holder.is_empty() && *holder != self.identity;
-        let holder = seen.map(|seen| seen.record.holder).filter(is_other);
+        let holder =
+            seen.map(|seen| seen.record.holder).filter(|holder| !holder.is_empty() && *holder != self.identity);
         vec![Action::Follow { holder }, self.wake(at, request)]
     }
 

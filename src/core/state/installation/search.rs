@@ -113,7 +113,7 @@ impl Search {
     pub(super) fn locate(&self, has_file: bool) -> Result<Location, Ambiguous> {
         let default = Settings::default().namespace;
         let candidates = Vec::from_iter(if self.bound.is_empty() { self.candidates() } else { self.bound.clone() });
-        let gap = self.gap().filter(|_| self.bound.is_empty());
+        let gap = if self.bound.is_empty() { self.gap() } else { None };
         let doubt = gap.map(|(_, why)| why.to_owned());
         let certain = |namespace: &str| Ok(Location { namespace: namespace.to_owned(), is_found: true, doubt: None });
         match (candidates.as_slice(), gap) {
@@ -138,14 +138,10 @@ impl Search {
 
     /// Whether the namespace has only what an uninstall leaves behind, or nothing.
     pub(super) fn is_abandoned(&self, namespace: &str, now: Timestamp) -> bool {
-        let is_held = |lease: &Lease| {
-            lease.metadata.namespace == namespace
-                && is_own_lease(&lease.metadata)
-                && lease.leader_within(LEADING_SECONDS, now) != Leadership::Vacant
-        };
         let mut deployments = self.traces.deployments.valid().map(|deployment| &deployment.metadata);
-        let is_running = self.traces.leases.valid().any(is_held)
-            || deployments.any(|metadata| metadata.namespace == namespace && has_own_label(metadata));
+        let is_running =
+            self.traces.leases.valid().any(|lease| lease.metadata.namespace == namespace && is_held(lease, now))
+                || deployments.any(|metadata| metadata.namespace == namespace && has_own_label(metadata));
         !self.has_trace(namespace) || (self.gap().is_none() && !is_running)
     }
 
@@ -190,6 +186,11 @@ impl Search {
         })
         .collect()
     }
+}
+
+/// Whether this is maint's Lease, and a leader may hold it.
+fn is_held(lease: &Lease, now: Timestamp) -> bool {
+    is_own_lease(&lease.metadata) && lease.leader_within(LEADING_SECONDS, now) != Leadership::Vacant
 }
 
 /// How a list failed, if it did.

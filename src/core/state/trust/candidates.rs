@@ -94,9 +94,9 @@ pub(super) fn candidates(facts: &Facts, stage: Stage) -> Vec<Candidate> {
 
 /// The annotations in which kured, or anything that resembles it, keeps a lock.
 fn lock_keys<'a>(sets: impl Iterator<Item = &'a DaemonSet>) -> Vec<String> {
-    let configured =
-        |set: &DaemonSet| Flags::from_container(container_of(&set.containers)?, None).text(Flag::LockAnnotation).ok();
-    sets.filter_map(configured).chain([ANNOTATION_KURED_LOCK.to_owned()]).collect()
+    let containers = sets.filter_map(|set| container_of(&set.containers));
+    let configured = containers.filter_map(|kured| Flags::from_container(kured, None).text(Flag::LockAnnotation).ok());
+    configured.chain([ANNOTATION_KURED_LOCK.to_owned()]).collect()
 }
 
 /// A DaemonSet that resembles several components is judged as the one that needs the most evidence.
@@ -106,8 +106,10 @@ fn of_daemon_set(set: &DaemonSet, lock_keys: &[String]) -> Option<Component> {
         Some(Component::Kured)
     } else if network::resembled_plugin(set).is_some() {
         Some(Component::NetworkAgent)
+    } else if gates::resembles_node_service(set) || set.metadata.name == longhorn::MANAGER {
+        Some(Component::NodeService)
     } else {
-        (gates::resembles_node_service(set) || set.metadata.name == longhorn::MANAGER).then_some(Component::NodeService)
+        None
     }
 }
 
@@ -117,8 +119,10 @@ fn of_job(job: &Job, plans: &Listed<Plan>) -> Option<Component> {
         None
     } else if may_have_plans && gates::resembles_upgrade_job(job, plans) {
         Some(Component::Upgrade)
+    } else if gates::resembles_helm_job(job) {
+        Some(Component::Chart)
     } else {
-        gates::resembles_helm_job(job).then_some(Component::Chart)
+        None
     }
 }
 

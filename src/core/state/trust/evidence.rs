@@ -73,12 +73,17 @@ impl<'a> Evidence<'a> {
             (Component::Kured | Component::Upgrade, None) => on_host(&["privileged", "hostPID"]),
             // An operator has no privileges, so it counts unless another one has a better claim.
             (Component::Operator(_), None) => {
-                let is_known = |name: &str| is_trusted_by_name(name, settings) || self.serves_webhook(name);
                 let mut others = candidates(facts, stage).into_iter().map(|other| other.claim);
-                Ok(is_known(namespace)
-                    || !others.any(|other| other.component == claim.component && is_known(&other.namespace)))
+                Ok(self.is_known(namespace, settings)
+                    || !others
+                        .any(|other| other.component == claim.component && self.is_known(&other.namespace, settings)))
             }
         }
+    }
+
+    /// Whether the name of the namespace or a webhook vouches for an operator in it.
+    fn is_known(&self, namespace: &str, settings: &Settings) -> bool {
+        is_trusted_by_name(namespace, settings) || self.serves_webhook(namespace)
     }
 
     /// The items of a list, or `None` if the input cannot provide them.
@@ -100,9 +105,10 @@ impl<'a> Evidence<'a> {
         name: fn(&T) -> &String,
     ) -> Result<bool, Missing> {
         let Some(items) = self.read(source, listed)? else { return Ok(false) };
-        let is_whole =
-            |item: &Item<T>| !self.is_saved || matches!(item, Item::Valid(object) if name(object) == CLUSTER_ADMIN);
-        Ok(items.iter().any(is_whole) && items.iter().all(|item| matches!(item, Item::Valid(_))))
+        let is_whole = items
+            .iter()
+            .any(|item| !self.is_saved || matches!(item, Item::Valid(object) if name(object) == CLUSTER_ADMIN));
+        Ok(is_whole && items.iter().all(|item| matches!(item, Item::Valid(_))))
     }
 
     /// The most that a service account of the namespace may do in the entire cluster, or `None` if that cannot be read.
@@ -139,17 +145,20 @@ impl<'a> Evidence<'a> {
     /// Whether a dump may have left out the pod's privileges. An old snapshot has none. For a pod that was trimmed by
     /// other means, the host paths of kured's template speak.
     fn hides_privileges(&self, pod: &Pod) -> bool {
-        let mounts_host = |set: &DaemonSet| {
-            container_of(&set.containers)
-                .is_some_and(|kured| kured.mounts.iter().any(|mount| mount.host_path.is_some()))
-                && !set.pods_by_node([pod].into_iter()).is_empty()
-        };
         !self.has_security_contexts
-            || (self.is_saved && pod.violations.may_be_incomplete && self.facts.daemon_sets.valid().any(mounts_host))
+            || (self.is_saved
+                && pod.violations.may_be_incomplete
+                && self.facts.daemon_sets.valid().any(|set| mounts_host_in(set, pod)))
     }
 
     /// Whether a webhook configuration, which is cluster-scoped, names a Service in the namespace.
     fn serves_webhook(&self, namespace: &str) -> bool {
         self.facts.fail_closed_webhooks().any(|webhook| webhook.namespace == namespace)
     }
+}
+
+/// Whether this is the pod's DaemonSet, and runs a kured that mounts a host path.
+fn mounts_host_in(set: &DaemonSet, pod: &Pod) -> bool {
+    let Some(kured) = container_of(&set.containers) else { return false };
+    kured.mounts.iter().any(|mount| mount.host_path.is_some()) && !set.pods_by_node([pod].into_iter()).is_empty()
 }

@@ -65,11 +65,10 @@ impl Run<'_> {
     pub fn until_spent(&self) -> String {
         let node = self.node_name();
         let pods = self.kured_pods().unwrap_or_default();
-        let faster = pods.first().map_or_else(String::new, |pod| {
-            let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
-            format!(", or its pod is replaced: {}", command!("kubectl -n {namespace} delete pod {name}"))
-        });
-        format!("until kured on {node} queries maint again{faster}")
+        let until = format!("until kured on {node} queries maint again");
+        let Some(pod) = pods.first() else { return until };
+        let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
+        format!("{until}, or its pod is replaced: {}", command!("kubectl -n {namespace} delete pod {name}"))
     }
 
     /// Withdraws the intent. With action `kured`, this starts closing the grant.

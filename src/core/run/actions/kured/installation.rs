@@ -28,7 +28,10 @@ impl<'a> Run<'a> {
 
     /// The seconds that kured sleeps between its lock and the reboot. Zero for other actions.
     pub fn kured_delay_seconds(&self) -> i64 {
-        let Some(flags) = self.kured_flags().filter(|_| self.uses_kured()) else { return 0 };
+        let Some(flags) = self.kured_flags() else { return 0 };
+        if !self.uses_kured() {
+            return 0;
+        }
         Flags::DELAYS.into_iter().filter_map(|flag| flags.seconds(flag).ok()).map(|delay| delay.max(0)).sum()
     }
 

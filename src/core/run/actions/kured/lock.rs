@@ -101,10 +101,10 @@ impl Run<'_> {
         if lock_hold.held {
             return Ok(());
         }
-        let why = lock_hold.blocker.map_or_else(
-            || "taking kured's lock".to_owned(),
-            |why| format!("cannot take kured's lock: {why} ({LOCK_HINT})"),
-        );
+        let why = match lock_hold.blocker {
+            Some(why) => format!("cannot take kured's lock: {why} ({LOCK_HINT})"),
+            None => "taking kured's lock".to_owned(),
+        };
         self.effects.extend(lock_hold.take);
         Err(why)
     }

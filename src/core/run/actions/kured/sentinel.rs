@@ -10,7 +10,7 @@ use super::request;
 use crate::api::v1alpha1::Sentinel;
 use crate::api::{Action, Outcome, Phase, Time, Trigger, after};
 use crate::facts::stop::LATE_CREATE_SECONDS;
-use crate::facts::{DaemonSet, Node, PodPhase};
+use crate::facts::{DaemonSet, Node, Pod, PodPhase};
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
@@ -47,14 +47,14 @@ pub fn host_path(run: &Run<'_>) -> Result<String, String> {
     }
     // Node pools can share a lock and differ in their sentinel: the DaemonSet with a pod on the target comes first.
     let pods = run.kured_pods().unwrap_or_default();
-    let runs_here = |set: &DaemonSet| {
-        let mut owners =
-            pods.iter().filter(|pod| pod.metadata.namespace == set.metadata.namespace).flat_map(|pod| &pod.controller);
-        owners.any(|owner| owner.name == set.metadata.name)
-    };
     let kureds = run.input.facts.daemon_sets.valid().filter_map(|set| Some((set, kured_container(set)?)));
-    let (set, container) = kureds.min_by_key(|(set, _)| !runs_here(set)).ok_or("no DaemonSet runs kured")?;
+    let (set, container) = kureds.min_by_key(|(set, _)| !owns_any(set, &pods)).ok_or("no DaemonSet runs kured")?;
     sentinel_of(container).map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name()))
+}
+
+fn owns_any(set: &DaemonSet, pods: &[&Pod]) -> bool {
+    let in_namespace = pods.iter().filter(|pod| pod.metadata.namespace == set.metadata.namespace);
+    in_namespace.flat_map(|pod| &pod.controller).any(|owner| owner.name == set.metadata.name)
 }
 
 /// Pending: why a reboot through kured cannot start, if so.

@@ -81,7 +81,6 @@ impl DnsStats {
     }
 
     pub(super) fn record(&self) -> DnsStatus {
-        let rounded_up = |seconds: i64, more: i64| seconds.saturating_add((more + SECOND - 1) / SECOND);
         let record = self.record.clone();
         DnsStatus {
             // Any outage counts as at least one second.
@@ -93,4 +92,9 @@ impl DnsStats {
             ..record
         }
     }
+}
+
+/// Adds milliseconds to whole seconds, and rounds up.
+const fn rounded_up(seconds: i64, more: i64) -> i64 {
+    seconds.saturating_add((more + SECOND - 1) / SECOND)
 }

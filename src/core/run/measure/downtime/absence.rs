@@ -42,14 +42,15 @@ impl Absence {
     /// Records the facts of a step. `seen` is the latest outage that this replica has observed.
     pub(super) fn observe(&mut self, status: &MaintenanceStatus, facts: &Facts, node: &str, seen: Option<Outage>) {
         self.noticed_silent = unexpected_silence(status, facts, node);
-        let Some(offered) = instant(status.offered_at.as_ref()).filter(|_| status.reboots) else {
+        let offered = if status.reboots { instant(status.offered_at.as_ref()) } else { None };
+        let Some(offered) = offered else {
             *self = Self { noticed_silent: self.noticed_silent, ..Self::default() };
             return;
         };
         self.fell_silent = fell_silent(status, facts, node).map(|at| at.max(offered)).or(self.fell_silent);
 
         // The step that stores an outage comes after this.
-        let seen = seen.filter(|_| expects_outage(status) || is_only_node(facts));
+        let seen = if seen.is_some() && (expects_outage(status) || is_only_node(facts)) { seen } else { None };
         let returned = instant(status.returned_at.as_ref()).unwrap_or(Timestamp::MAX);
         let known = status.incidents.iter().filter_map(expected_outage).chain(seen);
         let latest = known.filter(|one| one.until > offered && one.from <= returned).max_by_key(|one| one.until);
@@ -82,8 +83,9 @@ fn expected_outage(incident: &Incident) -> Option<Outage> {
 /// the kubelet of the next boot can renew it before it reports that boot.
 fn fell_silent(status: &MaintenanceStatus, facts: &Facts, node: &str) -> Option<Timestamp> {
     let is_old_boot = facts.nodes.named(node)?.boot_id == status.node.as_ref()?.boot_id_before;
-    let is_of_node = |lease: &&Lease| lease.metadata.namespace == Lease::NODE_NAMESPACE && lease.metadata.name == node;
-    let lease = facts.leases.valid().find(is_of_node)?;
+    let mut leases = facts.leases.valid();
+    let lease =
+        leases.find(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE && lease.metadata.name == node)?;
     let renewed = lease.renew_time?;
     let missed = after(renewed, lease.duration_seconds.unwrap_or(LEASE_SECONDS) / 4);
     if !is_old_boot || facts.leases.at()? <= after(missed, 1) {

@@ -71,6 +71,11 @@ struct Period {
 }
 
 impl Period {
+    /// Whether it has begun by this time, and has not ended.
+    fn is_open_at(&self, time: Timestamp) -> bool {
+        !self.has_ended && self.from <= time
+    }
+
     fn end(&mut self, at: Timestamp) {
         if !self.has_ended && at.duration_since(self.until) <= MAX_UNOBSERVED {
             (self.until, self.has_ended) = (self.until.max(at), true);
@@ -214,15 +219,19 @@ impl Account {
 
     /// Whether a pod is known to be Ready. One on the target counts only if `target_counts`.
     pub(super) fn has_ready_pod(&self, target_counts: bool) -> bool {
-        let serves = |period: &Period| !period.has_ended && period.from <= self.until && !self.is_down;
-        self.periods.values().any(|period| serves(period) && (target_counts || !period.is_on_target))
+        let mut open = self.periods.values().filter(|period| period.is_open_at(self.until));
+        !self.is_down && open.any(|period| target_counts || !period.is_on_target)
     }
 
     /// When a Ready pod became so, unless that time is from a wrong clock: it is in the future, or the workload was seen
     /// without a Ready pod afterward.
     fn ready_since(&self, pod: &Pod, now: Timestamp) -> Option<Timestamp> {
-        let is_refuted = |since: Timestamp| self.is_down && after(since, MAX_SKEW_SECONDS) < self.until;
-        last_transition(pod).filter(|since| !is_in_future(*since, now) && !is_refuted(*since))
+        let since = last_transition(pod)?;
+        let is_refuted = self.is_down && after(since, MAX_SKEW_SECONDS) < self.until;
+        if is_in_future(since, now) || is_refuted {
+            return None;
+        }
+        Some(since)
     }
 
     /// From when the pod's Ready condition tells its state. `None` if its status may be from before the reboot.
@@ -232,19 +241,18 @@ impl Account {
         if reboot == Reboot::NotStarted {
             return Some(Timestamp::MIN);
         }
-        let was_ready_at = |time: Timestamp| pod.is_ready() && last_transition(pod).is_none_or(|since| since <= time);
         if !pod.is_terminating() {
             self.node_of_stay.clone_from(&pod.node_name);
         }
         // A replica can notice an outage late, and a status from before it would then vouch for the time in between.
-        if was_ready_at(self.until) && self.absence.without_api().is_none() {
+        if was_ready_at(pod, self.until) && self.absence.without_api().is_none() {
             self.appeared_ready = self.appeared_ready.max(Some(at));
         }
 
         let Reboot::ReturnedAt(returned) = reboot else { return None };
         match self.absence.stopped_at() {
             // Only the next boot can have changed the condition since then, perhaps before maint saw that boot.
-            Some(stopped) if !was_ready_at(stopped) => Some(after(stopped, 1).min(returned)),
+            Some(stopped) if !was_ready_at(pod, stopped) => Some(after(stopped, 1).min(returned)),
             // The kubelet reports its boot before the statuses of its pods.
             Some(_) if at.duration_since(returned) < MAX_UNOBSERVED => None,
             _ => Some(returned),
@@ -260,8 +268,9 @@ impl Account {
             let own = self.periods.range_mut((uid.clone(), returned)..=(uid.clone(), Timestamp::MAX));
             let latest = own.map(|(_, period)| period).next_back().filter(|period| period.until <= at);
             let ended = deleted.into_iter().chain(last_transition(pod).map(|ended| ended.min(now))).min();
-            if let Some((period, ended)) =
-                latest.zip(ended).filter(|(period, _)| !has_restarted_since(pod, period.from))
+            if let Some(period) = latest
+                && let Some(ended) = ended
+                && !has_restarted_since(pod, period.from)
             {
                 period.end(ended);
             }
@@ -282,7 +291,7 @@ impl Account {
         let new = Period { from, until, has_ended: false, latest_end: None, is_on_target };
         let period = self.periods.entry((uid.clone(), since)).or_insert(new);
         period.from = period.from.min(from);
-        if !period.has_ended || period.latest_end.take_if(|_| deleted.is_some()).is_some() {
+        if !period.has_ended || (deleted.is_some() && period.latest_end.take().is_some()) {
             (period.until, period.has_ended) = (period.until.max(until), deleted.is_some());
         }
     }
@@ -321,12 +330,10 @@ impl Account {
     /// add it as unknown. `pods` are those of the workload.
     pub(super) fn count_unnoticed_silence(&mut self, node: &str, pods: &[&Pod]) {
         let Some(noticed) = self.absence.noticed_silent() else { return };
-        let was_marked = |pod: &&Pod| {
-            let is_then = last_transition(pod).is_some_and(|at| at.duration_since(noticed).abs() <= MAX_BEFORE_CHANGE);
-            is_then && pod.node_name.as_deref() == Some(node)
-        };
-
-        if self.is_down && self.counted_silence != Some(noticed) && pods.iter().any(was_marked) {
+        if self.is_down
+            && self.counted_silence != Some(noticed)
+            && pods.iter().any(|pod| was_marked(pod, node, noticed))
+        {
             self.counted_silence = Some(noticed);
             self.unknown = self.unknown.saturating_add(MAX_UNNOTICED);
         }
@@ -359,10 +366,9 @@ impl Account {
     /// Counts the time until the node went down, if that is what has begun the gap before `end`. Returns whether it is.
     fn count_until_node_stopped(&mut self, end: Timestamp) -> bool {
         let Some(stopped) = self.absence.stopped_at().filter(|stopped| *stopped < end) else { return false };
-        let serves_elsewhere = |period: &Period| !period.is_on_target && !period.has_ended && period.from <= self.until;
         if self.node_of_stay.is_none()
             || self.until.duration_since(stopped) > MAX_UNLISTED
-            || self.periods.values().any(serves_elsewhere)
+            || self.periods.values().any(|period| !period.is_on_target && period.is_open_at(self.until))
         {
             return false;
         }
@@ -377,7 +383,10 @@ impl Account {
 
     /// The earliest time after the counted one at which a pod can have become Ready. `None` if it has not started.
     fn first_chance(&self, pod: &Pod) -> Option<Timestamp> {
-        let mut started = pod.started.filter(|_| !pod.is_terminating())?;
+        if pod.is_terminating() {
+            return None;
+        }
+        let mut started = pod.started?;
         let is_on_target = self.node_of_stay.is_some() && pod.node_name == self.node_of_stay;
         if let Some(stopped) = self.absence.stopped_at().filter(|stopped| is_on_target && *stopped <= self.until) {
             // After a crash in the new boot, the status shows only the latest start.
@@ -394,26 +403,42 @@ impl Account {
 
     /// How long a pod may have been Ready before `end` without being observed.
     fn may_have_served(&self, end: Timestamp, pods: &[&Pod]) -> SignedDuration {
-        let time_until = |at: Timestamp| at.min(end).duration_since(self.until).max(SignedDuration::ZERO);
-        let evicted = self.periods.values().filter_map(|period| period.latest_end).max().map(time_until);
+        let latest_end = self.periods.values().filter_map(|period| period.latest_end).max();
+        let evicted = latest_end.map_or(SignedDuration::ZERO, |at| self.time_until(at.min(end)));
+        let vanished = self.vanished_may_have_served(end, pods);
+        let current = pods.iter().filter_map(|pod| self.pod_may_have_served(pod, end)).max();
+        evicted.max(vanished).saturating_add(current.unwrap_or_default())
+    }
+
+    /// How long a pod that is no longer listed may have been Ready before `end`.
+    fn vanished_may_have_served(&self, end: Timestamp, pods: &[&Pod]) -> SignedDuration {
+        let all_remain =
+            self.starting.iter().all(|uid| pods.iter().any(|pod| pod.metadata.uid == *uid && !pod.is_terminating()));
+        if !all_remain {
+            return self.time_until(end);
+        }
         let newest = pods.iter().map(|pod| pod.metadata.created.unwrap_or(self.until)).max();
-        let remains = |uid: &String| pods.iter().any(|pod| pod.metadata.uid == *uid && !pod.is_terminating());
-        let vanished = if self.starting.iter().all(remains) {
-            Some(time_until(newest.unwrap_or(end))).filter(|time| *time > MAX_UNLISTED)
-        } else {
-            Some(time_until(end))
-        };
-        let of_pod = |pod: &&Pod| {
-            if pod.is_ready() && readiness_changed(pod).is_some() && self.ready_since(pod, end).is_none() {
-                return Some(time_until(end));
-            }
-            let since = self.first_chance(pod)?;
-            let unobserved = Some(end.duration_since(since)).filter(|time| *time > MAX_UNOBSERVED);
-            let before_change = last_transition(pod).map(|changed| changed.min(end).duration_since(since));
-            unobserved.or(before_change.filter(|time| *time > MAX_BEFORE_CHANGE))
-        };
-        let current = pods.iter().filter_map(of_pod).max();
-        evicted.max(vanished).unwrap_or_default().saturating_add(current.unwrap_or_default())
+        let unlisted = self.time_until(newest.unwrap_or(end).min(end));
+        if unlisted > MAX_UNLISTED { unlisted } else { SignedDuration::ZERO }
+    }
+
+    /// How long a listed pod may have been Ready before `end`.
+    fn pod_may_have_served(&self, pod: &Pod, end: Timestamp) -> Option<SignedDuration> {
+        if pod.is_ready() && readiness_changed(pod).is_some() && self.ready_since(pod, end).is_none() {
+            return Some(self.time_until(end));
+        }
+        let since = self.first_chance(pod)?;
+        let unobserved = end.duration_since(since);
+        if unobserved > MAX_UNOBSERVED {
+            return Some(unobserved);
+        }
+        let before_change = last_transition(pod)?.min(end).duration_since(since);
+        (before_change > MAX_BEFORE_CHANGE).then_some(before_change)
+    }
+
+    /// The time from the counted one until `at`. Zero if that is earlier.
+    fn time_until(&self, at: Timestamp) -> SignedDuration {
+        at.duration_since(self.until).max(SignedDuration::ZERO)
     }
 
     /// The figures so far, without the workload's name.
@@ -438,4 +463,15 @@ impl Account {
         }
         result
     }
+}
+
+/// Whether the pod is on the node, and its readiness changed when the node's silence was noticed.
+fn was_marked(pod: &Pod, node: &str, noticed: Timestamp) -> bool {
+    let is_then = last_transition(pod).is_some_and(|at| at.duration_since(noticed).abs() <= MAX_BEFORE_CHANGE);
+    is_then && pod.node_name.as_deref() == Some(node)
+}
+
+/// Whether the pod is Ready, and did not become so after this time.
+fn was_ready_at(pod: &Pod, time: Timestamp) -> bool {
+    pod.is_ready() && last_transition(pod).is_none_or(|since| since <= time)
 }

@@ -40,5 +40,6 @@ pub fn step(run: &mut Run<'_>, node: &Node, previous: Option<Intent>) {
 /// Limits how long grants can extend the phase.
 fn is_in_first_timeout(run: &Run<'_>) -> bool {
     let started = run.status.step_started_at.as_ref().and_then(Time::instant);
-    started.zip(run.timeout_of(Phase::Returning)).is_some_and(|(started, limit)| run.input.now < after(started, limit))
+    let (Some(started), Some(limit)) = (started, run.timeout_of(Phase::Returning)) else { return false };
+    run.input.now < after(started, limit)
 }

@@ -62,8 +62,8 @@ fn pod_name(run: &Run<'_>, node: &Node) -> String {
 /// The pods of all trials of the run.
 pub fn pods<'a>(run: &Run<'a>) -> Vec<&'a Metadata> {
     let prefix = pod_prefix(run);
-    let is_own = |pod: &&Metadata| pod.name.starts_with(&prefix) && pod.name.ends_with("-preflight");
-    run.input.facts.canary_pods.valid().map(|pod| &pod.metadata).filter(is_own).collect()
+    let all = run.input.facts.canary_pods.valid().map(|pod| &pod.metadata);
+    all.filter(|pod| pod.name.starts_with(&prefix) && pod.name.ends_with("-preflight")).collect()
 }
 
 /// Continues with whether the canary has passed, is skipped, is overridden or is off. Otherwise it has failed, and the run
@@ -182,10 +182,13 @@ fn why_hopeless(run: &Run<'_>, node: &Node, found: OwnPod<'_, CanaryPod>) -> Opt
     };
     let is_older_than = |seconds| pod.metadata.created.is_some_and(|created| now >= after(created, seconds));
     let waiting = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.waiting.as_ref());
-    if let Some(cause) = waiting.filter(|_| is_late || is_older_than(START_SECONDS)) {
-        let image =
-            PodImage::for_preflight(&Preflight::Canary, settings).filter(|_| Cause::is_about_image(&cause.reason));
-        let remedy = image.map_or_default(|image| format!("; {}", image.remedy(node)));
+    if let Some(cause) = waiting
+        && (is_late || is_older_than(START_SECONDS))
+    {
+        let remedy = match PodImage::for_preflight(&Preflight::Canary, settings) {
+            Some(image) if Cause::is_about_image(&cause.reason) => format!("; {}", image.remedy(node)),
+            _ => String::new(),
+        };
         return Some(format!("the canary cannot start: {}{remedy}", cause.reason));
     }
 

@@ -22,7 +22,7 @@ use jiff::Timestamp;
 use crate::api::v1alpha1::{Difference, KernelWait, WorkloadStatus};
 use crate::api::{Phase, Time, after};
 use crate::facts::working::{self, Crash, Fault, STABLE_SECONDS};
-use crate::facts::{Node, Pod, PodPhase, Source as _};
+use crate::facts::{Facts, Node, Pod, PodPhase, Source as _};
 use crate::gates::recovery::{self, Key, Workload};
 use crate::mutant;
 use crate::run::state::Run;
@@ -88,9 +88,10 @@ fn judge(run: &Run<'_>, waited: i64) -> Verdict {
 
     let listed_at = facts.workload_pods.at();
     let is_current = facts.workload_pods.is_current(run.input.now, Pod::SPEC.max_age_seconds);
-    let Some((workloads, listed_at)) = recovery::all(facts).zip(listed_at).filter(|_| is_current) else {
+    let (Some(workloads), Some(listed_at)) = (recovery::all(facts), listed_at) else { return Verdict::NeedsFacts };
+    if !is_current {
         return Verdict::NeedsFacts;
-    };
+    }
 
     let check = Check { run, worked, workloads, listed_at, waited };
     check.worked.iter().map(|recorded| check.of_workload(recorded)).max().unwrap_or(Verdict::Proceed)
@@ -140,7 +141,10 @@ impl<'a> Check<'_, 'a> {
     fn of_pod(&self, recorded: &WorkloadStatus, pod: &Pod) -> Verdict {
         let (run, now) = (self.run, self.listed_at);
         let node = pod.node_name.as_deref().and_then(|name| run.input.facts.nodes.named(name));
-        let Some(node) = node.filter(|_| !self.is_proven(pod)) else { return Verdict::Proceed };
+        let Some(node) = node else { return Verdict::Proceed };
+        if self.is_proven(pod) {
+            return Verdict::Proceed;
+        }
         let Some(Difference { part, own, other, .. }) = difference(run, node) else { return Verdict::Proceed };
 
         let others = self.needed_pods(recorded);
@@ -179,11 +183,8 @@ impl<'a> Check<'_, 'a> {
     /// The live pods of a workload. The list can be older than that of the node's pods, and still have one that has left.
     fn pods(&self, recorded: &WorkloadStatus) -> Vec<&'a Pod> {
         let (facts, target) = (self.run.input.facts, Some(self.run.node_name()));
-        let is_still_here =
-            |pod: &Pod| facts.target_pods.valid().any(|here| here.metadata.uid == pod.metadata.uid && here.is_live());
-
         let mut pods = recovery::live_pods(recorded, facts);
-        pods.retain(|pod| pod.node_name.as_deref() != target || is_still_here(pod));
+        pods.retain(|pod| pod.node_name.as_deref() != target || is_still_here(pod, facts));
         pods
     }
 
@@ -221,4 +222,9 @@ impl<'a> Check<'_, 'a> {
         }
         needed
     }
+}
+
+/// Whether the list of the node's pods has this one, and shows it as live.
+fn is_still_here(pod: &Pod, facts: &Facts) -> bool {
+    facts.target_pods.valid().any(|here| here.metadata.uid == pod.metadata.uid && here.is_live())
 }

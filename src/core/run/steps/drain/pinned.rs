@@ -13,7 +13,7 @@
 //! evaluates all gates again. A host that stays busy ends the run with the pinned pods still running.
 
 use crate::api::v1alpha1::{MaintenanceStatus, PinnedWait};
-use crate::api::{Action, Finding, GateId, Moment, Policy, SourceId, Time, after};
+use crate::api::{Action, GateId, Moment, Policy, SourceId, Time, after};
 use crate::config::Settings;
 use crate::gates::{self, GateSpec};
 use crate::run::state::Run;
@@ -86,7 +86,7 @@ pub fn prepare(run: &mut Run<'_>) -> Verdict {
     }
 
     let may_wait = has_time && wait.since.instant().is_some_and(|since| now < after(since, limits.handover_seconds));
-    if let Some(why) = may_wait.then(|| delay(run)).flatten() {
+    if may_wait && let Some(why) = delay(run) {
         return Verdict::Wait(why);
     }
     store(run, PinnedWait { is_over: true, ..wait });
@@ -101,9 +101,9 @@ fn store(run: &mut Run<'_>, wait: PinnedWait) {
 
 /// What the hand-over would wait for.
 fn delay(run: &Run<'_>) -> Option<String> {
-    let blocks = |finding: &Finding| finding.blocks() && !run.is_overridden(Moment::Handover, finding);
     let finding = run.with_gate_input(Moment::Handover, |input| {
-        enabled_gates(input.settings).filter_map(|gate| gate.evaluate(input)).find(blocks)
+        let mut findings = enabled_gates(input.settings).filter_map(|gate| gate.evaluate(input));
+        findings.find(|finding| finding.blocks() && !run.is_overridden(Moment::Handover, finding))
     });
     if let Some(finding) = finding {
         return Some(format!("waiting for {} ({}): {}", finding.gate, finding.reason, finding.cause()));

@@ -37,9 +37,10 @@ pub fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
     let is_manager = |eviction: &Eviction| managers.iter().any(|pod| pod.metadata.uid == eviction.uid);
     let overridden =
         run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GateId::LonghornVolumes.as_str());
-    let Some(gate) = gate(run.input.settings).filter(|_| !overridden && next.iter().any(is_manager)) else {
+    let Some(gate) = gate(run.input.settings) else { return Recheck::Proceed };
+    if overridden || !next.iter().any(is_manager) {
         return Recheck::Proceed;
-    };
+    }
     if matches!(facts.longhorn_volumes, Observation::NotQueried) {
         return Recheck::NeedsFacts;
     }
@@ -59,9 +60,11 @@ pub fn report(run: &mut Run<'_>, findings: &mut Vec<Finding>, finding: Finding) 
 
 /// Stores why Longhorn keeps its budget, such as a rebuild. The drain's own timeout still applies.
 pub fn report_cause(run: &mut Run<'_>, findings: &[Finding]) {
-    let gate = gate(run.input.settings).filter(|_| run.input.facts.longhorn_volumes.known().is_some());
-    let finding = gate.and_then(|gate| run.with_gate_input(Moment::Handover, |input| gate.evaluate(input)));
-    if let Some(finding) = finding.filter(Finding::blocks) {
+    if let Some(gate) = gate(run.input.settings)
+        && run.input.facts.longhorn_volumes.known().is_some()
+        && let Some(finding) = run.with_gate_input(Moment::Handover, |input| gate.evaluate(input))
+        && finding.blocks()
+    {
         report(run, &mut findings.to_vec(), finding);
     }
 }

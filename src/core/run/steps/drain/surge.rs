@@ -25,7 +25,7 @@ use crate::api::stored_text::{self, SURGE_ANNOUNCEMENT};
 use crate::api::v1alpha1::SurgeStatus;
 use crate::api::{CRD_REMEDY, Outcome, Phase, Time, after};
 use crate::const_code;
-use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, WaitingPod, surge_timeout};
+use crate::drain::{DrainStep, DrainView, LabelMove, Leftover, SurgeWait, WaitReason, surge_timeout};
 use crate::facts::Pod;
 use crate::run::actions::failure;
 use crate::run::effect::Effect;
@@ -57,8 +57,7 @@ pub fn advance(run: &mut Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Op
     let now = Time::from(run.input.now);
     for surge in &mut run.status.surges {
         // The replacement of a pod that waits for its turn may have served for long. Its time starts again.
-        let waits = |pod: &WaitingPod| pod.uid == surge.uid && matches!(pod.why, WaitReason::Surge(_));
-        if found.waiting.iter().any(waits) {
+        if found.waiting.iter().any(|pod| pod.uid == surge.uid && matches!(pod.why, WaitReason::Surge(_))) {
             surge.since.get_or_insert_with(|| now.clone());
         } else {
             surge.since = None;
@@ -121,8 +120,10 @@ fn overdue(run: &Run<'_>, view: &DrainView<'_>, found: &DrainStep) -> Option<Str
             Some(Leftover::Keep) => Leftover::KEEP_REMEDY.to_owned(),
             _ => format!("to evict it without surge, annotate its pod template with {ANNOTATION_SURGE}: \"false\""),
         };
-        (now >= after(since, limit))
-            .then(|| format!("no replacement served within {}: {name} {why}; {remedy}", duration(limit)))
+        if now < after(since, limit) {
+            return None;
+        }
+        Some(format!("no replacement served within {}: {name} {why}; {remedy}", duration(limit)))
     })
 }
 

@@ -14,8 +14,10 @@ const REASON: Reason = Reason::WorkloadNotRecovered;
 
 /// Notifies of the difference between two lists of `Kind namespace/name`.
 pub(super) fn tell(run: &mut Run<'_>, before: &[String], after: &[String]) {
-    let has_ended = |object: String| before.contains(&object) && !after.contains(&object);
-    let ended = run.status.watched().filter(|workload| has_ended(workload.to_string()));
+    let ended = run.status.watched().filter(|workload| {
+        let object = workload.to_string();
+        before.contains(&object) && !after.contains(&object)
+    });
     let ended: Vec<_> = ended.map(|workload| (workload, recovery_of(run, workload))).collect();
     if !ended.is_empty() {
         let recovery = RunMessages::workloads_recovered(&ended);
@@ -63,7 +65,10 @@ fn notify_end(run: &mut Run<'_>, end: Notification, is_last: bool) {
             open = open_entries(&run.status.outbox).cloned().collect();
         }
     }
-    run.notify(end.resolves(open.iter().filter(|_| is_last)));
+    if !is_last {
+        open.clear();
+    }
+    run.notify(end.resolves(open.iter()));
 }
 
 /// The alert that a finished run repeats while it waits for workloads. It replaces the earlier ones.

@@ -48,14 +48,8 @@ fn earliest_reboot(run: &Run<'_>) -> Option<Timestamp> {
 /// them. Returns the sentence that says so.
 pub fn release(run: &mut Run<'_>, missing: &[Shortfall], since: Option<Timestamp>) -> Option<String> {
     let since = since.filter(|since| run.input.now >= after(*since, WAIT_SECONDS))?;
-    let is_unrelated = |shortfall: &Shortfall| {
-        let recorded = run.status.workloads.iter().find(|workload| workload.to_string() == shortfall.object);
-        shortfall.is_known
-            && shortfall.software.is_none()
-            && recorded.is_some_and(|recorded| fails_without_reboot(run, recorded, since))
-    };
     let may_end = run.settings().when_healed == WhenHealed::Finish && run.status.away_from_data().next().is_none();
-    if !may_end || missing.is_empty() || !missing.iter().all(is_unrelated) {
+    if !may_end || missing.is_empty() || !missing.iter().all(|shortfall| is_unrelated(run, shortfall, since)) {
         return None;
     }
 
@@ -76,6 +70,14 @@ pub fn release(run: &mut Run<'_>, missing: &[Shortfall], since: Option<Timestamp
     Some(format!("still down after a day, also on a node that has not rebooted, and so no longer waited for: {names}"))
 }
 
+/// Whether it is known that no reboot has broken the workload.
+fn is_unrelated(run: &Run<'_>, shortfall: &Shortfall, held_at: Timestamp) -> bool {
+    let recorded = run.status.workloads.iter().find(|workload| workload.to_string() == shortfall.object);
+    shortfall.is_known
+        && shortfall.software.is_none()
+        && recorded.is_some_and(|recorded| fails_without_reboot(run, recorded, held_at))
+}
+
 /// Whether the workload has no working pod, and each of its templates fails for another cause than a reboot.
 fn fails_without_reboot(run: &Run<'_>, recorded: &WorkloadStatus, held_at: Timestamp) -> bool {
     let (facts, now) = (run.input.facts, run.input.now);
@@ -87,22 +89,25 @@ fn fails_without_reboot(run: &Run<'_>, recorded: &WorkloadStatus, held_at: Times
     }
     mutant!(ReleasesAnyApplication => return true);
 
-    let is_evidence = |pod: &&Pod| {
-        let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
-        let is_own = |fault| matches!(fault, Fault::Image | Fault::Configuration) || !may_need_node(run, recorded);
-        Fault::find(pod, now).is_some_and(is_own)
-            && node.is_some_and(|node| has_not_rebooted(run, node))
-            && (has_failed_before_commit(run, recorded, pod) || has_new_template(run, pod, held_at))
-    };
-    let evidence: Vec<&Pod> = pods.iter().copied().filter(is_evidence).collect();
+    let evidence: Vec<&Pod> = pods.iter().copied().filter(|pod| is_evidence(run, recorded, pod, held_at)).collect();
     pods.iter().all(|pod| evidence.iter().any(|other| other.controller == pod.controller))
+}
+
+/// Whether the pod shows that its template fails for another cause than a reboot.
+fn is_evidence(run: &Run<'_>, recorded: &WorkloadStatus, pod: &Pod, held_at: Timestamp) -> bool {
+    let node = pod.node_name.as_deref().and_then(|name| run.input.facts.nodes.named(name));
+    let Some(fault) = Fault::find(pod, run.input.now) else { return false };
+    let is_own_fault = matches!(fault, Fault::Image | Fault::Configuration) || !may_need_node(run, recorded);
+    is_own_fault
+        && node.is_some_and(|node| has_not_rebooted(run, node))
+        && (has_failed_before_commit(run, recorded, pod) || has_new_template(run, pod, held_at))
 }
 
 /// Whether another workload of its namespace runs on the rebooted node. If that is its database, the drain explains the
 /// first crashes, and the reboot may have left it Ready but unusable.
 fn may_need_node(run: &Run<'_>, recorded: &WorkloadStatus) -> bool {
-    let is_neighbor = |other: &&WorkloadStatus| other.namespace == recorded.namespace && other.key() != recorded.key();
-    let neighbors = run.status.workloads.iter().filter(is_neighbor);
+    let in_namespace = run.status.workloads.iter().filter(|other| other.namespace == recorded.namespace);
+    let neighbors = in_namespace.filter(|other| other.key() != recorded.key());
     let mut pods = neighbors.flat_map(|other| recovery::live_pods(other, run.input.facts));
     earliest_reboot(run).is_some() && pods.any(|pod| pod.node_name.as_deref() == Some(run.node_name()))
 }
@@ -137,7 +142,7 @@ fn has_failed_before_commit(run: &Run<'_>, recorded: &WorkloadStatus, pod: &Pod)
 
 /// Whether the pod's template was rolled out during the run. A later one may be the user's attempt at a repair.
 fn has_new_template(run: &Run<'_>, pod: &Pod, held_at: Timestamp) -> bool {
-    let Some((owner, started)) = pod.controller.as_ref().zip(run.status.started_at()) else { return false };
+    let (Some(owner), Some(started)) = (&pod.controller, run.status.started_at()) else { return false };
     let mut sets = run.input.facts.replica_sets.valid().map(|set| &set.metadata);
     let set = sets.find(|set| set.namespace == pod.metadata.namespace && set.name == owner.name);
     owner.kind == "ReplicaSet" && set.and_then(|set| set.created).is_some_and(|at| (started..held_at).contains(&at))

@@ -40,13 +40,13 @@ fn read<'a, T>(run: &Run<'a>, listed: &'a Listed<T>, name: &str) -> Option<Vec<&
 pub fn find<'a>(run: &Run<'a>, name: &str) -> JobState<'a> {
     let Some(jobs) = read(run, &run.input.facts.hook_jobs, name) else { return JobState::Unreadable };
     let Some(job) = jobs.into_iter().find(|job| job.metadata.name == name) else { return JobState::Missing };
-    let condition = |kind: &str| {
-        job.conditions.iter().find(|condition| condition.kind == kind && condition.status == TriState::True)
-    };
-    match (condition("Failed"), condition("Complete")) {
-        (Some(failed), _) => JobState::Failed(&failed.reason),
-        (None, Some(_)) => JobState::Complete,
-        (None, None) => JobState::Unfinished(job),
+    let mut holding = job.conditions.iter().filter(|condition| condition.status == TriState::True);
+    if let Some(failed) = holding.clone().find(|condition| condition.kind == "Failed") {
+        JobState::Failed(&failed.reason)
+    } else if holding.any(|condition| condition.kind == "Complete") {
+        JobState::Complete
+    } else {
+        JobState::Unfinished(job)
     }
 }
 

@@ -11,8 +11,8 @@ pub fn note_use(run: &mut Run<'_>, node: &Node) {
     host.unused = unused_mounts(&before.removable, run.input.facts, node);
 
     // A mount becomes a manual one if its entry is removed from fstab during the drain.
-    let is_needed = |mount: &&String| !host.unused.contains(mount) && !before.manual.contains(mount);
-    host.needed.extend(before.removable.iter().filter(is_needed).cloned());
+    let needed = before.removable.iter().filter(|mount| !host.unused.contains(mount) && !before.manual.contains(mount));
+    host.needed.extend(needed.cloned());
 }
 
 /// Those of the node's mounts that are known to hold no data of the cluster, not even a volume without a pod.

@@ -49,8 +49,10 @@ pub fn require_report(run: &mut Run<'_>, node: &Node) -> Flow<Option<Finding>> {
 /// Runs when the request starts.
 pub fn start(run: &mut Run<'_>, node: &Node) {
     // An override or policy `warn` has let the run start without a report, so there is nothing to compare later.
-    if let Some(error) = active(&run.status).map(|host| host.error.clone()).filter(|error| !error.is_empty()) {
-        skip(run, error);
+    if let Some(host) = active(&run.status)
+        && !host.error.is_empty()
+    {
+        skip(run, host.error.clone());
     }
     warn_of_skip(run);
     storage::note_needed_mounts(run, node);

@@ -56,7 +56,10 @@ pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
     let needed = needed_mounts(&manual, run.input.facts, node);
     host.needed.clone_from(&needed);
 
-    for mount in manual.iter().filter(|_| run.status.reboots).collect::<Vec<_>>() {
+    if !run.status.reboots {
+        return;
+    }
+    for mount in &manual {
         let consequence =
             if needed.contains(mount) { "; it may hold data, so the node stays cordoned until it is back" } else { "" };
         let name = &node.metadata.name;
@@ -66,9 +69,8 @@ pub fn note_needed_mounts(run: &mut Run<'_>, node: &Node) {
 
 /// Those of the node's mounts that may hold data of the cluster.
 pub fn needed_mounts(mounts: &[String], facts: &Facts, node: &Node) -> Vec<String> {
-    let paths = data_paths(facts, node);
-    let is_needed = |mount: &&String| paths.as_ref().is_none_or(|paths| paths.iter().any(|path| overlaps(mount, path)));
-    mounts.iter().filter(is_needed).cloned().collect()
+    let Some(paths) = data_paths(facts, node) else { return mounts.to_vec() };
+    mounts.iter().filter(|mount| paths.iter().any(|path| overlaps(mount, path))).cloned().collect()
 }
 
 /// The paths on a node in which the cluster keeps data. `None` if they are not all known.

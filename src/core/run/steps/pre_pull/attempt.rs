@@ -35,14 +35,16 @@ pub(super) enum Ended {
 
 /// How the attempt with this pod has ended, if it has.
 pub(super) fn result(run: &Run<'_>, name: &str, is_late: bool) -> Option<Ended> {
-    let timed_out =
-        |what| is_late.then(|| Ended::Failed(format!("{what} within the {} for all pulls", duration(PULL_SECONDS))));
-    match (run.unprivileged_pod(name), rejection(run, name)) {
-        (OwnPod::Found(pod), _) => of_pod(pod).or_else(|| timed_out("the pull did not finish")),
-        (OwnPod::Missing, Some(message)) => Some(Ended::Refused(tail(message, ERROR_CHARS))),
-        (OwnPod::Missing, None) => timed_out("its pod was not created"),
-        (OwnPod::Unreadable, _) => timed_out("its pod could not be read"),
-    }
+    let unfinished = match (run.unprivileged_pod(name), rejection(run, name)) {
+        (OwnPod::Found(pod), _) => match of_pod(pod) {
+            Some(ended) => return Some(ended),
+            None => "the pull did not finish",
+        },
+        (OwnPod::Missing, Some(message)) => return Some(Ended::Refused(tail(message, ERROR_CHARS))),
+        (OwnPod::Missing, None) => "its pod was not created",
+        (OwnPod::Unreadable, _) => "its pod could not be read",
+    };
+    is_late.then(|| Ended::Failed(format!("{unfinished} within the {} for all pulls", duration(PULL_SECONDS))))
 }
 
 /// Once one pod of the request has been refused for good, the first rejection of another is no accident either.
@@ -65,10 +67,6 @@ fn of_pod(pod: &CanaryPod) -> Option<Ended> {
         return Some(Ended::NodeIsFull);
     }
 
-    let describe = |cause: Cause| match cause.message.trim() {
-        "" => cause.reason,
-        message => format!("{} ({})", cause.reason, tail(message, ERROR_CHARS)),
-    };
     if let Some(cause) = pod.refusal() {
         return Some(Ended::Refused(describe(cause.clone())));
     }
@@ -79,6 +77,13 @@ fn of_pod(pod: &CanaryPod) -> Option<Ended> {
             ended.or(exit).map_or_else(|| "no reason".to_owned(), describe)
         ))),
         None => None,
+    }
+}
+
+fn describe(cause: Cause) -> String {
+    match cause.message.trim() {
+        "" => cause.reason,
+        message => format!("{} ({})", cause.reason, tail(message, ERROR_CHARS)),
     }
 }
 
@@ -93,8 +98,12 @@ pub(super) fn store(pull: &mut PullStatus, ended: Ended, now: Timestamp) {
         Ended::Refused(why) => pull.refusal = why,
         Ended::Pulled | Ended::NodeIsFull => pull.error.clear(),
     }
-    pull.failures = if pull.has_failed() { pull.failures.saturating_add(1) } else { 0 };
-    pull.retry_at = pull.has_failed().then(|| Time::from(after(now, pause(pull))));
+    if pull.has_failed() {
+        pull.failures = pull.failures.saturating_add(1);
+        pull.retry_at = Some(Time::from(after(now, pause(pull))));
+    } else {
+        (pull.failures, pull.retry_at) = (0, None);
+    }
 }
 
 fn pause(failed: &PullStatus) -> i64 {

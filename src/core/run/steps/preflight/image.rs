@@ -38,7 +38,10 @@ impl<'a> PodImage<'a> {
 
     /// Why the pod can start on no node, and the remedy.
     pub fn obstacle(&self) -> Option<(String, &'static str)> {
-        let remedy = self.stop_pulling.filter(|_| ImageName::parse(self.name).is_local())?;
+        let remedy = self.stop_pulling?;
+        if !ImageName::parse(self.name).is_local() {
+            return None;
+        }
         Some((format!("{} always pulls image {}, which no registry can have", self.pod, self.name), remedy))
     }
 

@@ -60,7 +60,9 @@ impl Account {
             Reboot::ReturnedAt(returned) => Some(returned),
         };
         let labeled = database.instances.iter().find(|pod| pod.is_ready() && cnpg::has_primary_role(pod));
-        if let Some(labeled) = labeled.filter(|_| serving.is_none()) {
+        if let Some(labeled) = labeled
+            && serving.is_none()
+        {
             // The Cluster and the pods disagree, so the state is unknown. Either list can be the older one, a primary
             // commits until its label is removed, and older operators leave the label on a stopped primary.
             if let Some(former) = self.primary.as_mut().filter(|former| former.uid == labeled.metadata.uid) {
@@ -74,16 +76,20 @@ impl Account {
         }
         let ready = serving.map(|pod| last_transition(pod).unwrap_or(at).max(returned.unwrap_or(Timestamp::MIN)));
         // A standby on the node appears Ready during the reboot.
-        let is_up = |pod: &Pod| !matches!(reboot, Reboot::Started) || pod.node_name.as_deref() != Some(target);
-        let waits = database.lacks_synchronous_standbys(is_up);
-        let primary = serving.zip(ready).map(|(pod, ready)| Primary {
-            name: pod.metadata.name.clone(),
-            uid: pod.metadata.uid.clone(),
-            since: ready.max(database.cluster.current_since.unwrap_or(ready)),
-            labeled_at: at,
-            has_failed: false,
-            waits,
-        });
+        let is_rebooting = matches!(reboot, Reboot::Started);
+        let waits =
+            database.lacks_synchronous_standbys(|pod| !is_rebooting || pod.node_name.as_deref() != Some(target));
+        let primary = match (serving, ready) {
+            (Some(pod), Some(ready)) => Some(Primary {
+                name: pod.metadata.name.clone(),
+                uid: pod.metadata.uid.clone(),
+                since: ready.max(database.cluster.current_since.unwrap_or(ready)),
+                labeled_at: at,
+                has_failed: false,
+                waits,
+            }),
+            _ => None,
+        };
         let has_served_throughout = !self.is_down
             && primary.as_ref().is_some_and(|new| match &self.primary {
                 Some(old) => (&old.uid, old.since) == (&new.uid, new.since),
@@ -125,8 +131,10 @@ impl Account {
         let latest = regained.1.clamp(self.until, at);
         let earliest = regained.0.clamp(self.until, latest);
         // In a long time without a read, the cluster may have had further primaries.
-        let lost = lost.filter(|_| earliest.duration_since(self.until) <= MAX_UNOBSERVED);
-        let (from, to) = lost.unwrap_or((self.until, earliest));
+        let (from, to) = match lost {
+            Some(lost) if earliest.duration_since(self.until) <= MAX_UNOBSERVED => lost,
+            _ => (self.until, earliest),
+        };
         let to = to.clamp(self.until, earliest);
         self.estimate(to.duration_since(from.clamp(self.until, to)));
         self.down = self.down.saturating_add(earliest.duration_since(to));
@@ -153,9 +161,12 @@ impl Account {
     fn lost_at(&self, database: &Database<'_>, at: Timestamp) -> Option<Range> {
         let replaced = database.cluster.target_since.filter(|began| *began >= after(self.until, -1));
         let promoted = database.cluster.current_since.filter(|promoted| Some(*promoted) > replaced).unwrap_or(at);
-        let Some((pod, former)) = self.former_pod(database).zip(self.primary.as_ref()) else {
+        let (Some(pod), Some(former)) = (self.former_pod(database), &self.primary) else {
             // A primary that has vanished was down before its replacement began.
-            return replaced.filter(|_| self.primary.is_none() && is_switchover(database)).map(|began| (began, at));
+            return match replaced {
+                Some(began) if self.primary.is_none() && is_switchover(database) => Some((began, at)),
+                _ => None,
+            };
         };
         let failed = failed_at(pod);
         let Some(began) = replaced else { return failed.map(|failed| (failed, failed)) };
@@ -177,10 +188,17 @@ impl Account {
         };
         let is_replaced = cluster.target_primary != former.name;
         // A demoted primary restarts, so only an earlier failure counts.
-        let is_earlier = |failed| !is_replaced || cluster.target_since.is_none_or(|began| after(failed, 1) <= began);
-        former.has_failed |= cluster.is_failing_over() || pod.is_none_or(|pod| failed_at(pod).is_some_and(is_earlier));
+        let replaced_at = if is_replaced { cluster.target_since } else { None };
+        let has_failed = pod.is_none_or(|pod| has_failed_before(pod, replaced_at));
+        former.has_failed |= cluster.is_failing_over() || has_failed;
         self.has_switchover |= is_replaced && !former.has_failed;
     }
+}
+
+/// Whether the pod has failed, and did so before its replacement began, if that time is given.
+fn has_failed_before(pod: &Pod, replaced_at: Option<Timestamp>) -> bool {
+    let Some(failed) = failed_at(pod) else { return false };
+    replaced_at.is_none_or(|began| after(failed, 1) <= began)
 }
 
 /// Whether the operator is replacing a primary that works.
@@ -191,6 +209,6 @@ fn is_switchover(database: &Database<'_>) -> bool {
 
 /// When the pod was deleted or stopped being Ready.
 fn failed_at(pod: &Pod) -> Option<Timestamp> {
-    let unready = last_transition(pod).filter(|_| !pod.has_ready_condition());
+    let unready = if pod.has_ready_condition() { None } else { last_transition(pod) };
     requested_deletion(pod).into_iter().chain(unready).min()
 }
