@@ -122,59 +122,66 @@ fn evaluate(
     let (source, shared) = (gate.expression.clone(), budget.clone());
     let ((compiled_tx, compiled), (result_tx, result)) = (mpsc::channel(), mpsc::channel());
     // A send fails only if the caller has stopped waiting.
-    let work = move || match Program::compile(&source, variable, &shared) {
-        Err(why) => drop(compiled_tx.send(Err(why))),
-        Ok(mut program) => {
-            let _ = compiled_tx.send(Ok(()));
-            let faults = subjects.into_iter().filter_map(|(name, value)| to_failure(name, program.run(value)));
-            let _ = result_tx.send(faults.collect::<CustomResult>());
-        }
-    };
-    let thread = std::thread::Builder::new().name("cel".to_owned()).stack_size(STACK_BYTES);
-    thread
-        .spawn(work)
-        .map_err(|error| (FailureKind::Server, format!("could not be run: cannot start a thread: {error}")))?;
-    let gave_up = |error, limit: Duration| {
-        budget.revoke();
-        match error {
-            RecvTimeoutError::Timeout => {
-                (FailureKind::Timeout, format!("timed out after {}", maint_core::text::duration(limit.as_secs())))
+    std::thread::Builder::new()
+        .name("cel".to_owned())
+        .stack_size(STACK_BYTES)
+        .spawn(move || match Program::compile(&source, variable, &shared) {
+            Err(why) => drop(compiled_tx.send(Err(why))),
+            Ok(mut program) => {
+                let _ = compiled_tx.send(Ok(()));
+                let faults = subjects.into_iter().filter_map(|(name, value)| to_failure(name, program.run(value)));
+                let _ = result_tx.send(faults.collect::<CustomResult>());
             }
-            RecvTimeoutError::Disconnected => (FailureKind::Server, "crashed the interpreter".to_owned()),
-        }
-    };
-    let compiled = compiled.recv_timeout(COMPILE_LIMIT).map_err(|error| gave_up(error, COMPILE_LIMIT))?;
+        })
+        .map_err(|error| (FailureKind::Server, format!("could not be run: cannot start a thread: {error}")))?;
+
+    let compiled = receive(&compiled, COMPILE_LIMIT, budget)?;
     compiled.map_err(|why| (FailureKind::Server, one_line(&why)))?;
-    let result = result.recv_timeout(limit).map_err(|error| gave_up(error, limit))?;
+    let result = receive(&result, limit, budget)?;
     if budget.is_spent() {
         return Err((FailureKind::Partial, format!("processes more than {} MiB of data", Budget::BYTES >> 20)));
     }
     Ok(result)
 }
 
+/// Waits for a message from the interpreter's thread. If none comes, revokes the budget so that the thread stops.
+fn receive<T>(channel: &mpsc::Receiver<T>, limit: Duration, budget: &Budget) -> Result<T, Failure> {
+    let failure = match channel.recv_timeout(limit) {
+        Ok(message) => return Ok(message),
+        Err(RecvTimeoutError::Timeout) => {
+            (FailureKind::Timeout, format!("timed out after {}", maint_core::text::duration(limit.as_secs())))
+        }
+        Err(RecvTimeoutError::Disconnected) => (FailureKind::Server, "crashed the interpreter".to_owned()),
+    };
+    budget.revoke();
+    Err(failure)
+}
+
 fn to_failure(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {
-    let of_expression = |reason, value: &str| {
-        Some((reason, Evidence::new(Subject::verbatim(&name), "the expression", one_line(value), "true")))
-    };
-    let absent = |field: String| {
-        Some((
-            Reason::CustomGateFieldAbsent,
-            Evidence::new(Subject::verbatim(&name), one_line(&field), "absent", "a value"),
-        ))
-    };
-    match result {
-        Ok(Value::Bool(true)) => None,
-        Ok(Value::Bool(false)) => of_expression(Reason::CustomGateFalse, "false"),
-        Ok(_) => of_expression(Reason::ObservationMalformed, "not a boolean"),
-        Err(ExecutionError::NoSuchKey(key)) => absent(format!("field {key}")),
-        Err(ExecutionError::IndexOutOfBounds(_)) => absent("a list entry".to_owned()),
+    let (reason, evidence) = match result {
+        Ok(Value::Bool(true)) => return None,
+        Ok(Value::Bool(false)) => (Reason::CustomGateFalse, not_true(&name, "false")),
+        Ok(_) => (Reason::ObservationMalformed, not_true(&name, "not a boolean")),
+        Err(ExecutionError::NoSuchKey(key)) => (Reason::CustomGateFieldAbsent, absent(&name, &format!("field {key}"))),
+        Err(ExecutionError::IndexOutOfBounds(_)) => (Reason::CustomGateFieldAbsent, absent(&name, "a list entry")),
         // The interpreter's message contains the operands, which may be entire objects.
-        Err(ExecutionError::UnsupportedBinaryOperator(operator, left, right)) => of_expression(
-            Reason::ObservationMalformed,
-            &format!("invalid (`{operator}` is not defined for {} and {})", left.type_of(), right.type_of()),
-        ),
-        Err(error) => of_expression(Reason::ObservationMalformed, &format!("invalid ({error})")),
-    }
+        Err(ExecutionError::UnsupportedBinaryOperator(operator, left, right)) => {
+            let value = format!("invalid (`{operator}` is not defined for {} and {})", left.type_of(), right.type_of());
+            (Reason::ObservationMalformed, not_true(&name, &value))
+        }
+        Err(error) => (Reason::ObservationMalformed, not_true(&name, &format!("invalid ({error})"))),
+    };
+    Some((reason, evidence))
+}
+
+/// Evidence that the expression has this value for the named object.
+fn not_true(name: &str, value: &str) -> Evidence {
+    Evidence::new(Subject::verbatim(name), "the expression", one_line(value), "true")
+}
+
+/// Evidence that the named object lacks a field that the expression reads.
+fn absent(name: &str, field: &str) -> Evidence {
+    Evidence::new(Subject::verbatim(name), one_line(field), "absent", "a value")
 }
 
 /// Converts JSON as Kubernetes does. Integers are signed, so that `replicas + 1` works, and a null field is unset.

@@ -115,8 +115,9 @@ pub fn creation(
         Effect::CreatePreflightPod { name, node, of } => preflight_pod::of_run(settings, maintenance, of, name, node),
         Effect::CreateCanaryPod { name, node, mark } => canary_pod::manifest(settings, name, node, mark),
         Effect::CreateHookJob(attempt) => {
-            let missing = || WriteError::Invalid(format!("hook {} has no such Job", attempt.hook));
-            let job = hook_job::manifest(settings, maintenance, attempt).ok_or_else(missing)?;
+            let Some(job) = hook_job::manifest(settings, maintenance, attempt) else {
+                return Err(WriteError::Invalid(format!("hook {} has no such Job", attempt.hook)));
+            };
             return Ok((api::namespaced::<Job>(names::HOOKS), job));
         }
         _ => return Err(WriteError::Invalid(format!("{} creates nothing", effect.as_str()))),

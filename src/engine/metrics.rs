@@ -39,21 +39,23 @@ struct Values {
 
 impl Default for Values {
     fn default() -> Self {
-        let zeros = |name, values: &[&str]| {
-            let family = Family::<Labels, Counter>::default();
-            for value in values {
-                drop(family.get_or_create(&label(name, value)));
-            }
-            family
-        };
         Self {
             config_hash: None,
-            reconciles: zeros("result", &ReconcileResult::ALL.iter().map(|result| result.as_str()).collect::<Vec<_>>()),
+            reconciles: counters_at_zero("result", ReconcileResult::ALL.iter().map(|result| result.as_str())),
             reconcile_seconds: Histogram::new(RECONCILE_BUCKETS),
-            write_errors: zeros("category", &WriteError::CATEGORIES),
+            write_errors: counters_at_zero("category", WriteError::CATEGORIES),
             term: None,
         }
     }
+}
+
+/// One counter for each value of the label `name`.
+fn counters_at_zero<'a>(name: &'static str, values: impl IntoIterator<Item = &'a str>) -> Family<Labels, Counter> {
+    let family = Family::<Labels, Counter>::default();
+    for value in values {
+        drop(family.get_or_create(&label(name, value)));
+    }
+    family
 }
 
 maint_core::api::names! {

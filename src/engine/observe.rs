@@ -147,8 +147,10 @@ impl Observer {
     /// Reads one list.
     async fn list(&self, request: ListRequest<'_>, sharing: Option<&Sharing<'_>>) -> AnyList {
         let ListRequest { spec, filter, .. } = request;
-        let node = filter.target.filter(|_| spec.namespaces == Namespaces::OnTarget);
-        let selection = node.map(|node| (String::new(), node.to_owned())).into_iter().collect();
+        let selection = match filter.target {
+            Some(node) if spec.namespaces == Namespaces::OnTarget => vec![(String::new(), node.to_owned())],
+            _ => Vec::new(),
+        };
         let read = Box::pin(list::read(&*self.reader, &self.clock, &self.settings, request));
         shared::list(sharing, &*self.reader, spec, selection, read).await
     }
@@ -256,7 +258,7 @@ impl Observer {
         if wanted.sources.contains(&SourceId::Matrix) {
             let nodes = expected::node_names(facts);
             let is_large = checked.len().saturating_mul(nodes.len()) > self.settings.matrix.full_matrix_limit;
-            let target = wanted.target.as_deref().filter(|_| is_large && !wanted.all_paths);
+            let target = if is_large && !wanted.all_paths { wanted.target.as_deref() } else { None };
             let columns = BuildHasherDefault::<DefaultHasher>::default().hash_one(&nodes);
             selection.push((target.unwrap_or_default().to_owned(), columns.to_string()));
             let sweep = Box::pin(self.sweep(&checked, &nodes, target, facts));
@@ -394,7 +396,9 @@ impl Observe for Observer {
     async fn observe_shared(&self, wanted: &Wanted, sharing: &Sharing<'_>) -> Facts {
         let mut facts = self.read(wanted, Some(sharing)).await;
         // The target's cordon, boot ID and resourceVersion must be from this step.
-        if let Some(node) = wanted.target.as_deref().filter(|_| sharing.has_reused(SourceId::Nodes)) {
+        if let Some(node) = wanted.target.as_deref()
+            && sharing.has_reused(SourceId::Nodes)
+        {
             let filter = NodeFilter { target: Some(node), this_node_only: true };
             let nodes = typed(self.list(ListRequest::for_source::<Node>(&Node::SPEC, filter), None).await);
             facts.overlay(Facts { nodes, ..Facts::default() }, node);

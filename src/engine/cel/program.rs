@@ -202,12 +202,15 @@ impl Rewriter<'_> {
             Some(Expr::Ident(space)) if space == "optional" => format!("optional.{}", call.func_name),
             _ => call.func_name.clone(),
         };
-        // The library reveals that a function exists only by rejecting a second one with the same name.
-        let is_free = || Context::with_env(Arc::clone(self.env)).add_function(&name, || true).is_ok();
-        if name.starts_with(char::is_alphabetic) && is_free() {
+        if name.starts_with(char::is_alphabetic) && !self.has_function(&name) {
             return Err(format!("uses the unknown function `{name}`"));
         }
         Ok(())
+    }
+
+    fn has_function(&self, name: &str) -> bool {
+        // The library reveals that a function exists only by rejecting a second one with the same name.
+        Context::with_env(Arc::clone(self.env)).add_function(name, || true).is_err()
     }
 }
 

@@ -201,7 +201,10 @@ impl Access {
     /// Returns a client that starts with `current` and moves on to the API servers at `others` when a request gets no
     /// response. Without a CA in the kubeconfig, they could not be verified.
     pub fn with_failover(&self, current: kube::Client, others: &[String]) -> kube::Client {
-        let in_use = self.fallback.as_ref().map_or_else(|| self.server(), |address| format!("https://{address}/"));
+        let in_use = match &self.fallback {
+            Some(address) => format!("https://{address}/"),
+            None => self.server(),
+        };
         let others = others.iter().filter(|address| in_use != format!("https://{address}/"));
         let others: Vec<kube::Client> = others.map(|address| self.lazy_client(address)).collect();
         if others.is_empty() || self.config.root_cert.is_none() {
@@ -214,8 +217,9 @@ impl Access {
     fn lazy_client(&self, address: &str) -> kube::Client {
         let (access, address, built) = (self.clone(), address.to_owned(), Arc::new(OnceLock::new()));
         let service = tower::service_fn(move |request: http::Request<kube::client::Body>| {
-            let build = || access.server_client(&address, Some(FALLBACK_SERVER_NAME)).map_err(|e| e.to_string());
-            let client: Result<kube::Client, String> = built.get_or_init(build).clone();
+            let client: Result<kube::Client, String> = built
+                .get_or_init(|| access.server_client(&address, Some(FALLBACK_SERVER_NAME)).map_err(|e| e.to_string()))
+                .clone();
             async move { Ok::<_, tower::BoxError>(client?.send(request).await?) }
         });
         kube::Client::new(service, "default")
@@ -246,8 +250,12 @@ impl Access {
 
     /// Returns a copy that impersonates this user, unless the kubeconfig impersonates one.
     pub fn impersonating(&self, user: &str) -> Option<Self> {
+        if self.config.auth_info.impersonate.is_some() {
+            return None;
+        }
         let mut other = self.clone();
-        other.config.auth_info.impersonate.replace(user.to_owned()).is_none().then_some(other)
+        other.config.auth_info.impersonate = Some(user.to_owned());
+        Some(other)
     }
 
     /// Returns a copy that authenticates only with a token file. The file is reread at least once a minute.

@@ -104,11 +104,16 @@ pub async fn send_with_retries(
         other => return send(client, clock, other, headers, limit, body_limit).await,
     };
     let read = || send(client, clock, Ok(request.clone()), headers, limit, body_limit);
-    let attempts = retry_throttled(clock, limit, read, |exchange| match exchange {
+    let attempts = retry_throttled(clock, limit, read, throttle_delay);
+    clock.timeout(limit, attempts).await.unwrap_or(Exchange::TimedOut(limit))
+}
+
+/// For a 429, the least time to wait before a read is repeated.
+fn throttle_delay(exchange: &Exchange) -> Option<Duration> {
+    match exchange {
         Exchange::Complete { head, .. } if head.status == 429 => Some(retry_after(head)),
         _ => None,
-    });
-    clock.timeout(limit, attempts).await.unwrap_or(Exchange::TimedOut(limit))
+    }
 }
 
 async fn exchange(client: &kube::Client, request: http::Request<Body>, body_limit: usize) -> Exchange {

@@ -36,8 +36,9 @@ impl HttpClient {
         }
         if let Some(path) = &auth.basic_auth_file {
             let login = secret::read("password", &SecretSource::File(path.clone())).await?;
-            let invalid = || format!("invalid file {path}: expected `user:password`");
-            let (user, password) = login.expose_secret().split_once(':').ok_or_else(invalid)?;
+            let Some((user, password)) = login.expose_secret().split_once(':') else {
+                return Err(format!("invalid file {path}: expected `user:password`"));
+            };
             request = request.basic_auth(user, Some(password));
         }
         Ok(request)
@@ -45,9 +46,6 @@ impl HttpClient {
 
     /// A client with its own CA is not cached, so a rotation takes effect immediately.
     async fn client(&self, ca_file: Option<&str>) -> Result<Client, String> {
-        let build = |builder: ClientBuilder| {
-            builder.build().map_err(|error| format!("cannot build the HTTP client: {}", causes(error)))
-        };
         if let Some(path) = ca_file {
             let pem = secret::read("CA", &SecretSource::File(path.to_owned())).await?;
             let roots = Certificate::from_pem_bundle(pem.expose_secret().as_bytes()).unwrap_or_default();
@@ -73,6 +71,10 @@ impl HttpClient {
             .user_agent(concat!("maint/", env!("CARGO_PKG_VERSION")));
         if self.uses_proxy { builder } else { builder.no_proxy() }
     }
+}
+
+fn build(builder: ClientBuilder) -> Result<Client, String> {
+    builder.build().map_err(|error| format!("cannot build the HTTP client: {}", causes(error)))
 }
 
 /// Reads a response body of at most `limit` bytes.

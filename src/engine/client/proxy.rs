@@ -41,7 +41,7 @@ impl Proxy {
         }
         // Only the exceptions matter here. An unsupported proxy is reported when the client is built.
         let matcher = Matcher::builder().all("http://proxy").no(hosts.join(",")).build_lossy();
-        self.url.clone().filter(|_| matcher.intercept(server).is_some())
+        if matcher.intercept(server).is_some() { self.url.clone() } else { None }
     }
 }
 

@@ -7,7 +7,7 @@ use maint_core::run::dns::DnsTracker;
 use tokio::sync::watch;
 
 use super::watch::{SILENCE_LIMIT, WatchEvent, WatchTarget, Watches, watch_with_gaps};
-use crate::runtime::Clock;
+use crate::runtime::{Clock, Instant};
 
 /// A handle to the DNS tally of one run and the watch that updates it.
 #[derive(Clone)]
@@ -42,25 +42,27 @@ impl DnsWatch {
     pub(super) async fn run(&self, clock: &Clock) -> ! {
         let mut enabled = self.enabled.subscribe();
         let started = enabled.wait_for(|enabled| *enabled).await.is_ok();
-        if let Some(watches) = self.watches.as_deref().filter(|_| started) {
+        if started && let Some(watches) = self.watches.as_deref() {
             let mut last_event = clock.instant();
-            let on_event = |event: Option<WatchEvent>| {
-                let silence = clock.instant().duration_since(last_event);
-                last_event = clock.instant();
-                match event {
-                    Some(WatchEvent { slice: Some(slice), gone, .. }) => {
-                        self.tally().on_watch_event(*slice, gone, clock.now());
-                    }
-                    Some(_) => {}
-                    None => self.tally().watch_ended(silence >= SILENCE_LIMIT, clock.now()),
-                }
-            };
+            let watching =
+                watch_with_gaps(watches, clock, &self.slices, |event| self.record(event, &mut last_event, clock));
             tokio::select! {
                 biased;
                 _ended = enabled.wait_for(|enabled| !*enabled) => {}
-                () = watch_with_gaps(watches, clock, &self.slices, on_event) => {}
+                () = watching => {}
             }
         }
         std::future::pending().await
+    }
+
+    /// Adds an event to the tally. `None` means that the watch has ended.
+    fn record(&self, event: Option<WatchEvent>, last_event: &mut Instant, clock: &Clock) {
+        let silence = clock.instant().duration_since(*last_event);
+        *last_event = clock.instant();
+        match event {
+            Some(WatchEvent { slice: Some(slice), gone, .. }) => self.tally().on_watch_event(*slice, gone, clock.now()),
+            Some(_) => {}
+            None => self.tally().watch_ended(silence >= SILENCE_LIMIT, clock.now()),
+        }
     }
 }

@@ -57,9 +57,12 @@ impl Drain {
 
     /// Whether the evictions must wait for the taints. `steers` says whether the run drains with steering in this step.
     pub(super) fn awaits_taints(&mut self, steers: bool) -> bool {
-        self.is_steered &= steers;
-        self.steering_ticket = self.steering_ticket.filter(|_| steers);
-        steers && !self.is_steered
+        if !steers {
+            self.is_steered = false;
+            self.steering_ticket = None;
+            return false;
+        }
+        !self.is_steered
     }
 
     /// Waits for the taints. They take time, so the next step reads all facts again.

@@ -61,6 +61,18 @@ struct State {
     responses: EvictionHistory,
 }
 
+impl State {
+    /// Whether the pod has neither an eviction in flight nor a recent refusal.
+    fn may_queue(&self, eviction: &Eviction) -> bool {
+        !self.in_flight.contains_key(&eviction.uid) && !self.refused.contains_key(&eviction.uid)
+    }
+
+    /// Whether no eviction of the same pod or from the same queue is in flight.
+    fn may_send(&self, eviction: &Eviction) -> bool {
+        !self.in_flight.contains_key(&eviction.uid) && !self.in_flight.values().any(|queue| *queue == eviction.queue)
+    }
+}
+
 /// The dependencies for sending evictions.
 pub(super) struct SendContext<'a> {
     pub(super) fenced: &'a dyn Fenced,
@@ -83,11 +95,12 @@ impl Evictions {
         let now = clock.instant();
         let mut state = self.lock();
         state.refused.retain(|_, at| now.duration_since(*at) < MIN_RETRY_DELAY);
-        let sendable = |eviction: &&Eviction| {
-            !state.in_flight.contains_key(&eviction.uid) && !state.refused.contains_key(&eviction.uid)
-        };
         let paused = state.withdrawn || state.not_before.is_some_and(|until| now < until);
-        state.queue = if paused { VecDeque::new() } else { evictions.iter().filter(sendable).cloned().collect() };
+        state.queue = if paused {
+            VecDeque::new()
+        } else {
+            evictions.iter().filter(|eviction| state.may_queue(eviction)).cloned().collect()
+        };
         state.until = Some(until);
         drop(state);
         self.0.submitted.notify_one();
@@ -154,11 +167,7 @@ impl Evictions {
         if state.in_flight.len() >= max_parallel {
             return None;
         }
-        let free = |eviction: &Eviction| {
-            !state.in_flight.contains_key(&eviction.uid)
-                && !state.in_flight.values().any(|lane| *lane == eviction.queue)
-        };
-        let position = state.queue.iter().position(free)?;
+        let position = state.queue.iter().position(|eviction| state.may_send(eviction))?;
         let eviction = state.queue.remove(position)?;
         state.in_flight.insert(eviction.uid.clone(), eviction.queue.clone());
         state.responses.sent(&eviction);

@@ -46,11 +46,7 @@ impl Housekeeping {
     ) -> bool {
         let (until, mut has_conflict) = (context.clock.instant() + TIME_LIMIT, false);
         for change in changes.iter().take_while(|_| context.clock.instant() < until) {
-            let set = |resource_version| async move {
-                let change = ConditionChange { resource_version, ..change.clone() };
-                context.reports.set_conditions(&context.guard, &change).await
-            };
-            let result = patches.send(&change.node, &change.resource_version, set).await;
+            let result = write_conditions(context, change, patches).await;
             has_conflict |= matches!(result, Err(WriteError::Conflict(_)));
             if result.is_ok() {
                 tracing::info!(node = change.node, set = ?change.set, removed = ?change.remove, "wrote node conditions");
@@ -165,4 +161,17 @@ impl Housekeeping {
         }
         false
     }
+}
+
+async fn write_conditions(
+    context: &ReportContext,
+    change: &ConditionChange,
+    patches: &NodePatches<'_>,
+) -> Result<(), WriteError> {
+    patches
+        .send(&change.node, &change.resource_version, |resource_version| async move {
+            let change = ConditionChange { resource_version, ..change.clone() };
+            context.reports.set_conditions(&context.guard, &change).await
+        })
+        .await
 }

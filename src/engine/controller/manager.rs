@@ -103,7 +103,8 @@ impl Controller {
             };
             let wait = match listed {
                 Ok(CurrentRuns { mut runs, is_complete }) => {
-                    let uncounted = std::mem::take(&mut is_first).then(|| self.restore_metrics(&runs, is_complete));
+                    let uncounted = if is_first { Some(self.restore_metrics(&runs, is_complete)) } else { None };
+                    is_first = false;
                     include_finished &= !wants_all;
                     if wants_all && !is_complete {
                         review = Some(self.start_review(&finished_signal, uncounted));
@@ -111,9 +112,8 @@ impl Controller {
                     // After the Lease and maint's state were deleted, a finished run can have a higher term. The
                     // election has not seen it, so it would end every leader until their terms reach it.
                     let term = self.guard.term().0;
-                    let is_ours = |run: &Maintenance| run.status.as_ref().is_none_or(|status| status.term <= term);
                     runs.retain(|run| running.contains_key(run.name()) || !self.dispatcher.adopt_if_complete(run));
-                    runs.extend(self.sinks.leftovers.take().into_iter().filter(is_ours));
+                    runs.extend(self.sinks.leftovers.take().into_iter().filter(|run| !has_higher_term(run, term)));
                     self.dispatcher.runs.keep_unfinished(&runs);
                     self.start_reconcilers(&runs, &mut running, &run_state, &finished_signal);
                     RESYNC_INTERVAL
@@ -304,6 +304,11 @@ impl Controller {
             .await;
         }))
     }
+}
+
+/// Whether a leader with a higher term than `term` wrote the run's status.
+fn has_higher_term(run: &Maintenance, term: i64) -> bool {
+    run.status.as_ref().is_some_and(|status| status.term > term)
 }
 
 /// Wakes the reconcilers of changed Maintenances. Returns when one has no reconciler, which needs a list.

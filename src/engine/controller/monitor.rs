@@ -279,13 +279,10 @@ impl Monitor {
 
     /// Marks nodes as verified. The next poll retries any that are left.
     async fn mark_verified(&self, verifications: &[VerifiedBoot], patches: &NodePatches<'_>) {
-        let ReportContext { reports, guard, clock, .. } = &self.context;
+        let clock = &self.context.clock;
         let until = clock.instant() + VERIFY_WITHIN;
         for verification in verifications {
-            let mark = |resource_version| async move {
-                reports.mark_verified(guard, &VerifiedBoot { resource_version, ..verification.clone() }).await
-            };
-            match patches.send(&verification.node, &verification.resource_version, mark).await {
+            match self.mark_boot(verification, patches).await {
                 Ok(()) => tracing::info!(
                     node = verification.node,
                     boot_id = verification.boot_id,
@@ -300,5 +297,14 @@ impl Monitor {
                 return;
             }
         }
+    }
+
+    async fn mark_boot(&self, boot: &VerifiedBoot, patches: &NodePatches<'_>) -> Result<(), WriteError> {
+        let ReportContext { reports, guard, .. } = &self.context;
+        patches
+            .send(&boot.node, &boot.resource_version, |resource_version| async move {
+                reports.mark_verified(guard, &VerifiedBoot { resource_version, ..boot.clone() }).await
+            })
+            .await
     }
 }

@@ -60,10 +60,7 @@ impl PodWatch {
 
     /// Waits until the pod is terminating or deleted.
     pub(super) async fn wait_until_leaving(&self, uid: &str) {
-        let leaves = |states: &BTreeMap<String, WatchedPodState>| {
-            matches!(states.get(uid), Some(WatchedPodState::Terminating | WatchedPodState::Gone))
-        };
-        if self.states.subscribe().wait_for(leaves).await.is_err() {
+        if self.states.subscribe().wait_for(|states| is_leaving(states, uid)).await.is_err() {
             // Unreachable in practice, because `self` owns the sender.
             std::future::pending::<()>().await;
         }
@@ -123,4 +120,8 @@ impl PodWatch {
             states.insert(uid, now) != Some(now)
         });
     }
+}
+
+fn is_leaving(states: &BTreeMap<String, WatchedPodState>, uid: &str) -> bool {
+    matches!(states.get(uid), Some(WatchedPodState::Terminating | WatchedPodState::Gone))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, Node};
+use maint_core::facts::Facts;
 use maint_core::kured::request::affects_requests;
 use maint_core::scheduling::requests;
 
@@ -62,7 +62,9 @@ impl RequestCreator {
     ) {
         let (unmarked, mark_error) = write_marks(context, patches, settings).await;
         let problem = create(maintenances, context, patches.facts, settings, &unmarked).await.err().or(mark_error);
-        if let Some(why) = problem.as_ref().filter(|_| problem != self.last_problem) {
+        if let Some(why) = &problem
+            && problem != self.last_problem
+        {
             tracing::warn!(why, "cannot request a reboot for a node's trigger");
         }
         self.last_problem = problem;
@@ -79,11 +81,7 @@ async fn write_marks(
     let (mut unmarked, mut last_error) = (BTreeSet::new(), None);
     for marks in &requests::marks_to_write(patches.facts, settings) {
         if context.clock.instant() < until {
-            let mark = |resource_version| async move {
-                let marks = requests::TriggerMarks { resource_version, ..marks.clone() };
-                context.reports.mark_triggers(&context.guard, &marks).await
-            };
-            match patches.send(&marks.node, &marks.resource_version, mark).await {
+            match mark_node(context, patches, marks).await {
                 Ok(()) => continue,
                 Err(WriteError::Conflict(_) | WriteError::NotFound(_)) => {}
                 Err(error) => last_error = Some(error.to_string()),
@@ -92,6 +90,19 @@ async fn write_marks(
         unmarked.insert(marks.node.clone());
     }
     (unmarked, last_error)
+}
+
+async fn mark_node(
+    context: &ReportContext,
+    patches: &NodePatches<'_>,
+    marks: &requests::TriggerMarks,
+) -> Result<(), WriteError> {
+    patches
+        .send(&marks.node, &marks.resource_version, |resource_version| async move {
+            let marks = requests::TriggerMarks { resource_version, ..marks.clone() };
+            context.reports.mark_triggers(&context.guard, &marks).await
+        })
+        .await
 }
 
 /// Reads the Maintenances for these requests. A long history is not read for those that a backoff holds back, which
@@ -115,9 +126,11 @@ async fn read_for(
         _ => None,
     };
     let nodes: BTreeMap<_, _> = due.iter().map(|request| (request.node.metadata.name.as_str(), request.node)).collect();
-    let is_needed =
-        |run: &Maintenance| nodes.get(run.spec.node_name.as_str()).is_some_and(|node| affects_requests(node, run));
-    store.filter(selector.as_deref(), &is_needed).await
+    store
+        .filter(selector.as_deref(), &|run| {
+            nodes.get(run.spec.node_name.as_str()).is_some_and(|node| affects_requests(node, run))
+        })
+        .await
 }
 
 async fn create(
@@ -131,15 +144,19 @@ async fn create(
     let mut due = requests::due(facts, settings, clock.now());
     // Without its mark, a trigger would count again after the reboot.
     due.retain(|request| !unmarked.contains(&request.node.metadata.name));
-    let action = |node: &Node| requests::trigger_action(facts, settings, node);
-    let obstacle = |request: &requests::Due<'_>| request.is_trigger().then(|| action(request.node))?.err();
-    let first_obstacle = due.iter().find_map(obstacle);
-    due.retain(|request| obstacle(request).is_none());
+    let first_obstacle = due.iter().find_map(|request| obstacle(request, facts, settings));
+    due.retain(|request| obstacle(request, facts, settings).is_none());
     if !due.is_empty() {
         let all =
             read_for(maintenances, &mut due, facts, settings, clock.now()).await.map_err(|error| error.to_string())?;
         let until = clock.instant() + TIME_LIMIT;
-        for maintenance in requests::maintenances(&due, &all, |node| action(node).ok(), clock.now()) {
+        let new = requests::maintenances(
+            &due,
+            &all,
+            |node| requests::trigger_action(facts, settings, node).ok(),
+            clock.now(),
+        );
+        for maintenance in new {
             if clock.instant() < until
                 && maintenances.create_request(&maintenance).await.map_err(|error| error.to_string())?
             {
@@ -149,4 +166,12 @@ async fn create(
         }
     }
     first_obstacle.map_or(Ok(()), Err)
+}
+
+/// Why no action can reboot the node, if a trigger is the cause of the request.
+fn obstacle(request: &requests::Due<'_>, facts: &Facts, settings: &Settings) -> Option<String> {
+    if !request.is_trigger() {
+        return None;
+    }
+    requests::trigger_action(facts, settings, request.node).err()
 }

@@ -115,8 +115,10 @@ impl ReceiverChecks {
     async fn version_in_this_term(&self) -> Option<String> {
         let facts = self.read().await;
         let map = facts.config_maps.valid().find(|map| map.metadata.name == names::STATE_CONFIG_MAP)?;
-        let is_current = state::term_of(&facts, &self.settings) == Some(self.guard.term().0);
-        is_current.then(|| map.metadata.resource_version.clone())
+        if state::term_of(&facts, &self.settings) != Some(self.guard.term().0) {
+            return None;
+        }
+        Some(map.metadata.resource_version.clone())
     }
 
     async fn read(&self) -> Facts {

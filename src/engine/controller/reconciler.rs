@@ -140,24 +140,33 @@ fn retries() -> impl Iterator<Item = Duration> {
 /// other effect waits until its reason is persisted. Evictions also wait for the initial pod count, and for their
 /// workloads and Jobs, which a new leader could not recover.
 fn is_progress_only(maintenance: &Maintenance, step: &Step) -> bool {
-    let same = |old: &MaintenanceStatus| {
-        (&old.phase, old.term) == (&step.status.phase, step.status.term)
-            && old.phase == Phase::Draining
-            && old
-                .drain
-                .as_ref()
-                .zip(step.status.drain.as_ref())
-                .is_some_and(|(old, new)| old.evicted_job_pods == new.evicted_job_pods)
-            && old.workloads == step.status.workloads
-    };
     let evicts = step.effects.iter().all(|effect| matches!(effect, Effect::Evict(_)));
-    step.awaits.is_some() && evicts && !step.hand_over && !step.done && maintenance.status.as_ref().is_some_and(same)
+    step.awaits.is_some()
+        && evicts
+        && !step.hand_over
+        && !step.done
+        && maintenance.status.as_ref().is_some_and(|old| continues_drain(old, &step.status))
+}
+
+/// Whether both statuses are of a drain in the same term, with the same workloads and evicted Job pods.
+fn continues_drain(old: &MaintenanceStatus, new: &MaintenanceStatus) -> bool {
+    let (Some(old_drain), Some(new_drain)) = (&old.drain, &new.drain) else { return false };
+    old.phase == Phase::Draining
+        && old.phase == new.phase
+        && old.term == new.term
+        && old_drain.evicted_job_pods == new_drain.evicted_job_pods
+        && old.workloads == new.workloads
 }
 
 /// Whether a step evicts a pod based on the status of its StatefulSet.
 fn depends_on_stateful_set(step: &Step) -> bool {
-    let of_set = |eviction: &Eviction| matches!(eviction.queue, EvictionQueue::StatefulSet(_));
-    step.effects.iter().any(|effect| matches!(effect, Effect::Evict(evictions) if evictions.iter().any(of_set)))
+    step.effects
+        .iter()
+        .any(|effect| matches!(effect, Effect::Evict(evictions) if evictions.iter().any(is_of_stateful_set)))
+}
+
+fn is_of_stateful_set(eviction: &Eviction) -> bool {
+    matches!(eviction.queue, EvictionQueue::StatefulSet(_))
 }
 
 fn wanted(RequiredFacts { sources, node }: RequiredFacts) -> Wanted {
@@ -252,7 +261,9 @@ impl Reconciler {
         self.drain.triggers.start_reconcile();
         self.seen = self.run_state.changes();
         let mut permit = self.permit.take();
-        if let Some(waiting) = self.waiting.take().filter(|_| refresh == Refresh::Partial) {
+        if let Some(waiting) = self.waiting.take()
+            && refresh == Refresh::Partial
+        {
             match Box::pin(self.check(waiting)).await {
                 Check::Sleep(time) => {
                     return Requeue::WaitUntil(self.clock.now().saturating_add(time).unwrap_or(jiff::Timestamp::MAX));
@@ -370,10 +381,12 @@ impl Reconciler {
 
     /// Returns when to write changed drain counters if the last write was less than a second ago.
     fn deferred_write_time(&self, maintenance: &Maintenance, step: &Step, pace: &WritePace) -> Option<jiff::Timestamp> {
-        let left = Some(pace.progress_delay(self.clock.instant())).filter(|left| !left.is_zero())?;
+        let left = pace.progress_delay(self.clock.instant());
+        if left.is_zero() || maintenance.status.as_ref() == Some(&step.status) {
+            return None;
+        }
         let left = SignedDuration::try_from(left).ok()?;
-        let other = maintenance.status.as_ref() != Some(&step.status);
-        other.then(|| self.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MAX))
+        Some(self.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MAX))
     }
 
     /// Applies the effects of a step. Evictions are only submitted. Every other effect waits until no eviction is in
@@ -390,7 +403,10 @@ impl Reconciler {
             Effect::Evict(evictions) => Some(evictions.as_slice()),
             _ => None,
         });
-        let until = self.drain.cached.as_ref().map_or_else(|| self.clock.instant(), |cached| cached.at + MAX_GATE_AGE);
+        let until = match &self.drain.cached {
+            Some(cached) => cached.at + MAX_GATE_AGE,
+            None => self.clock.instant(),
+        };
         self.drain.evictions.submit(evictions.unwrap_or_default(), until, &self.clock);
         self.drain.triggers.wait_for(step.awaits.as_ref());
         let mut has_failed = false;
@@ -522,8 +538,9 @@ impl Reconciler {
         let read = forecasts::read(&*self.ports.observe, &self.settings, self.placement.as_ref(), &self.clock);
         let request = (maintenance.spec.node_name.as_str(), self.name.as_str());
         let expected = self.run_state.forecast.expected_run(request, &self.clock, read).await;
-        let repeat = |input: &StepInput<'_>| run::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref());
-        let mut step = self.with_input(maintenance, facts, repeat);
+        let mut step = self.with_input(maintenance, facts, |input| {
+            run::step_with_forecast(&StepInput { now, ..*input }, expected.as_ref())
+        });
         self.outbox.mark(&mut step.status.outbox);
         step
     }

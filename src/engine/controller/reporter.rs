@@ -107,12 +107,9 @@ impl Reporter {
         }
         let mut known = self.context.reports.list().await?;
         outboxes.retain_existing(&known);
-        let is_complete =
-            |report: &MaintenanceReport| report.status.as_ref().is_some_and(|status| !status.verdict.is_empty());
-        let find = |span: &WindowSpan| {
-            known.iter().find(|report| report.metadata.name.as_deref() == Some(&window_report_name(span)))
-        };
-        spans.retain(|span| !find(span).is_some_and(is_complete) && !coverage.excluded.contains(&span.occurrence));
+        spans.retain(|span| {
+            !report_of(span, &known).is_some_and(has_verdict) && !coverage.excluded.contains(&span.occurrence)
+        });
         if !spans.is_empty() {
             if !coverage.is_complete && spans.iter().any(|span| span.ends_at.instant() < Some(coverage.since)) {
                 self.read_coverage(coverage).await;
@@ -121,14 +118,15 @@ impl Reporter {
             for span in &spans {
                 let (term, now) = (self.context.guard.term().0, self.context.clock.now());
                 let input = WindowInput { span, settings: &self.settings, maintenances: &maintenances, term, now };
-                if find(span).is_some() || schedule::was_covered(&input, coverage.since) {
-                    self.create_report(&input, find(span), &known, outboxes).await?;
+                let existing = report_of(span, &known);
+                if existing.is_some() || schedule::was_covered(&input, coverage.since) {
+                    self.create_report(&input, existing, &known, outboxes).await?;
                 } else if coverage.is_complete {
                     coverage.excluded.insert(span.occurrence.clone());
                 }
             }
         }
-        for report in known.iter_mut().filter(|report| !is_monitor_report(report) && is_complete(report)) {
+        for report in known.iter_mut().filter(|report| !is_monitor_report(report) && has_verdict(report)) {
             outboxes.deliver(&self.context, report).await?;
         }
         Ok(())
@@ -154,8 +152,7 @@ impl Reporter {
         }
         // A long history is read only if a run may have ended.
         if !is_complete && before.as_ref() != Some(&unfinished) {
-            let is_needed = |run: &Maintenance| !run.phase().is_terminal() || night::routine_result(run, now).is_some();
-            runs = self.ports.maintenances.filter(None, &is_needed).await?;
+            runs = self.ports.maintenances.filter(None, &|run| affects_night(run, now)).await?;
         }
 
         let mut known = Vec::new();
@@ -207,8 +204,7 @@ impl Reporter {
         if spans.is_empty() {
             return Ok(runs);
         }
-        let is_needed = |run: &Maintenance| spans.iter().any(|span| affects_report(span, run));
-        self.ports.maintenances.filter(None, &is_needed).await
+        self.ports.maintenances.filter(None, &|run| spans.iter().any(|span| affects_report(span, run))).await
     }
 
     /// Reads since when earlier leaders have run with these windows. After a failure, the next poll tries again.
@@ -268,4 +264,17 @@ impl Reporter {
         let mut written = self.context.reports.write_status(&self.context.guard, report, status).await?;
         outboxes.deliver(&self.context, &mut written).await
     }
+}
+
+fn report_of<'a>(span: &WindowSpan, reports: &'a [MaintenanceReport]) -> Option<&'a MaintenanceReport> {
+    reports.iter().find(|report| report.metadata.name.as_deref() == Some(&window_report_name(span)))
+}
+
+fn has_verdict(report: &MaintenanceReport) -> bool {
+    report.status.as_ref().is_some_and(|status| !status.verdict.is_empty())
+}
+
+/// Whether a run is unfinished, or has a routine result for the report of the night.
+fn affects_night(run: &Maintenance, now: Timestamp) -> bool {
+    !run.phase().is_terminal() || night::routine_result(run, now).is_some()
 }

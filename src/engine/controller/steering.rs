@@ -154,8 +154,10 @@ impl TaintWriter {
             if plan.is_active {
                 break;
             }
-            let is_left = !plan.remove.is_empty() && removing.pause.is_some();
-            return is_left.then(|| removing.pause_left(self.clock.instant()).max(PAUSE.0));
+            if plan.remove.is_empty() || removing.pause.is_none() {
+                return None;
+            }
+            return Some(removing.pause_left(self.clock.instant()).max(PAUSE.0));
         }
         Some(interval)
     }

@@ -69,7 +69,7 @@ pub(super) struct Permit {
 impl Permit {
     fn to_start(guard: OwnedMutexGuard<Option<Snapshot>>, wait: Option<QueueWait>, is_next: bool) -> Self {
         let start = Some(guard);
-        mutant!(StartsOnOneView => let start = start.filter(|_| false));
+        mutant!(StartsOnOneView => let start = None);
         Self { _start: start, _background: None, may_start: true, is_next, was_delayed: false, wait }
     }
 
@@ -103,7 +103,10 @@ impl Waiting {
 
     /// When a blocking gate is checked first.
     pub(super) fn first_check(&self, clock: &Clock) -> Option<jiff::Timestamp> {
-        clock.now().checked_add(GATE_POLL.0).ok().filter(|_| matches!(self.cause, Cause::Gate { .. }))
+        match self.cause {
+            Cause::Gate { .. } => clock.now().checked_add(GATE_POLL.0).ok(),
+            Cause::Queue { .. } => None,
+        }
     }
 }
 
@@ -172,7 +175,11 @@ impl Reconciler {
                 let (start, wait) = self.check_queue(maintenance, SNAPSHOT_AGE).await;
                 let Some(wait) = wait else { return Check::Evaluate(Some(Permit::to_start(start, None, true))) };
                 let now = self.clock.instant();
-                *outdated_since = (!wait.has_causes_of(before)).then(|| outdated_since.unwrap_or(now));
+                if wait.has_causes_of(before) {
+                    *outdated_since = None;
+                } else if outdated_since.is_none() {
+                    *outdated_since = Some(now);
+                }
                 let left = status_due(&wait, *evaluated_at, *interval, *outdated_since).duration_since(now);
                 if left.is_zero() || wait.timed_out {
                     return Check::Evaluate(None);

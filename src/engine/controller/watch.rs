@@ -110,12 +110,12 @@ pub(super) async fn watch(
     watched: &WatchTarget,
     mut changed: impl FnMut(WatchEvent) + Send,
 ) {
-    let event = |event: Option<WatchEvent>| {
+    watch_with_gaps(watches, clock, watched, |event| {
         if let Some(change) = event {
             changed(change);
         }
-    };
-    watch_with_gaps(watches, clock, watched, event).await;
+    })
+    .await;
 }
 
 /// Like [`watch`], but also passes `None` whenever the watch ends. Changes are missed until it restarts.
@@ -286,7 +286,8 @@ impl WatchEvent {
         };
         let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
         let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
-        let (node, slice) = (NodeState::from_object(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
+        let node = NodeState::from_object(object);
+        let slice = if is_slice { Some(Box::new(EndpointSlice::item(object))) } else { None };
         let shutdown = object["data"][names::CONTROL_SHUTDOWN_KEY].as_str().map(str::to_owned);
 
         let revision = (generation, deleting);

@@ -54,9 +54,11 @@ impl Reply {
 
     /// The error of a response that is not a 2xx.
     fn error(&self) -> Option<WriteError> {
-        (!(200..300).contains(&self.code)).then(|| {
-            WriteError::from_response(self.code, message_of(self.status()).unwrap_or_else(|| self.text.clone()))
-        })
+        if (200..300).contains(&self.code) {
+            return None;
+        }
+        let message = message_of(self.status()).unwrap_or_else(|| self.text.clone());
+        Some(WriteError::from_response(self.code, message))
     }
 
     /// Returns the document of a 2xx response.
@@ -154,8 +156,14 @@ impl Calls for KubeCalls {
         // Boxed, because this future is part of every caller's.
         let exchange = Box::pin(send_with_retries(&self.client, &self.clock, Ok(request), &HEADERS, limit, BODY_LIMIT));
         let reply = reply_of(exchange.await);
-        if is_write && let Some(error) = reply.as_ref().map_or_else(|error| Some(error.clone()), Reply::error) {
-            self.count_error(&error);
+        if is_write {
+            let error = match &reply {
+                Ok(reply) => reply.error(),
+                Err(error) => Some(error.clone()),
+            };
+            if let Some(error) = error {
+                self.count_error(&error);
+            }
         }
         reply
     }
@@ -203,7 +211,10 @@ pub(super) fn page_of<'p>(page: &'p Value, kind: &str) -> Result<(&'p [Value], &
 
 /// Returns the message of a Status. It appends the causes that name the budget which refused an eviction.
 fn message_of(status: Status) -> Option<String> {
-    let message = Some(status.message).filter(|message| !message.is_empty())?;
+    let message = status.message;
+    if message.is_empty() {
+        return None;
+    }
     let causes = status.details.into_iter().flat_map(|details| details.causes);
     let budgets: Vec<String> =
         causes.filter(|cause| cause.reason == "DisruptionBudget").map(|cause| cause.message).collect();

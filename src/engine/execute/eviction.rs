@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::PostParams;
+use kube::core::Status;
 use maint_core::api::Denial;
 use maint_core::drain::{Eviction, EvictionResponse};
 use maint_core::mutant;
@@ -110,49 +111,60 @@ fn body(eviction: &Eviction) -> Value {
 /// Classifies the response to an eviction.
 pub fn classify_eviction(reply: &Reply) -> EvictionResponse {
     let status = reply.status();
-    let message = || match if status.message.is_empty() { &reply.text } else { &status.message }.trim() {
-        "" => format!("HTTP {} without a message", reply.code),
-        detail => detail.to_owned(),
-    };
+    let message = message_or_body(reply, &status);
     if matches!(reply.code, 200 | 201) {
         // The API server does not report failures with these codes. If it ever does, do not treat that as success,
         // even if the rest of the Status is malformed.
         return if reply.document.as_ref().is_some_and(|document| document["status"] == "Failure") {
-            EvictionResponse::Unknown { message: format!("HTTP {}: {}", reply.code, message()) }
+            EvictionResponse::Unknown { message: format!("HTTP {}: {message}", reply.code) }
         } else {
             EvictionResponse::Accepted
         };
     }
     if reply.code >= 400 && matches!(Denial::classify(&status.message), Some(Denial::Webhook | Denial::Policy { .. })) {
-        return EvictionResponse::WebhookDenied { message: message() };
+        return EvictionResponse::WebhookDenied { message };
     }
     let details = status.details.as_ref();
-    let cause = |reason: &str| Some(details?.causes.iter().find(|cause| cause.reason == reason)?.message.as_str());
     let name = details.map(|details| details.name.clone()).filter(|name| !name.is_empty());
     let in_details = details.map(|details| i64::from(details.retry_after_seconds)).filter(|seconds| *seconds > 0);
     let retry_after_seconds = reply.retry_after_seconds.or(in_details);
     match reply.code {
         404 if status.reason == "NotFound" && name.is_some() => EvictionResponse::Gone,
-        429 => match cause("DisruptionBudget") {
+        429 => match cause(&status, "DisruptionBudget") {
             Some(detail) => {
-                let detail = if detail.is_empty() { message() } else { detail.to_owned() };
+                let detail = if detail.is_empty() { message } else { detail.to_owned() };
                 EvictionResponse::RefusedByBudget { budget: budget_in(&detail), message: detail, retry_after_seconds }
             }
             None => EvictionResponse::Throttled { retry_after_seconds },
         },
         409 => EvictionResponse::UidConflict,
-        403 if cause("NamespaceTerminating").is_some() => EvictionResponse::NamespaceTerminating,
+        403 if cause(&status, "NamespaceTerminating").is_some() => EvictionResponse::NamespaceTerminating,
         // The budget is in a state that allows no decrement (`checkAndDecrement`). This is not an RBAC error.
         403 if details.is_some_and(|details| details.kind.starts_with("poddisruptionbudget")) => {
-            EvictionResponse::RefusedByBudget { budget: name, message: message(), retry_after_seconds }
+            EvictionResponse::RefusedByBudget { budget: name, message, retry_after_seconds }
         }
-        403 => EvictionResponse::Forbidden { message: message() },
-        500 if Denial::OverlappingBudgets.matches(&message()) => EvictionResponse::TwoBudgets { message: message() },
-        400 | 405 | 406 | 413 | 415 | 422 => EvictionResponse::Invalid { message: message() },
+        403 => EvictionResponse::Forbidden { message },
+        500 if Denial::OverlappingBudgets.matches(&message) => EvictionResponse::TwoBudgets { message },
+        400 | 405 | 406 | 413 | 415 | 422 => EvictionResponse::Invalid { message },
         // A 401 can mean that the token is being renewed or that the API server cannot check it right now.
-        401 | 500..=599 => EvictionResponse::Transient { message: format!("HTTP {}: {}", reply.code, message()) },
-        code => EvictionResponse::Unknown { message: format!("HTTP {code}: {}", message()) },
+        401 | 500..=599 => EvictionResponse::Transient { message: format!("HTTP {}: {message}", reply.code) },
+        code => EvictionResponse::Unknown { message: format!("HTTP {code}: {message}") },
     }
+}
+
+/// The message of the Status, or else the start of the body. It is never empty.
+fn message_or_body(reply: &Reply, status: &Status) -> String {
+    let text = if status.message.is_empty() { &reply.text } else { &status.message };
+    match text.trim() {
+        "" => format!("HTTP {} without a message", reply.code),
+        detail => detail.to_owned(),
+    }
+}
+
+/// The message of the cause that has this reason.
+fn cause<'a>(status: &'a Status, reason: &str) -> Option<&'a str> {
+    let cause = status.details.as_ref()?.causes.iter().find(|cause| cause.reason == reason)?;
+    Some(&cause.message)
 }
 
 /// Extracts the budget name from a cause.

@@ -73,18 +73,22 @@ pub(super) fn triggers_patch(marks: &TriggerMarks) -> Value {
 
 /// Builds the merge patch that replaces a node's taints. The API has no merge key for them.
 pub(crate) fn taints_patch(change: &TaintChange) -> Value {
-    let entry = |taint: &Taint| {
-        let mut entry = json!({"key": taint.key, "effect": taint.effect.as_str()});
-        if let Some(value) = taint.value.as_ref().filter(|value| !value.is_empty()) {
-            entry["value"] = json!(value);
-        }
-        if let Some(at) = taint.added {
-            entry["timeAdded"] = json!(Time::from(at));
-        }
-        entry
-    };
-    let taints: Option<Vec<Value>> = (!change.taints.is_empty()).then(|| change.taints.iter().map(entry).collect());
+    let taints: Value =
+        if change.taints.is_empty() { Value::Null } else { change.taints.iter().map(taint_entry).collect() };
     json!({"metadata": {"resourceVersion": change.resource_version}, "spec": {"taints": taints}})
+}
+
+fn taint_entry(taint: &Taint) -> Value {
+    let mut entry = json!({"key": taint.key, "effect": taint.effect.as_str()});
+    if let Some(value) = &taint.value
+        && !value.is_empty()
+    {
+        entry["value"] = json!(value);
+    }
+    if let Some(at) = taint.added {
+        entry["timeAdded"] = json!(Time::from(at));
+    }
+    entry
 }
 
 /// Builds the strategic merge patch that changes a node's conditions and leaves the kubelet's alone.

@@ -37,7 +37,10 @@ pub(crate) async fn read_page<K: Resource<DynamicType = ()> + DeserializeOwned>(
     let reply = calls.exchange(api::all::<K>().list(&parameters)?, WRITE_LIMIT).await.map_err(WriteError::for_read)?;
     // A long history can take longer than a revision is kept. The server then offers the rest at the latest one.
     let rest = reply.document.as_ref().and_then(|status| status.pointer("/metadata/continue")?.as_str());
-    if let Some(rest) = rest.filter(|rest| reply.code == 410 && !rest.is_empty()) {
+    if reply.code == 410
+        && let Some(rest) = rest
+        && !rest.is_empty()
+    {
         return Ok(ObjectPage { objects: Vec::new(), malformed: Vec::new(), next: Some(rest.to_owned()) });
     }
     let page = reply.into_document().map_err(WriteError::for_read)?;

@@ -57,24 +57,26 @@ impl Program {
         arguments: &[String],
         env: &[(&str, &str)],
     ) -> Container {
-        let variable =
-            |&(name, value): &(&str, &str)| EnvVar { name: name.into(), value: Some(value.into()), value_from: None };
         let with_arguments = |start: &[&str]| Some([strings(start), arguments.to_vec()].concat());
         let mut container = Container {
             name: name.into(),
             image: image_or_own(settings, image),
-            env: Some(env.iter().map(variable).collect()),
+            env: Some(env.iter().map(|(name, value)| variable(name, value)).collect()),
             resources: Some(resources("10m", "16Mi", Some(MEMORY_LIMIT))),
             ..Container::default()
         };
         if image.is_empty() {
             container.args = with_arguments(&["on-node", self.subcommand, "--"]);
-            container.env.get_or_insert_default().push(variable(&(ENV_ON_NODE, "true")));
+            container.env.get_or_insert_default().push(variable(ENV_ON_NODE, "true"));
         } else {
             container.command = with_arguments(&["/bin/sh", "-c", self.script, "maint"]);
         }
         container
     }
+}
+
+fn variable(name: &str, value: &str) -> EnvVar {
+    EnvVar { name: name.into(), value: Some(value.into()), value_from: None }
 }
 
 /// The configured image, or maint's own if that is empty.

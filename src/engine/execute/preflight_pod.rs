@@ -20,9 +20,12 @@ const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's d
 /// Builds the pod of a run, whose examination of the host also reads the data directories of the node's pods.
 pub(super) fn of_run(settings: &Settings, run: &Maintenance, of: &Preflight, name: &str, node: &str) -> Pod {
     let mut pod = manifest(settings, of, name, node);
-    let host = run.status.as_ref().and_then(|status| status.host.as_ref()).filter(|_| *of == Preflight::Host);
-    let paths: Vec<&str> = host.iter().flat_map(|host| host.directories.keys()).map(String::as_str).collect();
-    if !paths.is_empty() {
+    if *of == Preflight::Host
+        && let Some(status) = &run.status
+        && let Some(host) = &status.host
+        && !host.directories.is_empty()
+    {
+        let paths: Vec<&str> = host.directories.keys().map(String::as_str).collect();
         name_directories(&mut pod, &paths.join("\n"));
     }
     pod

@@ -156,12 +156,13 @@ impl KubeReports {
         is_wanted: &(dyn Fn(&MaintenanceReport) -> bool + Sync),
     ) -> Result<ReportList, WriteError> {
         let (mut reports, mut total) = (Vec::new(), 0);
-        let keep = |page: Vec<MaintenanceReport>| {
+        let read = |token| read_page(&*self.calls, None, token);
+        let malformed = visit_pages(read, |page: Vec<MaintenanceReport>| {
             total += page.len();
             reports.extend(page);
             thin_reports(&mut reports, is_wanted);
-        };
-        let malformed = visit_pages(|token| read_page(&*self.calls, None, token), keep).await?;
+        })
+        .await?;
         Ok(ReportList { reports, malformed, total })
     }
 

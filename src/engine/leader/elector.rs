@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::guard::{LeaseGuard, Validity};
 use super::store::LeaseStore;
-use crate::runtime::{Env, Instant};
+use crate::runtime::{Clock, Env, Instant};
 
 /// The leadership state as known to this replica.
 #[derive(Debug, Clone, PartialEq)]
@@ -218,25 +218,16 @@ impl Elector {
     async fn next(&mut self, receiver: &mut mpsc::Receiver<Command>) -> Option<EventKind> {
         let clock = self.env.clock.clone();
         let valid_until = self.state.valid_until().map(|until| self.origin + until);
-        let at = |instant: Option<Instant>| {
-            let clock = clock.clone();
-            async move {
-                match instant {
-                    Some(instant) => clock.sleep_until(instant).await,
-                    None => std::future::pending().await,
-                }
-            }
-        };
         tokio::select! {
             biased;
-            () = at(valid_until) => Some(EventKind::Wake),
+            () = sleep_until(&clock, valid_until) => Some(EventKind::Wake),
             response = next_response(&mut self.in_flight) => {
                 self.in_flight = None;
                 self.availability.send_modify(|known| known.observe(&response, &self.limits, clock.now()));
                 Some(EventKind::Response(response))
             }
             command = receiver.recv() => command.map(|command| self.handle_command(command)),
-            () = at(self.wake), if self.in_flight.is_none() => {
+            () = sleep_until(&clock, self.wake), if self.in_flight.is_none() => {
                 self.wake = None;
                 Some(EventKind::Wake)
             }
@@ -338,6 +329,14 @@ impl Elector {
 async fn next_response(in_flight: &mut Option<Pin<Box<dyn Future<Output = LeaseResponse> + Send>>>) -> LeaseResponse {
     match in_flight {
         Some(request) => request.await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Sleeps forever if there is no instant.
+async fn sleep_until(clock: &Clock, instant: Option<Instant>) {
+    match instant {
+        Some(instant) => clock.sleep_until(instant).await,
         None => std::future::pending().await,
     }
 }

@@ -172,7 +172,7 @@ pub fn lease_of(namespace: &str, record: &LeaseRecord, replaced: Option<(Version
 fn encode(record: &LeaseRecord, metadata: ObjectMeta) -> Lease {
     let spec = LeaseSpec {
         // Every API version treats a missing holder as free. An empty string may be rejected in the future.
-        holder_identity: Some(record.holder.clone()).filter(|holder| !holder.is_empty()),
+        holder_identity: if record.holder.is_empty() { None } else { Some(record.holder.clone()) },
         lease_duration_seconds: Some(i32::try_from(record.duration.as_secs()).unwrap_or(i32::MAX)),
         lease_transitions: Some(i32::try_from(record.term.0).unwrap_or(i32::MAX)),
         acquire_time: record.acquired.map(MicroTime),

@@ -65,7 +65,9 @@ impl OutageNotifier {
 
     fn queue_due(&self, notices: &mut Notices, outage: &OngoingOutage<'_>, now: Timestamp) {
         for run in self.runs.all() {
-            if let Some(said) = notices.get_mut(&run.name).filter(|said| said.is_open()) {
+            if let Some(said) = notices.get_mut(&run.name)
+                && said.is_open()
+            {
                 said.while_away(outage, &self.settings, now);
                 continue;
             }

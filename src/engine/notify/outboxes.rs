@@ -76,10 +76,12 @@ impl Delivery {
                 let (name, outboxes) = (receiver.name(), state.outboxes.values());
                 let queued =
                     outboxes.flat_map(|outbox| delivery::queued(&outbox.entries, name, receiver.subscription(), now));
-                let age =
-                    |entry: &OutboxEntry| entry.created_at.instant().map_or(0, |at| now.duration_since(at).as_secs());
-                let (length, oldest) =
-                    queued.fold((0, 0), |(length, oldest), entry| (length + 1, age(entry).max(oldest)));
+                let (mut length, mut oldest) = (0, 0);
+                for entry in queued {
+                    let age = entry.created_at.instant().map_or(0, |at| now.duration_since(at).as_secs());
+                    length += 1;
+                    oldest = age.max(oldest);
+                }
                 lengths.push((label("receiver", name), length));
                 ages.push((label("receiver", name), oldest));
                 failing.push((label("receiver", name), i64::from(state.failing.contains(name))));
@@ -170,11 +172,10 @@ impl Delivery {
 
     /// Drops a detached outbox that needs nothing more. Beyond the limit, it also drops the least urgent one.
     fn release(&self, state: &mut State, record: &str) {
-        let is_stored = |submitted: &Submitted| submitted.writer.is_none() && !submitted.unwritten;
-        if state.outboxes.get(record).is_some_and(|outbox| is_stored(outbox) && self.is_settled(&outbox.entries)) {
+        if state.outboxes.get(record).is_some_and(|outbox| outbox.is_stored() && self.is_settled(&outbox.entries)) {
             state.outboxes.remove(record);
         }
-        let stored = || state.outboxes.iter().filter(|(_, submitted)| is_stored(submitted));
+        let stored = || state.outboxes.iter().filter(|(_, submitted)| submitted.is_stored());
         if stored().count() <= MAX_DETACHED {
             return;
         }

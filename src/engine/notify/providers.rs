@@ -137,8 +137,12 @@ impl Reply {
     }
 
     fn describe(&self, detail: Option<&str>) -> String {
-        let detail = detail.or(self.status.is_redirection().then_some("redirects are not followed"));
-        format!("status {}{}", self.status.as_u16(), detail.map_or_default(|detail| format!(", {detail}")))
+        let status = self.status.as_u16();
+        match detail {
+            Some(detail) => format!("status {status}, {detail}"),
+            None if self.status.is_redirection() => format!("status {status}, redirects are not followed"),
+            None => format!("status {status}"),
+        }
     }
 
     fn retry(&self, detail: Option<&str>) -> Attempt {

@@ -102,6 +102,12 @@ enum QueueAction {
     Wait(Option<Timestamp>),
 }
 
+impl QueueAction {
+    fn abandon(record: &str, entry: &OutboxEntry, why: Attempt) -> Self {
+        Self::Abandon { record: record.to_owned(), entry: entry.id.clone(), why }
+    }
+}
+
 impl ReceiverQueue {
     pub(super) fn new(env: &Env, shared: Arc<Shared>, receiver: Arc<dyn NotificationSender>) -> Self {
         let never = Timestamp::MIN;
@@ -149,19 +155,13 @@ impl ReceiverQueue {
         let (mut due, mut waits) = (Vec::new(), Vec::new());
         for (record, submitted) in &state.outboxes {
             let entries = &submitted.entries;
-            let abandon = |index: usize, why| QueueAction::Abandon {
-                record: record.clone(),
-                entry: entries[index].id.clone(),
-                why,
-            };
             let name = self.receiver.name();
-            let is_history = |index| {
-                state.added.get(name).is_some_and(|at| delivery::is_history(entries, index, name, subscription, *at))
-            };
             match delivery::next(entries, name, subscription, now) {
-                Next::GiveUp(index) => return abandon(index, Attempt::TooOld),
-                Next::Skip(index) => return abandon(index, Attempt::Obsolete),
-                Next::Send(index) if is_history(index) => return abandon(index, Attempt::Obsolete),
+                Next::GiveUp(index) => return QueueAction::abandon(record, &entries[index], Attempt::TooOld),
+                Next::Skip(index) => return QueueAction::abandon(record, &entries[index], Attempt::Obsolete),
+                Next::Send(index) if self.is_history(state, entries, index) => {
+                    return QueueAction::abandon(record, &entries[index], Attempt::Obsolete);
+                }
                 Next::Wait(at) => waits.push(at),
                 Next::Nothing => {}
                 Next::Send(index) => {
@@ -192,6 +192,13 @@ impl ReceiverQueue {
         }
     }
 
+    /// Whether the receiver was added to the configuration so late that the entry is history for it.
+    fn is_history(&self, state: &State, entries: &[OutboxEntry], index: usize) -> bool {
+        let name = self.receiver.name();
+        let Some(added_at) = state.added.get(name) else { return false };
+        delivery::is_history(entries, index, name, self.receiver.subscription(), *added_at)
+    }
+
     fn next_renewal(&mut self, state: &mut State, now: Timestamp) -> Option<Notification> {
         if self.renewals.is_empty() && now >= self.renew_at {
             self.renew_at = now.saturating_add(RENEW_INTERVAL).unwrap_or(Timestamp::MAX);
@@ -209,11 +216,8 @@ impl ReceiverQueue {
             }
             let submitted = state.outboxes.get(&record).filter(|submitted| submitted.owner.open)?;
             // A problem can outlast the 24 hours of retries, so an entry counts even if it was never delivered.
-            let attempted = |entry: &&OutboxEntry| {
-                delivery::is_delivered(entry, name)
-                    || entry.pending.iter().any(|delivery| delivery.receiver == name && delivery.given_up)
-            };
-            Some(Notification::from_entry(&record, submitted, submitted.entries.iter().rfind(attempted)?, renewal))
+            let entry = submitted.entries.iter().rfind(|entry| is_delivered_or_given_up(entry, name))?;
+            Some(Notification::from_entry(&record, submitted, entry, renewal))
         })
     }
 
@@ -248,4 +252,9 @@ impl ReceiverQueue {
             submitted.writer.as_deref().unwrap_or(&self.shared.detached_result).notify_one();
         });
     }
+}
+
+fn is_delivered_or_given_up(entry: &OutboxEntry, receiver: &str) -> bool {
+    delivery::is_delivered(entry, receiver)
+        || entry.pending.iter().any(|delivery| delivery.receiver == receiver && delivery.given_up)
 }

@@ -37,12 +37,13 @@ pub struct Receiver {
 /// Builds the receivers of validated settings.
 pub fn receivers(settings: &Settings) -> Vec<Receiver> {
     let (direct, proxied) = (Arc::new(HttpClient::default()), Arc::new(HttpClient::with_proxy()));
-    let receiver = |(kind, own): (ReceiverKind, &ReceiverSettings)| {
+    let mut receivers = Vec::new();
+    for (kind, own) in settings.notify.receivers() {
         // As in the gates, Alertmanager is reached without a proxy.
         let client = Arc::clone(if kind == ReceiverKind::Alertmanager { &direct } else { &proxied });
-        Receiver { kind, settings: own.clone(), origin: Origin::from_settings(settings), client }
-    };
-    settings.notify.receivers().map(receiver).collect()
+        receivers.push(Receiver { kind, settings: own.clone(), origin: Origin::from_settings(settings), client });
+    }
+    receivers
 }
 
 impl NotificationSender for Receiver {

@@ -39,7 +39,7 @@ impl Resolutions {
             return;
         }
         let known = self.0.remove(record).and_then(|known| known.changed_at);
-        let changed_at = has_changed.then_some(now).or(known);
+        let changed_at = if has_changed { Some(now) } else { known };
         let Some(until) = repeat_until(entries, changed_at, now) else { return };
         // No receiver gets alerts below this severity.
         if !alerts(entries, Severity::Warning, owner.open, now).iter().any(|alert| alert.is_resolved(now)) {

@@ -28,6 +28,13 @@ pub(super) struct Submitted {
     pub(super) writer: Option<Arc<Notify>>,
 }
 
+impl Submitted {
+    /// Whether the outbox is detached, and the cluster has all of its results.
+    pub(super) fn is_stored(&self) -> bool {
+        self.writer.is_none() && !self.unwritten
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) outboxes: BTreeMap<String, Submitted>,

@@ -69,7 +69,10 @@ impl Silences {
             });
             runs.clone()
         });
-        let Some(api) = settings.alerts.silences_api().filter(|_| !runs.is_empty()) else { return Ok(()) };
+        if runs.is_empty() {
+            return Ok(());
+        }
+        let Some(api) = settings.alerts.silences_api() else { return Ok(()) };
         let auth = &settings.alerts.auth;
         let existing = list(&self.http, &api, auth).await?;
         for (record, wanted) in runs {
@@ -94,6 +97,10 @@ impl Silences {
 /// Lists all silences.
 pub(crate) async fn list(fetch: &dyn Fetch, api: &str, auth: &HttpAuth) -> Result<Vec<Silence>, String> {
     let (status, body) = fetch.get_with(&format!("{api}/silences"), auth).await?;
-    let parsed = serde_json::from_slice(&body).ok().filter(|_| status == 200);
-    parsed.ok_or_else(|| format!("status {status}, expected a list of silences"))
+    if status == 200
+        && let Ok(silences) = serde_json::from_slice(&body)
+    {
+        return Ok(silences);
+    }
+    Err(format!("status {status}, expected a list of silences"))
 }

@@ -24,15 +24,12 @@ pub(super) async fn read(
 ) -> Listed<Alert> {
     let Some((server, url)) = endpoint else { return Observation::NotQueried };
     let at = clock.now();
-    let failed = |kind, why: String| {
-        let detail = format!("cannot query {server}: {why}");
-        Observation::Failed { kind, detail, at }
+    let (kind, why) = match clock.timeout(LIMIT, query(fetch, &url, auth, silences_api)).await {
+        Ok(Ok((status, body))) => return Alert::parse_response(server, status, &body, at),
+        Ok(Err(why)) => (FailureKind::Transport, why),
+        Err(elapsed) => (FailureKind::Timeout, elapsed.to_string()),
     };
-    match clock.timeout(LIMIT, query(fetch, &url, auth, silences_api)).await {
-        Ok(Ok((status, body))) => Alert::parse_response(server, status, &body, at),
-        Ok(Err(why)) => failed(FailureKind::Transport, why),
-        Err(elapsed) => failed(FailureKind::Timeout, elapsed.to_string()),
-    }
+    Observation::Failed { kind, detail: format!("cannot query {server}: {why}"), at }
 }
 
 /// Removes the alerts that a user silenced. maint's own silences never change a gate's result.

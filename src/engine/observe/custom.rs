@@ -74,10 +74,10 @@ impl Observer {
                 Err(failure) => Err(failure),
             },
         };
-        result.map_or_else(
-            |(kind, detail)| Observation::Failed { kind, detail, at },
-            |value| Observation::Known { value, at },
-        )
+        match result {
+            Ok(value) => Observation::Known { value, at },
+            Err((kind, detail)) => Observation::Failed { kind, detail, at },
+        }
     }
 
     async fn get(&self, url: &str, auth: &HttpAuth, limit: Duration) -> Result<(u16, Vec<u8>), Failure> {
@@ -87,7 +87,7 @@ impl Observer {
 
     /// Lists the objects, which must fit on one page. Returns `None` if the cluster does not have the kind.
     async fn objects(&self, gate_query: &Cel, limit: Duration) -> Result<Option<Vec<Item<AnyObject>>>, Failure> {
-        let labels = (!gate_query.labels.is_empty()).then(|| gate_query.labels.to_string());
+        let labels = if gate_query.labels.is_empty() { None } else { Some(gate_query.labels.to_string()) };
         let name = gate_query.name.as_ref().map(|name| format!("metadata.name={name}"));
         let request = PageRequest {
             spec: &gate_query.source_spec(),
@@ -102,7 +102,10 @@ impl Observer {
         match self.clock.timeout(limit, list_page(&*self.reader, &request)).await {
             Ok(Ok(page)) if page.continue_token.is_some() => Err(cel::too_many(gate_query)),
             Ok(Ok(page)) => Ok(Some(page.items)),
-            Ok(Err(error)) => error.kind().map_or(Ok(None), |kind| failed(kind, error.to_string())),
+            Ok(Err(error)) => match error.kind() {
+                Some(kind) => failed(kind, error.to_string()),
+                None => Ok(None),
+            },
             Err(elapsed) => failed(FailureKind::Timeout, elapsed.to_string()),
         }
     }

@@ -114,8 +114,8 @@ impl ServerSet<'_> {
 
     fn add_settings(&mut self) {
         for (name, address) in &self.settings.control_plane.api_servers {
-            let named = self.valid_nodes().any(|node| node.metadata.name == *name).then(|| name.clone());
-            let node = named.or_else(|| self.node_of(address));
+            let is_node_name = self.valid_nodes().any(|node| node.metadata.name == *name);
+            let node = if is_node_name { Some(name.clone()) } else { self.node_of(address) };
             self.servers.push(ExpectedServer {
                 name: name.clone(),
                 node,

@@ -297,8 +297,7 @@ impl History {
             };
             let is_one_page = token.is_none() && page.continue_token.is_none();
             self.state().has_many_reports = !is_one_page;
-            let is_needed = |item: &Item<MaintenanceReport>| !matches!(item, Item::Valid(report) if !report.is_open());
-            items.extend(page.items.into_iter().filter(|item| is_one_page || is_needed(item)));
+            items.extend(page.items.into_iter().filter(|item| is_one_page || is_open_or_malformed(item)));
             token = page.continue_token;
             if token.is_none() {
                 return Observation::Known { value: items, at };
@@ -314,12 +313,22 @@ impl History {
 async fn start_scan(reader: &dyn Reader, clock: &Clock, settings: &Settings) -> Scan {
     let request = list::ListRequest::for_source::<Node>(&Node::SPEC, list::NodeFilter::default());
     let nodes = crate::ports::typed::<Node>(list::read(reader, clock, settings, request).await);
-    let name = |node: &Item<Node>| match node {
-        Item::Valid(node) => Some(node.metadata.name.clone()),
-        Item::Malformed(malformed) => malformed.object.name.clone(),
-    };
-    let names = nodes.known().and_then(|nodes| nodes.iter().map(name).collect());
+    let names = nodes.known().and_then(|nodes| nodes.iter().map(node_name).collect());
     let (finished, now) = (FinishedRuns::new(names, settings, clock.now()), clock.instant());
     let result = Scanned { finished, nameless: None, at: now, rechecked_at: now };
     Scan { result, others: BTreeSet::new(), token: None, kept: 0 }
+}
+
+fn node_name(node: &Item<Node>) -> Option<String> {
+    match node {
+        Item::Valid(node) => Some(node.metadata.name.clone()),
+        Item::Malformed(malformed) => malformed.object.name.clone(),
+    }
+}
+
+fn is_open_or_malformed(report: &Item<MaintenanceReport>) -> bool {
+    match report {
+        Item::Valid(report) => report.is_open(),
+        Item::Malformed(_) => true,
+    }
 }

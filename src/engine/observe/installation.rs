@@ -45,8 +45,10 @@ pub async fn search(
     let bound = bound.unwrap_or_default();
 
     let state = format!("metadata.name={}", names::STATE_CONFIG_MAP);
-    let only = bound.first().filter(|_| bound.len() == 1).map(String::as_str);
-    if let Some(namespace) = named.or(only).filter(|namespace| bound.contains(*namespace)) {
+    let only = if bound.len() == 1 { bound.first().map(String::as_str) } else { None };
+    if let Some(namespace) = named.or(only)
+        && bound.contains(namespace)
+    {
         let states = list(reader, clock, Some(namespace), None, Some(&state)).await;
         return Search { bound, traces: Traces { states, ..Traces::default() }, ..Search::default() };
     }

@@ -107,11 +107,12 @@ pub(super) async fn read_selected(
     selected: &[Selected],
 ) -> AnyList {
     let name = spec.only_name().map(|[name]| format!("metadata.name={name}"));
-    let parts = selected.iter().map(|(namespace, labels)| {
-        let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: name.as_deref() };
-        (Some(namespace.as_str()).filter(|name| !name.is_empty()), selectors)
-    });
-    let parts = parts.collect();
+    let mut parts = Vec::new();
+    for (namespace, labels) in selected {
+        let namespace = if namespace.is_empty() { None } else { Some(namespace.as_str()) };
+        let labels = if labels.is_empty() { None } else { Some(labels.as_str()) };
+        parts.push((namespace, Selectors { labels, fields: name.as_deref() }));
+    }
     read_parts(reader, clock, spec, new, parts, Some("the cluster")).await
 }
 
@@ -196,7 +197,10 @@ fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a s
     let mut names: Vec<Option<&'a str>> = match spec.namespaces {
         // These namespaces come from DaemonSets. See `read_selected`.
         Namespaces::OfKured | Namespaces::OfNetworkAgents => vec![],
-        other => other.names(settings).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()),
+        other => match other.names(settings) {
+            Some(names) => names.into_iter().map(Some).collect(),
+            None => vec![None],
+        },
     };
     // Two settings may name the same namespace. List it only once.
     let mut seen = Vec::new();
@@ -258,9 +262,13 @@ async fn read_page(
     request: &PageRequest<'_>,
     new: NewItems,
 ) -> Result<AnyPage, ReadError> {
-    let delay = |page: &Result<AnyPage, ReadError>| match page {
+    retry_throttled(clock, super::PAGE_LIMIT, || reader.read_page(request, new), throttle_delay).await
+}
+
+/// For a throttled read, the least time to wait before it is repeated.
+fn throttle_delay(page: &Result<AnyPage, ReadError>) -> Option<Duration> {
+    match page {
         Err(ReadError::Throttled { retry_after, .. }) => Some(*retry_after),
         _ => None,
-    };
-    retry_throttled(clock, super::PAGE_LIMIT, || reader.read_page(request, new), delay).await
+    }
 }

@@ -143,7 +143,10 @@ fn page(
         return list(request, new, body);
     }
     let object = serde_json::from_slice::<Status>(body).ok().filter(|status| status.kind == "Status");
-    let text = object.as_ref().map_or_else(|| excerpt(body), |status| one_line(&status.message));
+    let text = match &object {
+        Some(status) => one_line(&status.message),
+        None => excerpt(body),
+    };
     let text = format!("HTTP {status}: {text}");
     Err(match status {
         401 | 403 => ReadError::Forbidden(text),

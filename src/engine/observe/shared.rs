@@ -39,6 +39,13 @@ struct Read {
     value: Box<dyn Any + Send>,
 }
 
+impl Read {
+    /// Whether a step may still use the result.
+    fn is_recent(&self, now: Instant) -> bool {
+        now.duration_since(self.started) <= LASTING_AGE
+    }
+}
+
 /// The reads of one leader.
 #[derive(Default)]
 pub struct SharedReads(Mutex<State>);
@@ -96,9 +103,9 @@ impl SharedReads {
 
     /// Frees the results that no step can use any more.
     pub fn prune(&self, now: Instant) {
-        let is_recent = |read: &Read| now.duration_since(read.started) <= LASTING_AGE;
         self.state().slots.retain(|_, slot| {
-            Arc::strong_count(slot) > 1 || slot.try_lock().is_ok_and(|read| read.as_ref().is_some_and(is_recent))
+            Arc::strong_count(slot) > 1
+                || slot.try_lock().is_ok_and(|read| read.as_ref().is_some_and(|read| read.is_recent(now)))
         });
     }
 }
@@ -242,7 +249,6 @@ pub(super) async fn list(
     if let Some(absent) = sharing.confirm_absent(reader, spec).await {
         return absent;
     }
-    let has_failed = |listed: &AnyList| matches!(listed, Observation::Failed { .. });
     let listed = sharing.get(spec.id, (Some(spec.id), selection), read, has_failed).await;
     if matches!(listed, Observation::Absent { .. }) {
         sharing.reads.state().absent.insert(spec.id);
@@ -250,4 +256,8 @@ pub(super) async fn list(
         sharing.reads.state().absent.remove(&spec.id);
     }
     listed
+}
+
+fn has_failed(listed: &AnyList) -> bool {
+    matches!(listed, Observation::Failed { .. })
 }

@@ -16,13 +16,17 @@ impl Observer {
         let selected: Vec<list::Selected> = namespaces.into_iter().map(|name| (name, String::new())).collect();
         let reader = Reducing(&*self.reader);
         let listed = typed(list::read_selected(&reader, &self.clock, &plan.spec, items_of::<Json>, &selected).await);
-        // An item that is not even JSON becomes an object that no source can decode.
-        let json = |item: &Item<Json>| match item {
-            Item::Valid(json) => json.0.clone(),
-            Item::Malformed(_) => reduced(&plan.spec, &Value::Null).to_string(),
-        };
-        let objects: Observation<Vec<String>> = listed.map(|items: &Vec<Item<Json>>| items.iter().map(json).collect());
+        let objects: Observation<Vec<String>> =
+            listed.map(|items: &Vec<Item<Json>>| items.iter().map(|item| saved_text(item, &plan.spec)).collect());
         (plan, objects)
+    }
+}
+
+/// An item that is not even JSON becomes an object that no source can decode.
+fn saved_text(item: &Item<Json>, spec: &SourceSpec) -> String {
+    match item {
+        Item::Valid(json) => json.0.clone(),
+        Item::Malformed(_) => reduced(spec, &Value::Null).to_string(),
     }
 }
 

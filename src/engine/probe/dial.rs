@@ -82,7 +82,10 @@ async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> ProbeRep
 
 /// Returns a `NotSent` result if `name` is not safe to use in a URL path.
 fn reject_invalid_name(name: &str) -> Option<ProbeReply> {
-    let detail = (!is_valid_name(name)).then(|| format!("`{}` is not a valid object name", name.escape_debug()))?;
+    if is_valid_name(name) {
+        return None;
+    }
+    let detail = format!("`{}` is not a valid object name", name.escape_debug());
     Some(ProbeReply { result: ProbeResult::NotSent { detail }, wrong_name: false })
 }
 

@@ -79,6 +79,17 @@ struct PathBackoff {
     path: PathResult,
 }
 
+impl PathBackoff {
+    /// The backoff after a timeout at `since`. It is twice as long as the one `before`, up to the limit.
+    fn after(before: Option<Self>, path: &PathResult, since: Instant) -> Self {
+        let duration = match before {
+            Some(before) => before.duration.saturating_mul(2).min(Duration::from_secs(MAX_BACKOFF_SECONDS)),
+            None => Duration::from_secs(INITIAL_BACKOFF_SECONDS),
+        };
+        Self { since, until: since + duration, duration, path: path.clone() }
+    }
+}
+
 /// A cell's outcome and latency. It is classified once the server's final readiness is known.
 struct ProbedPath {
     column: usize,
@@ -142,13 +153,18 @@ impl Prober {
         let mut paths = Vec::with_capacity(pairs.len());
         let mut swept_at = at;
         for (path, probed_at) in join_all(rows).await.into_iter().flatten() {
-            swept_at = swept_at.min(probed_at.filter(|_| path.verdict == PathVerdict::Reachable).unwrap_or(at));
+            if path.verdict == PathVerdict::Reachable
+                && let Some(probed_at) = probed_at
+            {
+                swept_at = swept_at.min(probed_at);
+            }
             paths.push(path);
         }
+        let is_partial = paths.len() < servers.len() * nodes.len();
         let matrix = Matrix {
             servers: servers.iter().map(|server| server.server.name.clone()).collect(),
             nodes: nodes.to_vec(),
-            around: target.filter(|_| paths.len() < servers.len() * nodes.len()).map(str::to_owned),
+            around: if is_partial { target.map(str::to_owned) } else { None },
             paths,
             swept_at,
             probe: if logs.is_some() { Probe::PodLog } else { Probe::NodeProxy },
@@ -169,11 +185,13 @@ impl Prober {
         for path in matrix.paths.iter().filter(|path| path.verdict == PathVerdict::Reachable) {
             workers.remove(&path.node);
         }
-        let is_excuse = |path: &&PathResult| {
-            path.verdict == PathVerdict::Broken && path.server != server && workers.contains(&path.node)
-        };
         let (mut states, mut has_expired) = (self.paths(), false);
-        for path in matrix.paths.iter().filter(is_excuse) {
+        for path in &matrix.paths {
+            let is_excuse =
+                path.verdict == PathVerdict::Broken && path.server != server && workers.contains(&path.node);
+            if !is_excuse {
+                continue;
+            }
             let state = states.get_mut(&(path.server.clone(), path.node.clone()));
             if let Some(backoff) = state.and_then(|state| state.backoff.as_mut())
                 && (backoff.since..backoff.until).contains(&started)
@@ -223,8 +241,6 @@ impl Prober {
     /// Resets `started` once the cell is acquired, so that the latency excludes the wait.
     async fn outcome(&self, row: &Row<'_>, node: &str, started: &mut Instant) -> Outcome {
         let (server, until) = (row.server, row.deadline());
-        let not_sent =
-            |detail: &str| Outcome::Proxy { dial: ProbeResult::NotSent { detail: detail.to_owned() }, health: None };
         // Do not probe kubelets through a server that does not respond to /readyz.
         let client = match (&server.client, &server.server.readiness) {
             (_, Readiness::Unreachable { detail }) => {
@@ -346,7 +362,9 @@ impl Prober {
             return Err(None);
         }
         let now = self.clock.instant();
-        if let Some(backoff) = state.backoff.as_ref().filter(|backoff| backoff.until > now) {
+        if let Some(backoff) = &state.backoff
+            && backoff.until > now
+        {
             let seconds = backoff.until.duration_since(now).as_secs().max(1);
             let mut path = backoff.path.clone();
             path.detail = format!("{}; next probe in {}", path.detail, maint_core::text::duration(seconds));
@@ -362,13 +380,7 @@ impl Prober {
         let mut pairs = self.paths();
         let in_flight = pairs.get(&pair).is_some_and(|state| state.in_flight);
         let before = pairs.remove(&pair).and_then(|state| state.backoff);
-        let backoff = timed_out.then(|| {
-            let first = Duration::from_secs(INITIAL_BACKOFF_SECONDS);
-            let longest = Duration::from_secs(MAX_BACKOFF_SECONDS);
-            let duration = before.map_or(first, |before| before.duration.saturating_mul(2).min(longest));
-            let since = self.clock.instant();
-            PathBackoff { since, until: since + duration, duration, path: path.clone() }
-        });
+        let backoff = if timed_out { Some(PathBackoff::after(before, path, self.clock.instant())) } else { None };
         if in_flight || backoff.is_some() {
             pairs.insert(pair, PathState { in_flight, backoff });
         }
@@ -377,6 +389,10 @@ impl Prober {
     fn paths(&self) -> MutexGuard<'_, BTreeMap<PathKey, PathState>> {
         locked(&self.paths)
     }
+}
+
+fn not_sent(detail: &str) -> Outcome {
+    Outcome::Proxy { dial: ProbeResult::NotSent { detail: detail.to_owned() }, health: None }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -100,7 +100,9 @@ impl AccountToken {
     async fn bearer(&self) -> Result<HeaderValue, NoToken> {
         let mut cache = self.cache.lock().await;
         let now = self.calls.clock().instant();
-        if let Some(token) = cache.token.as_ref().filter(|token| token.is_younger_than(token.lifetime / 2, now)) {
+        if let Some(token) = &cache.token
+            && token.is_younger_than(token.lifetime / 2, now)
+        {
             return Ok(token.bearer.clone());
         }
         let backing_off = cache.failed.as_ref().is_some_and(|(_, since)| now.duration_since(*since) < RETRY_DELAY);

@@ -66,14 +66,12 @@ impl Requests {
     async fn try_dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> Result<DryRun, WriteError> {
         let namespace = pod.namespace(settings);
         let (request, service) = self.dry_run_request(settings, pod, node).await?;
-        let is_about_service =
-            |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         if let Some(user) = &service {
             match self.calls.call(impersonating(request.clone(), user)?).await {
                 Ok(_) => return Ok(DryRun::Accepted),
                 Err(WriteError::Forbidden(why)) if Denial::MayNotImpersonate.matches(&why) => {
                     // Only the policies decide about this pod, so another identity would show nothing.
-                    if *pod == Preflight::Host && !is_about_service(&why) {
+                    if *pod == Preflight::Host && !names_user(&why, user) {
                         return Ok(DryRun::NotPermitted);
                     }
                 }
@@ -82,15 +80,17 @@ impl Requests {
         }
 
         if let Err(error) = self.calls.call(request).await {
-            let applies = error.rejection().filter(|why| !Denial::MayNotCreate.matches(why) || is_about_service(why));
-            return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
+            let Some(why) = error.rejection() else { return Err(error) };
+            let applies =
+                !Denial::MayNotCreate.matches(why) || service.as_ref().is_some_and(|user| names_user(why, user));
+            return if applies { Ok(DryRun::Rejected(why.to_owned())) } else { Err(error) };
         }
         let Some(user) = &service else { return Ok(DryRun::Accepted) };
         match self.may_create_pods(user, namespace).await {
             Ok(true) => Ok(DryRun::Accepted),
             Ok(false) => Ok(DryRun::Rejected(format!("{user} may not create pods in namespace {namespace}"))),
             // The caller is the service, so the dry run has shown its permission.
-            Err(WriteError::Forbidden(why)) if is_about_service(&why) => Ok(DryRun::Accepted),
+            Err(WriteError::Forbidden(why)) if names_user(&why, user) => Ok(DryRun::Accepted),
             Err(error) => Err(error),
         }
     }
@@ -111,4 +111,9 @@ impl Requests {
         });
         self.review(api::all::<SubjectAccessReview>(), spec).await
     }
+}
+
+/// Whether a message from the API server quotes this user name.
+fn names_user(message: &str, user: &str) -> bool {
+    message.contains(&format!("\"{user}\""))
 }

@@ -51,7 +51,7 @@ fn reference(subject: &Subject) -> ObjectReference {
     ObjectReference {
         api_version: Some(subject.api_version.into()),
         kind: Some(subject.kind.into()),
-        namespace: Some(subject.namespace.clone()).filter(|namespace| !namespace.is_empty()),
+        namespace: if subject.namespace.is_empty() { None } else { Some(subject.namespace.clone()) },
         name: Some(subject.name.clone()),
         uid: Some(subject.uid.clone()),
         ..ObjectReference::default()

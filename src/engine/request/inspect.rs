@@ -83,11 +83,15 @@ impl Requests {
     /// Reviews the access of the service with this user name, or else that of the caller.
     async fn denied(&self, needed: BTreeSet<Access>, service: Option<&str>) -> Result<Vec<Access>, WriteError> {
         let reviews = stream::iter(needed).map(|access| async move {
-            let mut is_allowed = self.is_allowed(&access, service).await?;
-            if let Some(alternative) = access.alternative().filter(|_| !is_allowed) {
-                is_allowed = self.is_allowed(&alternative, service).await?;
+            if self.is_allowed(&access, service).await? {
+                return Ok(None);
             }
-            Ok::<_, WriteError>((!is_allowed).then_some(access))
+            if let Some(alternative) = access.alternative()
+                && self.is_allowed(&alternative, service).await?
+            {
+                return Ok(None);
+            }
+            Ok::<_, WriteError>(Some(access))
         });
         let results: Vec<Option<Access>> = reviews.buffered(PARALLEL_REVIEWS).try_collect().await?;
         Ok(results.into_iter().flatten().collect())

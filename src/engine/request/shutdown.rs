@@ -11,7 +11,7 @@ use futures_util::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::core::Request;
 use maint_core::api::v1alpha1::{Maintenance, OperatorCommand};
-use maint_core::api::{Shutdown, SourceId, StoppedPods, names};
+use maint_core::api::{Shutdown, ShutdownFailure, SourceId, StoppedPods, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Metadata, Observation, Restriction};
 use maint_core::shutdown::{Ending, Plan, Procedure, SOURCES, Step};
@@ -96,7 +96,7 @@ impl Shutdowns<'_> {
                 let facts = self.facts(&SOURCES).await;
                 let had_warnings = procedure.warnings.is_some();
                 let step = procedure.step(&facts, self.settings, clock.now());
-                if let Some(warnings) = procedure.warnings.as_mut().filter(|_| !had_warnings) {
+                if !had_warnings && let Some(warnings) = &mut procedure.warnings {
                     let plan = Plan::build(&facts, self.settings, None);
                     warnings.splice(..0, self.refusals(&plan, (limit / TRIAL_SHARE).max(POLL_INTERVAL)).await);
                     show(Shown::Warnings(warnings));
@@ -191,13 +191,23 @@ impl Shutdowns<'_> {
         };
 
         let owner = procedure.clone();
-        let fail = |shutdown| owner.owns(&shutdown).then(|| Shutdown { failure: Some(failure.clone()), ..shutdown });
         let clock = &self.requests().clock;
         let (stored, _) = tokio::join!(
-            clock.timeout(FAILURE_TIMEOUT, Box::pin(self.change(&fail))),
+            clock.timeout(FAILURE_TIMEOUT, Box::pin(self.store_if_owned(&owner, &failure))),
             clock.timeout(FAILURE_TIMEOUT, Box::pin(self.grant_last(procedure)))
         );
         stored.unwrap_or(Err(WriteError::TimedOut { limit: FAILURE_TIMEOUT })).map(drop)
+    }
+
+    /// Adds the failure to the active shutdown, if that belongs to `owner`.
+    async fn store_if_owned(&self, owner: &Procedure, failure: &ShutdownFailure) -> Result<bool, WriteError> {
+        self.change(&|shutdown| {
+            if !owner.owns(&shutdown) {
+                return None;
+            }
+            Some(Shutdown { failure: Some(failure.clone()), ..shutdown })
+        })
+        .await
     }
 
     /// A failure shows in the procedure.

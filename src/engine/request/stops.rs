@@ -35,8 +35,8 @@ impl Stops<'_> {
     /// Applies a halt that is already stored to all unfinished runs.
     /// Fails if they cannot be listed.
     pub async fn after_halt(&self) -> Result<Vec<Stopped>, WriteError> {
-        let annotations = |run: &Maintenance| json!({ANNOTATION_HALTED_VERSION: run.metadata.resource_version});
-        Ok(self.annotate(Stop::Halt, self.unfinished(|_| true).await?, annotations).await)
+        let runs = self.unfinished(|_| true).await?;
+        Ok(self.annotate(Stop::Halt, runs, halt_annotations).await)
     }
 
     /// Applies a hold that is already stored to the node's unfinished runs.
@@ -78,10 +78,8 @@ impl Stops<'_> {
 
     /// Waits until the leader has handled the stops and their effects are known, or until that has taken too long.
     pub async fn confirm(&self, runs: &mut [Stopped]) {
-        let is_known = |stopped: &Stopped| stopped.effect() != StopEffect::Unknown;
-        self.wait(runs, LEADER_TIMEOUT, |stopped| stopped.is_handled() && is_known(stopped)).await;
-        let is_rolling_back = |stopped: &Stopped| stopped.stop.rolls_back() && stopped.run.phase() == Phase::BackingOut;
-        self.wait(runs, ROLLBACK_TIMEOUT, |stopped| is_known(stopped) || !is_rolling_back(stopped)).await;
+        self.wait(runs, LEADER_TIMEOUT, |stopped| stopped.is_handled() && has_known_effect(stopped)).await;
+        self.wait(runs, ROLLBACK_TIMEOUT, |stopped| has_known_effect(stopped) || !is_rolling_back(stopped)).await;
     }
 
     /// Rereads the runs until `is_done` is true of each, at least once and for at most `limit`. Returns whether it is.
@@ -142,4 +140,17 @@ impl Stops<'_> {
         let request = api::all::<Maintenance>().patch(run.name(), &patch_as(USER_MANAGER), &Patch::Merge(patch))?;
         decode(&*self.requests.calls.call(request).await?)
     }
+}
+
+fn halt_annotations(run: &Maintenance) -> Value {
+    json!({ANNOTATION_HALTED_VERSION: run.metadata.resource_version})
+}
+
+fn has_known_effect(stopped: &Stopped) -> bool {
+    stopped.effect() != StopEffect::Unknown
+}
+
+/// Whether the command asks for a rollback, and the run is in one.
+fn is_rolling_back(stopped: &Stopped) -> bool {
+    stopped.stop.rolls_back() && stopped.run.phase() == Phase::BackingOut
 }

@@ -29,9 +29,8 @@ impl Health {
     pub fn set_leadership(&self, leadership: &Leadership) {
         let description = match leadership {
             Leadership::Unknown => None,
-            Leadership::Following { holder } => {
-                Some(holder.as_ref().map_or_else(|| "no leader".to_owned(), |holder| format!("{holder} is the leader")))
-            }
+            Leadership::Following { holder: Some(holder) } => Some(format!("{holder} is the leader")),
+            Leadership::Following { holder: None } => Some("no leader".to_owned()),
             Leadership::Leading(guard) => Some(format!("this replica is the leader (term {})", guard.term())),
             Leadership::Lost(lost) => Some(format!("this replica lost leadership: {lost}")),
             Leadership::Resigned => Some("resigned".to_owned()),

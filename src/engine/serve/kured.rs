@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use maint_core::api::names::ANNOTATION_LAST_QUERY;
 use maint_core::api::v1alpha1::Maintenance;
 use maint_core::api::{Phase, QueryOrigin};
@@ -145,10 +146,13 @@ impl QueryHandler {
         let mut open = query::tracking_queries(maintenances.as_ref().ok()?);
         let maintenance = open.next().filter(|maintenance| maintenance.phase() == Phase::Pending)?;
         let now = self.env.clock.now();
-        let is_recorded = |source| request::query_annotation(maintenance, response, source, true, now).is_none();
-        let is_settled =
-            open.next().is_none() && is_recorded(QueryOrigin::Kured) && is_recorded(QueryOrigin::Elsewhere);
-        maintenance.metadata.resource_version.as_deref().filter(|_| is_settled)
+        if open.next().is_some()
+            || has_update(&[maintenance], response, QueryOrigin::Kured, now)
+            || has_update(&[maintenance], response, QueryOrigin::Elsewhere, now)
+        {
+            return None;
+        }
+        maintenance.metadata.resource_version.as_deref()
     }
 
     /// Reads the cluster and decides.
@@ -238,12 +242,10 @@ impl QueryHandler {
         let now = self.env.clock.now();
         let is_planned = query::active(&maintenances).next().is_some();
         let listening: Vec<&Maintenance> = query::tracking_queries(&maintenances).collect();
-        let has_update = |source| {
-            listening
-                .iter()
-                .any(|maintenance| request::query_annotation(maintenance, response, source, true, now).is_some())
-        };
-        if is_planned && !has_update(QueryOrigin::Kured) && !has_update(QueryOrigin::Elsewhere) {
+        if is_planned
+            && !has_update(&listening, response, QueryOrigin::Kured, now)
+            && !has_update(&listening, response, QueryOrigin::Elsewhere, now)
+        {
             return Ok(());
         }
         facts.target_pods = self.port.pods(node).await;
@@ -254,7 +256,7 @@ impl QueryHandler {
         self.cache().set_source(node, addresses, source);
         // Read kured's metric only if it can change the result.
         let required = source == QueryOrigin::Elsewhere
-            && (!is_planned || has_update(source))
+            && (!is_planned || has_update(&listening, response, source, now))
             && self.is_reboot_required(node, request::metrics_address(&facts, &pods)).await;
         let query_for =
             |maintenance: &Maintenance| request::query_annotation(maintenance, response, source, required, now);
@@ -298,16 +300,23 @@ impl QueryHandler {
     }
 }
 
+/// Whether a query from `source` would be recorded in one of the Maintenances, provided that a reboot is required.
+fn has_update(maintenances: &[&Maintenance], response: &QueryDecision, source: QueryOrigin, now: Timestamp) -> bool {
+    maintenances.iter().any(|maintenance| request::query_annotation(maintenance, response, source, true, now).is_some())
+}
+
 /// Whether `text` is a DNS subdomain (RFC 1123), as node names must be. The name comes from the URL and is used in
 /// selectors, so anything else is rejected.
 fn is_valid_node_name(text: &str) -> bool {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-    let label = |label: &str| {
-        let bytes = label.as_bytes();
-        let ends = bytes.first().zip(bytes.last()).is_some_and(|(first, last)| plain(*first) && plain(*last));
-        ends && bytes.iter().all(|byte| plain(*byte) || *byte == b'-')
-    };
-    text.len() <= NAME_LIMIT && text.split('.').all(label)
+    text.len() <= NAME_LIMIT && text.split('.').all(is_valid_label)
+}
+
+/// Whether `label` consists of lowercase letters, digits and inner hyphens.
+fn is_valid_label(label: &str) -> bool {
+    !label.is_empty()
+        && !label.starts_with('-')
+        && !label.ends_with('-')
+        && label.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }
 
 /// The path that kured queries. The part after the node name is Prometheus' query API.

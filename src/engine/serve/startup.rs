@@ -40,14 +40,16 @@ pub(super) async fn when_answered<T, F: Future<Output = Result<T, WriteError>>>(
 
 /// Waits until the API at the URL `server` answers a read of the Lease. If it refuses, the election reports that.
 pub(super) async fn wait_for_api(calls: &dyn Calls, clock: &Clock, server: &str, namespace: &str) {
-    let read = || async {
-        match calls.read(api::namespaced::<Lease>(namespace).get(names::LEASE, &GetParams::default())?).await {
-            Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
-            Err(error) => Err(with_likely_cause(error, server)),
-        }
-    };
-    if let Err(error) = when_answered(clock, read).await {
+    if let Err(error) = when_answered(clock, || read_lease(calls, server, namespace)).await {
         tracing::warn!(%error, "cannot read the Lease");
+    }
+}
+
+/// Succeeds also if the Lease does not exist.
+async fn read_lease(calls: &dyn Calls, server: &str, namespace: &str) -> Result<(), WriteError> {
+    match calls.read(api::namespaced::<Lease>(namespace).get(names::LEASE, &GetParams::default())?).await {
+        Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
+        Err(error) => Err(with_likely_cause(error, server)),
     }
 }
 

@@ -21,7 +21,10 @@ impl Provider for Alertmanager {
             notification.renewal.is_none_or(|renewal| state.is_resolved(context.now) == (renewal == Renewal::Resolved))
         });
         let body: Vec<Value> = due.map(|state| alert(state, context)).collect();
-        Ok((!body.is_empty()).then(|| Request::json(context.url("api/v2/alerts"), &Value::Array(body))))
+        if body.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Request::json(context.url("api/v2/alerts"), &Value::Array(body))))
     }
 
     fn classify(&self, reply: &Reply) -> Attempt {

@@ -20,14 +20,8 @@ impl Provider for Discord {
     fn request(&self, context: &Context<'_>) -> Result<Option<Request>, String> {
         let layout = &context.layout;
         let head = format!("**{}**\n", fit(&layout.title, LINE_LIMIT, escape));
-        let command = |(advice, command): (String, &str)| {
-            format!(
-                "\n{}`{}`",
-                fit(&advice, ADVICE_LIMIT, escape),
-                fit(&command.replace('`', "'"), LINE_LIMIT, verbatim)
-            )
-        };
-        let commands: String = layout.commands().into_iter().map(command).collect();
+        let commands: String =
+            layout.commands().iter().map(|(advice, command)| command_line(advice, command)).collect();
         let tail = format!("{commands}\n{}", fit(&layout.footer, ADVICE_LIMIT, escape));
         let details = fit(&layout.details, CONTENT_LIMIT.saturating_sub(head.len() + tail.len()), escape);
         let body = json!({"content": format!("{head}{details}{tail}"), "allowed_mentions": {"parse": []}, "flags": SUPPRESS_EMBEDS});
@@ -48,6 +42,13 @@ impl Provider for Discord {
             _ => reply.failure(reply.numeric_code().as_deref()),
         }
     }
+}
+
+/// A new line with the advice, and the command as code.
+fn command_line(advice: &str, command: &str) -> String {
+    let advice = fit(advice, ADVICE_LIMIT, escape);
+    let code = fit(&command.replace('`', "'"), LINE_LIMIT, verbatim);
+    format!("\n{advice}`{code}`")
 }
 
 /// Escapes Discord's Markdown.

@@ -40,26 +40,36 @@ pub(super) fn result_code(text: &str) -> Option<&str> {
 
 /// A message with blocks, and with the text that the phone's notification shows.
 pub(super) fn message(layout: &Layout) -> Value {
-    let plain = |text: &str, limit| json!({"type": "plain_text", "text": fit(text, limit, escape), "emoji": false});
-    let command = |(advice, command): (String, &str)| {
-        let advice = fit(&advice.replace('`', "'"), HEADER_LIMIT, escape);
-        let code = fit(&command.replace('`', "'"), SECTION_LIMIT - HEADER_LIMIT - 2, escape);
-        json!({"type": "section", "text": {"type": "mrkdwn", "text": format!("{advice}`{code}`"), "verbatim": true}})
-    };
-
     // Slack rejects a block with an empty text.
-    let unless_empty = |text: &str, block: Value| (!text.is_empty()).then_some(block);
-    let title = unless_empty(&layout.title, json!({"type": "header", "text": plain(&layout.title, HEADER_LIMIT)}));
-    let details =
-        unless_empty(&layout.details, json!({"type": "section", "text": plain(&layout.details, SECTION_LIMIT)}));
-    let footer =
-        unless_empty(&layout.footer, json!({"type": "context", "elements": [plain(&layout.footer, HEADER_LIMIT)]}));
-    let blocks: Vec<Value> =
-        title.into_iter().chain(details).chain(layout.commands().into_iter().map(command)).chain(footer).collect();
+    let mut blocks = Vec::new();
+    if !layout.title.is_empty() {
+        blocks.push(json!({"type": "header", "text": plain_text(&layout.title, HEADER_LIMIT)}));
+    }
+    if !layout.details.is_empty() {
+        blocks.push(json!({"type": "section", "text": plain_text(&layout.details, SECTION_LIMIT)}));
+    }
+    for (advice, command) in layout.commands() {
+        blocks.push(command_block(&advice, command));
+    }
+    if !layout.footer.is_empty() {
+        blocks.push(json!({"type": "context", "elements": [plain_text(&layout.footer, HEADER_LIMIT)]}));
+    }
+
     json!({
         "text": layout.text(TEXT_LIMIT, escape), "blocks": blocks,
         "mrkdwn": false, "parse": "none", "unfurl_links": false, "unfurl_media": false,
     })
+}
+
+fn plain_text(text: &str, limit: usize) -> Value {
+    json!({"type": "plain_text", "text": fit(text, limit, escape), "emoji": false})
+}
+
+/// A block with the advice, and the command as code.
+fn command_block(advice: &str, command: &str) -> Value {
+    let advice = fit(&advice.replace('`', "'"), HEADER_LIMIT, escape);
+    let code = fit(&command.replace('`', "'"), SECTION_LIMIT - HEADER_LIMIT - 2, escape);
+    json!({"type": "section", "text": {"type": "mrkdwn", "text": format!("{advice}`{code}`"), "verbatim": true}})
 }
 
 /// Slack's mentions and links start with `<`.

@@ -47,8 +47,11 @@ impl Provider for SlackBot {
     /// Most errors have status 200.
     fn classify(&self, reply: &Reply) -> Attempt {
         if reply.status.is_success() && reply.json["ok"] == true {
-            let id = reply.json["channel"].as_str().zip(reply.json["ts"].as_str());
-            return Attempt::Delivered(id.map(|(channel, ts)| format!("{channel}/{ts}")).filter(|id| id.len() <= 64));
+            let (Some(channel), Some(ts)) = (reply.json["channel"].as_str(), reply.json["ts"].as_str()) else {
+                return Attempt::Delivered(None);
+            };
+            let id = format!("{channel}/{ts}");
+            return Attempt::Delivered(if id.len() <= 64 { Some(id) } else { None });
         }
         match reply.json["error"].as_str().and_then(result_code) {
             Some(code) if reply.status.is_success() && !TRANSIENT.contains(&code) => reply.refuse(Some(code)),

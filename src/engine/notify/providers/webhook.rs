@@ -126,14 +126,20 @@ fn variables(notification: &Notification, origin: &Origin, layout: &Layout) -> V
 }
 
 fn parse_headers(text: &str) -> Result<HeaderMap, String> {
-    let header = |line: &str| {
-        let (name, value) = line.split_once(':')?;
-        Some((name.trim().parse::<HeaderName>().ok()?, secret_header(value.trim())?))
-    };
-    let lines = (1..).zip(text.lines()).filter(|(_, line): &(usize, &str)| !line.trim().is_empty());
-    lines
-        .map(|(number, line)| {
-            header(line).ok_or_else(|| format!("invalid header on line {number}: expected `Name: value`"))
-        })
-        .collect()
+    let mut headers = HeaderMap::new();
+    for (index, line) in text.lines().enumerate() {
+        if line.trim().is_empty() {
+            continue;
+        }
+        let Some((name, value)) = parse_header(line) else {
+            return Err(format!("invalid header on line {}: expected `Name: value`", index + 1));
+        };
+        headers.append(name, value);
+    }
+    Ok(headers)
+}
+
+fn parse_header(line: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (name, value) = line.split_once(':')?;
+    Some((name.trim().parse().ok()?, secret_header(value.trim())?))
 }

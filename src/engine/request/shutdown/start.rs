@@ -139,14 +139,25 @@ impl Shutdowns<'_> {
         }
 
         let has_pods = facts.shutdown_policy.known().is_some() && facts.stopped_pods(self.settings).is_some();
-        let Some(since) = self.active_since(&facts).filter(|_| has_pods) else { return Ok(None) };
-        let mark = |shutdown: Shutdown| (shutdown.since == since).then_some(Shutdown { is_starting: true, ..shutdown });
+        let Some(since) = self.active_since(&facts) else { return Ok(None) };
+        if !has_pods {
+            return Ok(None);
+        }
+
         // A stopped webhook can refuse this write until its own pod has started.
-        drop(self.change(&mark).await);
+        drop(self.change(&|shutdown| mark_as_starting(shutdown, since)).await);
         Ok(Some(since))
     }
 
     fn active_since(&self, facts: &Facts) -> Option<Timestamp> {
         facts.shutdown(self.settings).active().map(|shutdown| shutdown.since)
     }
+}
+
+/// Returns `None` unless this is still the shutdown that began at `since`.
+fn mark_as_starting(shutdown: Shutdown, since: Timestamp) -> Option<Shutdown> {
+    if shutdown.since != since {
+        return None;
+    }
+    Some(Shutdown { is_starting: true, ..shutdown })
 }

@@ -74,8 +74,10 @@ impl QueryCache {
             *last_read = Some(now);
             return Admission::Read;
         }
-        let again = || QueryDecision::deny(format!("{node} was just queried; a grant requires a fresh check"));
-        Admission::Cached(entry.refusal.clone().unwrap_or_else(again))
+        Admission::Cached(match &entry.refusal {
+            Some(refusal) => refusal.clone(),
+            None => QueryDecision::deny(format!("{node} was just queried; a grant requires a fresh check")),
+        })
     }
 
     /// Stores the result of a cluster read. `existing` is whether the node exists, if known.
@@ -97,7 +99,7 @@ impl QueryCache {
             entry.last_read = [Some(now), Some(now)];
         }
         entry.pending = None;
-        entry.refusal = (*response != QueryDecision::Allow).then(|| response.clone());
+        entry.refusal = if *response == QueryDecision::Allow { None } else { Some(response.clone()) };
         let source = entry.last_query.as_ref().and_then(|(.., source)| *source);
         entry.last_query = Some((at, response.message(), source));
     }

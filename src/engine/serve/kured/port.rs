@@ -203,8 +203,11 @@ impl ApiQueryPort {
             };
             let page = self.page(&request).await.map_err(|error| format!("cannot read Maintenances: {error}"))?;
             for item in page.items {
+                let run = maintenance(item)?;
                 // Filter again in case the server ignores the field selector.
-                kept.extend(Some(maintenance(item)?).filter(|run| run.spec.node_name == node && keep(run)));
+                if run.spec.node_name == node && keep(&run) {
+                    kept.push(run);
+                }
             }
             match page.continue_token {
                 None => return Ok(Some(kept)),
@@ -291,9 +294,12 @@ impl QueryPort for ApiQueryPort {
     }
 
     async fn finished(&self, node: &Node, is_planned: bool) -> NodeMaintenances {
-        let keep = |run: &Resource| run.phase().is_terminal() && affects_requests(node, run);
         let phases = is_planned.then_some("status.phase!=Succeeded");
-        self.runs(&node.metadata.name, phases, MAX_HISTORY_PAGES, &keep).await.and_then(complete)
+        self.runs(&node.metadata.name, phases, MAX_HISTORY_PAGES, &|run| {
+            run.phase().is_terminal() && affects_requests(node, run)
+        })
+        .await
+        .and_then(complete)
     }
 
     async fn pods(&self, node: &str) -> Listed<Pod> {
