@@ -38,8 +38,9 @@ fn variable(name: &str) -> Option<String> {
 }
 
 fn host() -> Option<String> {
-    let file = || std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    variable("HOSTNAME").or_else(file).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty())
+    let name = variable("HOSTNAME").or_else(|| std::fs::read_to_string("/proc/sys/kernel/hostname").ok())?;
+    let name = name.trim();
+    if name.is_empty() { None } else { Some(name.to_owned()) }
 }
 
 /// Warns that a write goes ahead without the user's Kubernetes name.

@@ -28,7 +28,6 @@ pub enum Claim {
 /// Decides whether `by` may claim the action. A claim needs a grant for the node's current boot that is valid by the
 /// local clock. `by` must be unique, so that a claim whose response was lost can be recognized.
 pub fn evaluate_claim(maintenance: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
-    let never = |why: String| Claim::Never { why, taken: false };
     let spec = &maintenance.spec;
     let phase = maintenance.phase();
     if let Some(command) = &spec.claimed {
@@ -67,6 +66,11 @@ pub fn evaluate_claim(maintenance: &Maintenance, by: &str, boot_id: Option<&str>
         // The node has rebooted since the grant. The leader decides what happens next.
         Some(_) => Claim::Wait,
     }
+}
+
+/// An action that nobody else has claimed, and that can no longer be claimed.
+const fn never(why: String) -> Claim {
+    Claim::Never { why, taken: false }
 }
 
 #[cfg(test)]

@@ -73,15 +73,16 @@ impl Permission {
 
     /// The user roles that grant this permission.
     fn roles(self) -> Vec<&'static str> {
-        let has = |account: Account| {
-            permissions().iter().any(|grant| {
-                let RuleTarget::Resource { group, resource: kind, .. } = grant.target else { return false };
-                let name = if group.is_empty() { kind.to_owned() } else { format!("{kind}.{group}") };
-                grant.account == account && name == self.resource && grant.verbs.contains(&self.verb)
-            })
-        };
         let user_roles = Account::ALL.iter().copied().filter(|account| !account.is_service_account());
-        user_roles.filter(|account| has(*account)).map(Account::name).collect()
+        user_roles.filter(|account| self.is_granted_to(*account)).map(Account::name).collect()
+    }
+
+    fn is_granted_to(self, account: Account) -> bool {
+        permissions().iter().any(|grant| {
+            let RuleTarget::Resource { group, resource: kind, .. } = grant.target else { return false };
+            let name = if group.is_empty() { kind.to_owned() } else { format!("{kind}.{group}") };
+            grant.account == account && name == self.resource && grant.verbs.contains(&self.verb)
+        })
     }
 }
 
@@ -286,17 +287,17 @@ impl Session {
     /// # Errors
     /// See [`Session::unfinished`].
     pub async fn newest(&self, node: Option<&str>, limit: usize) -> anyhow::Result<Newest> {
-        // Any other text is no node's name, and would change the selector.
-        let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-        let selector = node.filter(is_plain).map(|node| format!("spec.nodeName={node}"));
+        let selector = node.filter(|node| is_plain_name(node)).map(|node| format!("spec.nodeName={node}"));
         let (mut runs, mut left_out) = (Vec::<Maintenance>::new(), 0);
-        let mut keep = |page: Vec<Maintenance>| {
-            runs.extend(page.into_iter().filter(|run| node.is_none_or(|node| run.spec.node_name == node)));
-            runs.sort_by(|one, other| (other.created(), one.name()).cmp(&(one.created(), other.name())));
-            left_out += runs.len().saturating_sub(limit);
-            runs.truncate(limit);
-        };
-        let listed = self.maintenances.visit(selector.as_deref(), &mut keep).await;
+        let listed = self
+            .maintenances
+            .visit(selector.as_deref(), &mut |page: Vec<Maintenance>| {
+                runs.extend(page.into_iter().filter(|run| node.is_none_or(|node| run.spec.node_name == node)));
+                runs.sort_by(|one, other| (other.created(), one.name()).cmp(&(one.created(), other.name())));
+                left_out += runs.len().saturating_sub(limit);
+                runs.truncate(limit);
+            })
+            .await;
         Ok(Newest { runs, left_out, malformed: listed.map_err(|error| explain(error, Permission::READ))? })
     }
 
@@ -332,11 +333,7 @@ impl Session {
         if maintenances.is_empty() {
             maintenances = self.newest(Some(name), MAX_SEARCHED).await?.runs;
         }
-        let precedence = |run: &&Maintenance| {
-            let phase = run.phase();
-            (!phase.is_in_flight(), phase.is_terminal(), run.spec.superseded_by.is_some())
-        };
-        if let Some(run) = maintenances.iter().min_by_key(precedence) {
+        if let Some(run) = maintenances.iter().min_by_key(|run| precedence(run)) {
             return Ok(run.clone());
         }
         if self.node(name).await.is_ok() {
@@ -379,6 +376,17 @@ impl Session {
         let latest = runs.into_iter().find(|run| matches!(run.phase(), Phase::Failed | Phase::Succeeded));
         Ok(latest.filter(|run| run.phase() == Phase::Failed))
     }
+}
+
+/// The sort key of the runs for which a node's name can stand. The lowest is chosen.
+fn precedence(run: &Maintenance) -> (bool, bool, bool) {
+    let phase = run.phase();
+    (!phase.is_in_flight(), phase.is_terminal(), run.spec.superseded_by.is_some())
+}
+
+/// Whether a text can be a node's name. Any other text would change a field selector.
+fn is_plain_name(name: &str) -> bool {
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte))
 }
 
 /// The result of [`Session::newest`].

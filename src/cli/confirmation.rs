@@ -36,7 +36,7 @@ pub async fn await_leader(
         Err(none @ Unconfirmed::NoLeader(_)) => (Duration::ZERO, none),
         _ => (LEADER_TIMEOUT, Unconfirmed::TimedOut),
     };
-    session.stops().wait(runs, limit, is_handled).await.then_some(()).ok_or(failure)
+    if session.stops().wait(runs, limit, is_handled).await { Ok(()) } else { Err(failure) }
 }
 
 /// Waits for the result of a stop. If no run needs a response, a running leader suffices.
@@ -53,7 +53,7 @@ pub async fn confirm_stops(session: &Session, runs: &mut [Stopped]) -> Result<()
     if !needs_response {
         return leader;
     }
-    runs.iter().all(Stopped::is_handled).then_some(()).ok_or(Unconfirmed::TimedOut)
+    if runs.iter().all(Stopped::is_handled) { Ok(()) } else { Err(Unconfirmed::TimedOut) }
 }
 
 /// Fails unless a replica holds the Lease.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use maint_core::api::names;
 use maint_core::config::Settings;
 use maint_core::const_code;
-use maint_core::facts::Observation;
+use maint_core::facts::{Lease, Listed, Observation};
 use maint_core::state::installation::{Choice, Installation, UnknownSettings};
 use maint_core::state::parse_api_servers;
 use maint_engine::client::{Access, ClientError, ProbeIdentity, connect_any, install_crypto_provider};
@@ -75,16 +75,7 @@ impl Connection {
         let default = Settings::default().namespace;
         let likely = [remembered.namespace.as_deref().unwrap_or(&default), access.namespace(), &default];
         let calls = KubeCalls::new(client.clone(), clock.clone());
-        let find = || async {
-            let found = search(&reader, &calls, &clock, choice.named_namespace(), &likely).await;
-            let installation = Installation::find(&found, &choice, clock.now())?;
-            let lease = if installation.lacks_state() {
-                own_lease(&reader, &clock, &installation.settings.namespace).await
-            } else {
-                Observation::NotQueried
-            };
-            anyhow::Ok((installation, lease))
-        };
+        let find = || find_installation(&reader, &calls, &clock, &choice, &likely);
         let (found, ips) = tokio::join!(Box::pin(find()), api_server_ips(&reader, &clock));
         let (mut installation, mut lease) = found?;
         for poll in 0..FIRST_LEADER_POLLS {
@@ -101,14 +92,21 @@ impl Connection {
                 clock.sleep(FIRST_LEADER_INTERVAL).await;
             }
         }
-        if let Some(doubt) = installation.doubt.as_ref().filter(|_| common.writes_to_namespace) {
+        if common.writes_to_namespace
+            && let Some(doubt) = &installation.doubt
+        {
             return Err(Failure::usage(doubt.to_string()).into());
         }
 
         let servers = cache::distinct(addresses(&installation, &ips).into_iter().chain(earlier));
-        if let Some(cache) = cache.filter(|_| options.server.is_none()) {
-            let found = installation.published.is_some().then(|| installation.settings.namespace.clone());
-            let namespace = found.or_else(|| remembered.namespace.clone());
+        if options.server.is_none()
+            && let Some(cache) = cache
+        {
+            let namespace = if installation.published.is_some() {
+                Some(installation.settings.namespace.clone())
+            } else {
+                remembered.namespace.clone()
+            };
             cache.write(&remembered, Remembered { servers: servers.clone(), namespace, ..Remembered::default() });
         }
         let client = if options.server.is_some() { client } else { access.with_failover(client, &servers) };
@@ -128,6 +126,24 @@ impl Connection {
         Observer::new(reader, self.probe_servers(), Arc::new(settings.clone()), self.clock.clone())
             .with_results(self.installation.query_results())
     }
+}
+
+/// Searches for the installation, and reads its Lease if it has no state.
+async fn find_installation(
+    reader: &KubeReader,
+    calls: &KubeCalls,
+    clock: &Clock,
+    choice: &Choice,
+    likely: &[&str],
+) -> anyhow::Result<(Installation, Listed<Lease>)> {
+    let found = search(reader, calls, clock, choice.named_namespace(), likely).await;
+    let installation = Installation::find(&found, choice, clock.now())?;
+    let lease = if installation.lacks_state() {
+        own_lease(reader, clock, &installation.settings.namespace).await
+    } else {
+        Observation::NotQueried
+    };
+    Ok((installation, lease))
 }
 
 /// The API servers from the settings, from the leader's state and at these IP addresses.
@@ -150,7 +166,9 @@ impl Common {
     /// Fails like [`Connection::open`], and if the subcommand needs settings that are unknown.
     pub async fn connection(&self) -> anyhow::Result<&Connection> {
         let connection = self.connection.get_or_try_init(|| Box::pin(Connection::open(self, &[]))).await?;
-        if let Some(unknown) = connection.unknown_settings.as_ref().filter(|_| self.needs_settings) {
+        if self.needs_settings
+            && let Some(unknown) = &connection.unknown_settings
+        {
             let text = format!("{}\n  hint: {}", unknown.describe(), UnknownSettings::REMEDY);
             return Err(Failure { exit: Exit::Unknown, text }.into());
         }

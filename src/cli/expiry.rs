@@ -57,7 +57,10 @@ fn early_end(
     until: Option<Timestamp>,
     now: Timestamp,
 ) -> Option<Text> {
-    let until = until.filter(|_| settings.mode != Mode::Observe)?;
+    if settings.mode == Mode::Observe {
+        return None;
+    }
+    let until = until?;
     let periods = match node {
         Some(node) => vec![period_of_node(facts, settings, node, now)],
         None => settings.pools_and_rest().map(|pool| period_of_pool(facts, settings, pool, now)).collect(),

@@ -81,8 +81,13 @@ impl Explain {
 fn find(name: &str) -> Option<Subject> {
     let reason = Reason::ALL.iter().copied().find(|reason| reason.as_str().eq_ignore_ascii_case(name));
     let gate = GateId::ALL.iter().copied().find(|gate| gate.as_str().eq_ignore_ascii_case(name)).and_then(spec_of);
-    let topic = || topics::all().into_iter().find(|topic| topic.name.eq_ignore_ascii_case(name)).map(Subject::Topic);
-    gate.map(Subject::Gate).or(reason.map(Subject::Reason)).or_else(topic)
+    if let Some(gate) = gate {
+        return Some(Subject::Gate(gate));
+    }
+    if let Some(reason) = reason {
+        return Some(Subject::Reason(reason));
+    }
+    topics::all().into_iter().find(|topic| topic.name.eq_ignore_ascii_case(name)).map(Subject::Topic)
 }
 
 /// Prints what the manual has on words that are no name. The exit code tells a script that they are none.
@@ -117,21 +122,23 @@ fn without_links(markdown: &str) -> String {
 fn replace_links(mut markdown: &str, replacement: fn(&str, &str) -> String) -> String {
     let mut text = String::new();
     while let Some((before, rest)) = markdown.split_once("](") {
-        let link = before.rsplit_once('[').zip(rest.split_once(')'));
-        match link
-            .filter(|(_, (target, _))| !target.contains("://") && (target.contains(".md") || target.starts_with('#')))
+        if let Some((start, label)) = before.rsplit_once('[')
+            && let Some((target, after)) = rest.split_once(')')
+            && is_page_or_section(target)
         {
-            Some(((start, label), (target, after))) => {
-                text.extend([start, replacement(label, target).as_str()]);
-                markdown = after;
-            }
-            None => {
-                text.extend([before, "]("]);
-                markdown = rest;
-            }
+            text.extend([start, replacement(label, target).as_str()]);
+            markdown = after;
+        } else {
+            text.extend([before, "]("]);
+            markdown = rest;
         }
     }
     text + markdown
+}
+
+/// Whether a link's target is in maint's own documents.
+fn is_page_or_section(target: &str) -> bool {
+    !target.contains("://") && (target.contains(".md") || target.starts_with('#'))
 }
 
 fn gates_of(reason: Reason) -> Vec<GateId> {

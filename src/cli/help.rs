@@ -147,8 +147,8 @@ fn with_help(command: Command, body: &str) -> Command {
 
 /// clap copies a global option only to a subcommand that has none of that name, so a hidden copy takes its place.
 fn with_hidden(command: Command, common: &[Arg]) -> Command {
-    let is_missing = |option: &&Arg| command.get_arguments().all(|own| own.get_id() != option.get_id());
-    let hidden: Vec<Arg> = common.iter().filter(is_missing).map(|option| option.clone().hide(true)).collect();
+    let missing = common.iter().filter(|option| command.get_arguments().all(|own| own.get_id() != option.get_id()));
+    let hidden: Vec<Arg> = missing.map(|option| option.clone().hide(true)).collect();
     command.args(hidden)
 }
 
@@ -176,8 +176,11 @@ fn with_examples(command: Command) -> Command {
     let own = command.get_after_help().map(ToString::to_string);
     let listed = EXAMPLES.iter().filter(|example| example.split(' ').nth(1) == Some(command.get_name()));
     let listed: Vec<&str> = listed.copied().collect();
-    let examples = (!listed.is_empty()).then(|| format!("Examples:\n  {}", listed.join("\n  ")));
-    let parts: Vec<String> = examples.into_iter().chain(own).collect();
+    let mut parts = Vec::new();
+    if !listed.is_empty() {
+        parts.push(format!("Examples:\n  {}", listed.join("\n  ")));
+    }
+    parts.extend(own);
     with_text(command, &parts.join("\n\n"))
 }
 
@@ -196,15 +199,18 @@ fn with_text(command: Command, text: &str) -> Command {
 /// Styles the headings, and puts the purpose of each example in a comment above it, so that both can be copied.
 fn layout(text: &str) -> String {
     let mut is_example = false;
-    let line = |line: &str| match line {
-        "Examples:" | "Exit codes:" => {
-            is_example = line == "Examples:";
-            heading(line)
-        }
-        _ if is_example && line.starts_with("  ") => example(line.trim_start()),
-        _ => line.to_owned(),
-    };
-    terminal::refill(text).lines().map(line).collect::<Vec<_>>().join("\n")
+    let mut lines = Vec::new();
+    for line in terminal::refill(text).lines() {
+        lines.push(match line {
+            "Examples:" | "Exit codes:" => {
+                is_example = line == "Examples:";
+                heading(line)
+            }
+            _ if is_example && line.starts_with("  ") => example(line.trim_start()),
+            _ => line.to_owned(),
+        });
+    }
+    lines.join("\n")
 }
 
 /// Lays out a command, which two spaces may separate from its purpose.

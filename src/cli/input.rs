@@ -85,9 +85,13 @@ impl Input {
         }
         let mut choice = common.choice()?;
         let dump = Dump::read(path, self.complete, Limits::default())?;
-        let inferred = dump.newest_timestamp.iter().filter(|_| self.now.is_none()).map(|newest| &newest.note);
-        for note in dump.notes.iter().chain(inferred) {
+        for note in &dump.notes {
             terminal::stderr(format!("note: {note}"))?;
+        }
+        if self.now.is_none()
+            && let Some(newest) = &dump.newest_timestamp
+        {
+            terminal::stderr(format!("note: {}", newest.note))?;
         }
         if choice.named_namespace().is_none() {
             choice.namespace = dump.snapshot().map(|snapshot| snapshot.namespace.clone());

@@ -260,7 +260,8 @@ pub async fn create(
         supersede(session, pending, &name).await?;
         let mut maintenance = Maintenance::new(&name, spec.clone());
         // A request is for one boot.
-        maintenance.spec.boot_id = spec.boot_id.clone().or(Some(node.boot_id.clone())).filter(|boot| !boot.is_empty());
+        let boot_id = spec.boot_id.as_ref().unwrap_or(&node.boot_id);
+        maintenance.spec.boot_id = if boot_id.is_empty() { None } else { Some(boot_id.clone()) };
         maintenance.metadata.annotations =
             query.map(|query| [(names::ANNOTATION_LAST_QUERY.to_owned(), query.to_owned())].into());
         match session.requests.create(&maintenance).await {
@@ -302,8 +303,10 @@ pub async fn open_and_validate<T>(
 /// For action `kured`, returns kured's last query for the node's current boot from a pending request. If kured is
 /// already querying, a manual run needs no sentinel file.
 fn last_kured_query<'a>(spec: &MaintenanceSpec, node: &Node, pending: &'a [Maintenance]) -> Option<&'a str> {
-    let requested = pending.iter().filter(|maintenance| is_kured_request(maintenance, node));
-    requested.filter(|_| spec.action == Action::Kured).find_map(kured_query_annotation)
+    if spec.action != Action::Kured {
+        return None;
+    }
+    pending.iter().filter(|maintenance| is_kured_request(maintenance, node)).find_map(kured_query_annotation)
 }
 
 /// Whether the Maintenance is kured's reboot request for the node's current boot.

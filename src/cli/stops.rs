@@ -24,10 +24,13 @@ pub fn exit_code(runs: &[Stopped]) -> Exit {
 
 /// Adds the runs to the fields of a JSON result.
 pub fn with_runs(mut fields: Value, runs: &[Stopped]) -> Value {
-    let entry = |stopped: &Stopped| json!({"name": stopped.run.name(), "node": stopped.run.spec.node_name, "effect": stopped.effect()});
     fields["waits"] = runs.iter().map(|stopped| name_and_phase(&stopped.run)).collect();
-    fields["runs"] = runs.iter().map(entry).collect();
+    fields["runs"] = runs.iter().map(json_entry).collect();
     fields
+}
+
+fn json_entry(stopped: &Stopped) -> Value {
+    json!({"name": stopped.run.name(), "node": stopped.run.spec.node_name, "effect": stopped.effect()})
 }
 
 /// The lines for the runs that a halt, a hold or a skip affects.

@@ -71,11 +71,12 @@ impl Stream {
 
     /// The rows and columns, if the stream is a terminal.
     fn size(self) -> Option<(usize, usize)> {
-        self.is_terminal().then(|| {
-            let term = if self == Self::Stdout { console::Term::stdout() } else { console::Term::stderr() };
-            let (rows, columns) = term.size_checked().unwrap_or(DEFAULT_SIZE);
-            (rows.into(), columns.into())
-        })
+        if !self.is_terminal() {
+            return None;
+        }
+        let term = if self == Self::Stdout { console::Term::stdout() } else { console::Term::stderr() };
+        let (rows, columns) = term.size_checked().unwrap_or(DEFAULT_SIZE);
+        Some((rows.into(), columns.into()))
     }
 
     /// The columns, if the stream is a terminal.

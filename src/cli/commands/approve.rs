@@ -59,16 +59,13 @@ impl Approve {
             send(&session, maintenance.name(), Field::Approved, &command).await?;
             commands.insert(maintenance.name().to_owned(), command);
         }
-        let is_handled = |maintenance: &Maintenance| {
-            let handled = maintenance.approval().and_then(|approval| approval.handled.as_ref());
-            maintenance.phase() != Phase::Pending
-                || commands.get(maintenance.name()).is_some_and(|command| command.is_handled(handled))
-        };
-        let unconfirmed = await_leader(&session, &mut maintenances, &is_handled).await.err().map(|why| why.to_string());
-        let results: Vec<Approved> = maintenances
-            .iter()
-            .map(|maintenance| result(maintenance, unconfirmed.as_deref().filter(|_| !is_handled(maintenance))))
-            .collect();
+        let confirmation = await_leader(&session, &mut maintenances, |run| is_handled(run, &commands)).await;
+        let unconfirmed = confirmation.err().map(|why| why.to_string());
+        let mut results = Vec::new();
+        for maintenance in &maintenances {
+            let why = if is_handled(maintenance, &commands) { None } else { unconfirmed.as_deref() };
+            results.push(result(maintenance, why));
+        }
         let mut text = Text::new();
         for Approved { node, name, message, .. } in &results {
             text.line(format!("{node} ({name}): {message}"));
@@ -109,6 +106,13 @@ impl Approve {
     }
 }
 
+/// Whether the leader has handled the run's entry in `commands`, or the run no longer waits for one.
+fn is_handled(maintenance: &Maintenance, commands: &BTreeMap<String, OperatorCommand>) -> bool {
+    let handled = maintenance.approval().and_then(|approval| approval.handled.as_ref());
+    maintenance.phase() != Phase::Pending
+        || commands.get(maintenance.name()).is_some_and(|command| command.is_handled(handled))
+}
+
 /// Why a Maintenance cannot be approved, if so. Its status shows the leader's mode even if the settings differ.
 fn refusal(maintenance: &Maintenance, mode: Mode) -> Option<String> {
     match maintenance.phase() {
@@ -139,7 +143,7 @@ fn result(maintenance: &Maintenance, unconfirmed: Option<&str>) -> Approved {
         (None, None) => format!("not approved: no window is scheduled; see {}", code!("maint windows")),
     };
     let valid = unconfirmed.is_none().then_some(is_valid);
-    let window = approval.window.filter(|_| valid == Some(true));
+    let window = if valid == Some(true) { approval.window } else { None };
     Approved { name: maintenance.name().to_owned(), node: maintenance.spec.node_name.clone(), valid, window, message }
 }
 

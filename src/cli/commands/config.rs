@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Subcommand;
 use maint_core::api::names;
-use maint_core::config::{Blackout, ConfigError, ConfigErrors, Settings};
+use maint_core::config::{Blackout, ConfigErrors, Settings};
 use maint_core::setup::doctor::{CheckResult, lint};
 use maint_core::state::election::{InvalidTiming, LeaseTiming};
 use serde_json::{Value, json};
@@ -64,9 +64,8 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
         terminal::stderr(text)?;
     }
     let warnings: Vec<&str> = problems.iter().map(|problem| problem.message.as_str()).collect();
-    let in_words =
-        |blackout: &Blackout| format!("blackout {}: {} ({})", blackout.name, blackout.in_words(), blackout.zone);
-    let blackouts: Vec<String> = parsed.iter().flat_map(|settings| &settings.blackouts).map(in_words).collect();
+    let blackouts: Vec<String> =
+        parsed.iter().flat_map(|settings| &settings.blackouts).map(describe_blackout).collect();
     match common.output {
         Output::Text if parsed.is_ok() => {
             let mut text = Text::from(format!("{} is valid", path.display()));
@@ -87,6 +86,10 @@ fn check(path: &Path, common: &Common) -> anyhow::Result<Exit> {
     parsed.map(|_| Exit::Success).map_err(|error| render(error, common))
 }
 
+fn describe_blackout(blackout: &Blackout) -> String {
+    format!("blackout {}: {} ({})", blackout.name, blackout.in_words(), blackout.zone)
+}
+
 /// Fails if `maint serve` refuses the timing. The other subcommands elect no leader, so they accept such a file.
 fn check_election(settings: &Settings, text: &str, path: &Path) -> Result<(), ConfigErrors> {
     let Err(error) = LeaseTiming::try_from(&settings.election) else { return Ok(()) };
@@ -102,11 +105,12 @@ fn check_election(settings: &Settings, text: &str, path: &Path) -> Result<(), Co
 /// The entries of `errors` in the JSON output.
 fn describe(error: &anyhow::Error) -> Vec<Value> {
     let Some(all) = error.downcast_ref::<ConfigErrors>() else { return vec![json!({"message": format!("{error:#}")})] };
-    let entry = |error: &ConfigError| {
+    let mut entries = Vec::new();
+    for error in &all.errors {
         let (line, column) = all.position(error);
-        json!({"line": line, "column": column, "message": error.message, "help": error.help})
-    };
-    all.errors.iter().map(entry).collect()
+        entries.push(json!({"line": line, "column": column, "message": error.message, "help": error.help}));
+    }
+    entries
 }
 
 /// Reads a configuration file.

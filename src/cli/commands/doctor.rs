@@ -74,10 +74,12 @@ impl Doctor {
             let session = Session::open(common).await?;
             let unknown = common.connection().await?.unknown_settings.clone();
             live = Some(Box::pin(inspect(&session, &gathered.facts, stage, replacements, unknown)).await);
-            let node = gathered.facts.nodes.valid().next().map_or("", |node| &node.metadata.name);
-            for pod in doctor::configured_pods(&gathered.facts, settings).into_iter().filter(|_| !self.pre) {
-                let result = session.requests.dry_run(settings, &pod, node).await;
-                dry_runs.push((pod, result));
+            if !self.pre {
+                let node = gathered.facts.nodes.valid().next().map_or("", |node| &node.metadata.name);
+                for pod in doctor::configured_pods(&gathered.facts, settings) {
+                    let result = session.requests.dry_run(settings, &pod, node).await;
+                    dry_runs.push((pod, result));
+                }
             }
         }
         let results = doctor::examine(&Question {

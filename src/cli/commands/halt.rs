@@ -4,7 +4,6 @@ use clap::Args;
 use maint_core::api::{Author, Halt as HaltDocument, Phase, SourceId, Trigger, Unhalt};
 use maint_core::facts::Restriction;
 use maint_core::facts::stop::{StopEffect, Stopped};
-use maint_core::jiff::Timestamp;
 use maint_core::{code, command};
 use maint_engine::execute::WriteError;
 use serde_json::json;
@@ -147,16 +146,15 @@ fn continues_after_halt(stopped: &Stopped) -> bool {
 }
 
 fn describe_halt(halt: &HaltDocument) -> String {
-    let end = halt.until.map_or_else(
-        || format!("until {}", code!("maint unhalt")),
-        |until: Timestamp| format!("until {}", local_time::full(until)),
-    );
+    let end = match halt.until {
+        Some(until) => format!("until {}", local_time::full(until)),
+        None => format!("until {}", code!("maint unhalt")),
+    };
     format!("halted {end}: no runs start, no pods are evicted and no reboots are granted")
 }
 
 /// Describes what the leader confirmed, and the effect on each unfinished run.
 pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>, namespace: &str) -> Text {
-    let is_paused = |stopped: &Stopped| stopped.run.status.as_ref().is_some_and(|status| status.halted_since.is_some());
     let mut text = Text::new();
     text.indent(2).line(match confirmation {
         Ok(()) if runs.iter().any(is_paused) => "confirmed by the leader".to_owned(),
@@ -165,6 +163,10 @@ pub fn describe_effects(runs: &[Stopped], confirmation: &Result<(), Unconfirmed>
     });
     text.append(stops::describe_all(runs));
     text
+}
+
+fn is_paused(stopped: &Stopped) -> bool {
+    stopped.run.status.as_ref().is_some_and(|status| status.halted_since.is_some())
 }
 
 #[cfg(test)]

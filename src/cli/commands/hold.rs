@@ -53,10 +53,10 @@ impl Hold {
         place(&session, &node, &hold, false).await?;
         let name = &self.node;
         let Affected { runs, lines, list_error } = stop_runs(&session, name, &hold).await;
-        let end = until.map_or_else(
-            || format!("until {}", code!("maint release {name}")),
-            |until| format!("until {}", local_time::full(until)),
-        );
+        let end = match until {
+            Some(until) => format!("until {}", local_time::full(until)),
+            None => format!("until {}", code!("maint release {name}")),
+        };
         let mut text =
             Text::from(format!("{name} is on hold {end}: maint starts no runs on it and does not change its cordon"));
         text.append(lines);
@@ -144,7 +144,9 @@ pub(super) async fn stop_runs(session: &Session, node: &str, hold: &HoldDocument
     };
     let confirmation = if runs.is_empty() { Ok(()) } else { confirm_stops(session, &mut runs).await };
     let mut lines = stops::describe_all(&runs);
-    if let Some(why) = confirmation.err().filter(|_| !runs.iter().all(Stopped::is_handled)) {
+    if let Err(why) = confirmation
+        && !runs.iter().all(Stopped::is_handled)
+    {
         lines.indent(2).line(format!("the rollback has not begun: {why}"));
     }
     Affected { runs, lines, list_error }

@@ -149,22 +149,20 @@ impl Release {
 
     /// Selects the lock named by `--daemon-set`, the only lock, or the only one with this holder.
     fn select_lock(&self, mut locations: Vec<LockLocation>) -> Result<LockLocation, Failure> {
-        let name = |location: &LockLocation| format!("{}/{}", location.namespace, location.name);
         if let Some(expected) = &self.daemon_set {
-            let known: Vec<String> = locations.iter().map(name).collect();
-            locations.retain(|location| name(location) == *expected);
-            let unknown =
-                || Failure::usage(format!("no lock on DaemonSet {expected}; available: {}", known.join(", ")));
-            return locations.into_iter().next().ok_or_else(unknown);
+            let known: Vec<String> = locations.iter().map(daemon_set_of).collect();
+            locations.retain(|location| daemon_set_of(location) == *expected);
+            return locations.into_iter().next().ok_or_else(|| {
+                Failure::usage(format!("no lock on DaemonSet {expected}; available: {}", known.join(", ")))
+            });
         }
-        if let (Some(holder), true) = (&self.holder, locations.len() > 1) {
-            let quoted = format!("\"{holder}\"");
-            let has = |location: &LockLocation| location.text.as_deref().is_some_and(|text| text.contains(&quoted));
-            if locations.iter().filter(|location| has(location)).count() == 1 {
-                locations.retain(has);
-            }
+        if let Some(holder) = &self.holder
+            && locations.len() > 1
+            && locations.iter().filter(|location| mentions_holder(location, holder)).count() == 1
+        {
+            locations.retain(|location| mentions_holder(location, holder));
         }
-        let all: Vec<String> = locations.iter().map(name).collect();
+        let all: Vec<String> = locations.iter().map(daemon_set_of).collect();
         match (locations.pop(), locations.is_empty()) {
             (Some(only), true) => Ok(only),
             (None, _) => Err(Failure::usage("kured is not installed, and no lock was found")),
@@ -173,6 +171,16 @@ impl Release {
             }
         }
     }
+}
+
+/// `namespace/name` of the lock's DaemonSet.
+fn daemon_set_of(location: &LockLocation) -> String {
+    format!("{}/{}", location.namespace, location.name)
+}
+
+/// Whether the text of a lock has this holder as a JSON string.
+fn mentions_holder(location: &LockLocation, holder: &str) -> bool {
+    location.text.as_deref().is_some_and(|text| text.contains(&format!("\"{holder}\"")))
 }
 
 fn display_value(text: Option<&str>) -> &str {

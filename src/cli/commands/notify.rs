@@ -80,7 +80,9 @@ async fn result_of(session: &Session, request: &TestRequest) -> TestResult {
     loop {
         session.clock.sleep(POLL_INTERVAL).await;
         let keys = ReceiverKeys::from_facts(&session.facts(&[SourceId::ConfigMaps]).await, &session.settings);
-        if let Some(result) = keys.and_then(|keys| keys.result).filter(|result| result.id == request.id) {
+        if let Some(result) = keys.and_then(|keys| keys.result)
+            && result.id == request.id
+        {
             return result;
         }
     }

@@ -156,12 +156,14 @@ fn remove(file: &str, mark: &str) -> std::io::Result<String> {
 
 /// Searches for a program as `execvp` does.
 fn is_installed(program: &str, search_path: &str) -> bool {
-    let is_executable =
-        |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     if program.contains('/') {
         return is_executable(Path::new(program));
     }
     std::env::split_paths(search_path).any(|directory| is_executable(&directory.join(program)))
+}
+
+fn is_executable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
 }
 
 /// Joins the namespaces of PID 1. With `hostPID`, the pod is already in its PID namespace.

@@ -209,12 +209,11 @@ impl Watch<'_> {
 
     /// Opens a connection and adopts its settings. Fails only if waiting cannot help.
     async fn connect(&mut self) -> anyhow::Result<Result<Observer, Missing>> {
-        let unread = |error: &str| Ok(Err(Missing::Settings(UnknownSettings::Unread(error.to_owned()))));
         let connection = match Box::pin(Connection::open(self.common, &self.known)).await {
             Ok(connection) => connection,
             Err(error) => {
                 if let Some(Ambiguous::Unverified { why, .. }) = error.downcast_ref::<Ambiguous>() {
-                    return unread(why);
+                    return Ok(Err(unread_settings(why)));
                 }
                 return match error.downcast_ref::<ConnectError>() {
                     Some(ConnectError { cause }) if cause.is_transient() => {
@@ -232,7 +231,7 @@ impl Watch<'_> {
         // An API server that has just restarted can forbid what it allowed before, until it has loaded the roles.
         let installation = &connection.installation;
         if self.is_configured && !installation.is_configured() {
-            return unread("the API server no longer returns them");
+            return Ok(Err(unread_settings("the API server no longer returns them")));
         }
         self.common.announce(installation)?;
         (self.settings, self.is_configured) = (installation.settings.clone(), installation.is_configured());
@@ -326,11 +325,14 @@ impl Watch<'_> {
 
     /// The error for a timeout at which no API server responds.
     fn no_api_server(&self, errors: &str) -> Failure {
-        let before = self.last.as_ref().map_or_else(String::new, |(sample, at)| {
-            let ago = self.elapsed().saturating_sub(*at).as_secs();
-            let what = sample.result.summary().unwrap_or_else(|| "the cluster was healthy".to_owned());
-            format!("; the last response was {} ago: {what}", maint_core::text::duration(ago))
-        });
+        let before = match &self.last {
+            Some((sample, at)) => {
+                let ago = self.elapsed().saturating_sub(*at).as_secs();
+                let what = sample.result.summary().unwrap_or_else(|| "the cluster was healthy".to_owned());
+                format!("; the last response was {} ago: {what}", maint_core::text::duration(ago))
+            }
+            None => String::new(),
+        };
         let text = format!(
             "no API server responds after {}: {errors}{before}\n  hint: check k3s or kube-apiserver on a control-plane node; \
              list other addresses to try in [control_plane] api_servers",
@@ -338,6 +340,10 @@ impl Watch<'_> {
         );
         Failure { exit: Exit::TimedOut, text }
     }
+}
+
+fn unread_settings(why: &str) -> Missing {
+    Missing::Settings(UnknownSettings::Unread(why.to_owned()))
 }
 
 fn print(report: &PostCheckReport, common: &Common) -> anyhow::Result<()> {

@@ -88,7 +88,7 @@ impl Reboot {
 
     /// The action that the user has named, or else the only one that suits the scope. No user acts in a window.
     fn action_for(&self, scope: &Scope) -> Option<Action> {
-        self.action.or(action_of_scope(&scope.name).filter(|_| !self.tonight))
+        if self.tonight { self.action } else { self.action.or(action_of_scope(&scope.name)) }
     }
 
     /// Runs the subcommand in an existing session.

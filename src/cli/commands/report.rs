@@ -47,7 +47,11 @@ impl Report {
         });
         let is_past = so_far.is_none();
         let title = if is_past { "the last window" } else { "this window" };
-        let mut report = match so_far.map_or_else(|| self.choose(reports), Ok) {
+        let chosen = match so_far {
+            Some(report) => Ok(report),
+            None => self.choose(reports),
+        };
+        let mut report = match chosen {
             // The requested report may be one of the malformed ones.
             Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
             Err(failure) => return self.print_no_check(&session, common).unwrap_or_else(|| Err(failure.into())),
@@ -127,16 +131,14 @@ impl Report {
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
         // An unresolved report counts as the latest, regardless of timestamps.
-        let is_open =
-            |report: &MaintenanceReport| is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
         reports.sort_by_key(|report| (is_open(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0)));
-        let name = |report: &MaintenanceReport| report.metadata.name.clone().unwrap_or_default();
-        let newest: Vec<String> = reports.iter().rev().take(MAX_NAMES_IN_ERROR).map(name).collect();
-        let wanted = |report: &MaintenanceReport| match &self.name {
-            Some(wanted) => self.names(report) || report.spec.kind == *wanted,
-            None => report.spec.window.is_some(),
-        };
-        reports.into_iter().rfind(wanted).ok_or_else(|| match &self.name {
+        let newest: Vec<String> = reports
+            .iter()
+            .rev()
+            .take(MAX_NAMES_IN_ERROR)
+            .map(|report| report.metadata.name.clone().unwrap_or_default())
+            .collect();
+        reports.into_iter().rfind(|report| self.is_wanted(report)).ok_or_else(|| match &self.name {
             Some(wanted) if newest.is_empty() => {
                 Failure::usage(format!("report {wanted} not found; there are no reports"))
             }
@@ -147,6 +149,19 @@ impl Report {
             )),
         })
     }
+
+    /// Whether a report has the given name or kind. Without a name, the reports of windows are wanted.
+    fn is_wanted(&self, report: &MaintenanceReport) -> bool {
+        match &self.name {
+            Some(wanted) => self.names(report) || report.spec.kind == *wanted,
+            None => report.spec.window.is_some(),
+        }
+    }
+}
+
+/// Whether it is the report of a monitor's check that is not clear.
+fn is_open(report: &MaintenanceReport) -> bool {
+    is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear)
 }
 
 /// Whether a window needed its user only for runs that were held or have failed, and nothing does now.

@@ -102,18 +102,7 @@ impl Shutdown {
         let limit = self.deadline.unsigned_abs().saturating_sub(elapsed());
         let mut procedure = Procedure::new(author.by.clone(), own_pod(), session.now(), limit.as_secs().try_into()?);
 
-        let mut show = |shown: Shown<'_>| {
-            let lines = match shown {
-                Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed().as_secs()))],
-                Shown::FailedDeletion(error) => vec![format!("warning: failed to delete a pod: {error}")],
-                Shown::Warnings(warnings) if self.yes => {
-                    Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
-                }
-                // The plan has shown them.
-                Shown::Warnings(_) => Vec::new(),
-            };
-            drop(terminal::stderr(Text::from_iter(lines)));
-        };
+        let mut show = |shown: Shown<'_>| drop(terminal::stderr(self.progress(shown, elapsed())));
         let cancel = |run: &_| session.command(&author, run);
         let stop = async {
             tokio::join!(shutdowns.shut_down(&mut procedure, limit, &cancel, &mut show), has_service(&session, limit))
@@ -145,10 +134,24 @@ impl Shutdown {
         Ok(exit)
     }
 
+    /// The lines for an event of the shutdown.
+    fn progress(&self, shown: Shown<'_>, elapsed: Duration) -> Text {
+        let lines = match shown {
+            Shown::Progress(line) => vec![format!("{} {line}", duration(elapsed.as_secs()))],
+            Shown::FailedDeletion(error) => vec![format!("warning: failed to delete a pod: {error}")],
+            Shown::Warnings(warnings) if self.yes => {
+                Warning::lines(warnings).iter().map(|line| format!("warning: {line}")).collect()
+            }
+            // The plan has shown them.
+            Shown::Warnings(_) => Vec::new(),
+        };
+        Text::from_iter(lines)
+    }
+
     async fn plan(&self, common: &Common) -> anyhow::Result<ShutdownPlanReport> {
         let settings = self.input.settings(common).await?;
         let gathered = self.input.gather(common, &settings, SOURCES.into(), None).await?;
-        let own_pod = own_pod().filter(|_| self.input.is_live());
+        let own_pod = if self.input.is_live() { own_pod() } else { None };
         let plan = Plan::build(&gathered.facts, &settings, own_pod.as_deref());
         let seconds = self.deadline.as_secs();
         let mut report =

@@ -120,8 +120,6 @@ async fn period_to_skip(session: &Session, node: &Node, active: &[Maintenance]) 
 /// Stores the hold unless the node has one that lasts as long. Returns the node's hold, if it is readable, and whether
 /// it is new. A run writes to its node, so a conflict is retried.
 async fn store(session: &Session, mut node: Node, wanted: &Hold) -> anyhow::Result<(Option<Hold>, bool)> {
-    let is_conflict =
-        |error: &anyhow::Error| error.downcast_ref().is_some_and(|it: &Failure| it.exit == Exit::Conflict);
     for _ in 0..MAX_ATTEMPTS {
         let current = node.hold(session.now());
         let hold = match (hold_for_skip(&current, wanted.clone()), current) {
@@ -135,6 +133,10 @@ async fn store(session: &Session, mut node: Node, wanted: &Hold) -> anyhow::Resu
         }
     }
     Err(conflict(format!("cannot skip {}, because its Node keeps changing; try again", node.metadata.name)))
+}
+
+fn is_conflict(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Failure>().is_some_and(|failure| failure.exit == Exit::Conflict)
 }
 
 /// Says which window is skipped, and when the node can reboot again.

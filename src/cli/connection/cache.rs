@@ -34,8 +34,7 @@ pub(super) struct Cache {
 impl Cache {
     /// Returns `None` without a cache directory, or if the kubeconfig has no CA.
     pub fn for_access(access: &Access) -> Option<Self> {
-        let folder = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let root = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")))?;
+        let root = absolute_path_in("XDG_CACHE_HOME").or_else(|| Some(absolute_path_in("HOME")?.join(".cache")))?;
         let path = root.join("maint").join(format!("{}.json", access.authority_digest()?));
         Some(Self { path, server: access.server() })
     }
@@ -58,6 +57,11 @@ impl Cache {
             tracing::info!(%error, "cannot write {}", self.path.display());
         }
     }
+}
+
+/// The path in an environment variable, unless it is relative.
+fn absolute_path_in(variable: &str) -> Option<PathBuf> {
+    std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute())
 }
 
 fn replace(path: &Path, content: &Remembered) -> std::io::Result<()> {

@@ -39,14 +39,15 @@ pub(super) fn newest_timestamp(objects: &Objects, newest_lease: Option<Timestamp
     };
     // By their own clock, Leases that were saved long before the rest would look fresh.
     let at = objects.of(&Node::SPEC).iter().filter_map(last_change).max()?;
-    (at.duration_since(renewed) > MAX_SAVING_TIME).then(|| {
-        let age = maint_core::text::duration(at.duration_since(renewed).as_secs());
-        let note = format!(
-            "the Leases in the dump are {age} older than its Nodes, so its time is that of the Nodes, {at}; save all \
-             files again, or set the time with --now"
-        );
-        NewestTimestamp { at, note }
-    })
+    if at.duration_since(renewed) <= MAX_SAVING_TIME {
+        return None;
+    }
+    let age = maint_core::text::duration(at.duration_since(renewed).as_secs());
+    let note = format!(
+        "the Leases in the dump are {age} older than its Nodes, so its time is that of the Nodes, {at}; save all \
+         files again, or set the time with --now"
+    );
+    Some(NewestTimestamp { at, note })
 }
 
 fn last_change(object: &Object) -> Option<Timestamp> {

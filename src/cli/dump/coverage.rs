@@ -121,10 +121,21 @@ impl Coverage {
     pub fn of_status(location: &Location, json: &str) -> Result<(Subject, Self), DumpError> {
         let status: Value = serde_json::from_str(json).unwrap_or_default();
         let group = status["details"]["group"].as_str().unwrap_or_default();
-        let named = status["details"]["kind"].as_str().map(|name| Subject::Kind((group.to_owned(), name.to_owned())));
-        let Some(subject) = named.or_else(|| Some(Subject::of_file(&location.file)).filter(Subject::is_read)) else {
-            let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
-            return Err(DumpError::new(&location.file, Some(location.line), "Status does not name a kind", help));
+        let subject = match status["details"]["kind"].as_str() {
+            Some(name) => Subject::Kind((group.to_owned(), name.to_owned())),
+            None => {
+                let of_file = Subject::of_file(&location.file);
+                if !of_file.is_read() {
+                    let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
+                    return Err(DumpError::new(
+                        &location.file,
+                        Some(location.line),
+                        "Status does not name a kind",
+                        help,
+                    ));
+                }
+                of_file
+            }
         };
         let reason = status["reason"].as_str().unwrap_or("no reason");
         let kind = match (reason, status["code"].as_i64().unwrap_or_default()) {

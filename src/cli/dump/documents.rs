@@ -124,11 +124,14 @@ pub fn scan(
                     if is_in_yaml && !lines(piece).any(|line| line.starts_with("apiVersion:")) {
                         return Err(damaged(1, "other text interrupts the YAML document before this line".to_owned()));
                     }
-                    let json = mentions_objects(piece).then(|| yaml::to_json(piece)).transpose();
-                    let json = json.map_err(|(within, problem)| damaged(within, format!("invalid YAML: {problem}")))?;
-                    is_in_yaml = json.is_some();
-                    let part = json.map(|text| Part::Yaml(Json { range: 0..text.len(), text: Arc::new(text) }));
-                    (piece.len(), Some(part.unwrap_or(Part::Foreign)))
+                    is_in_yaml = mentions_objects(piece);
+                    if is_in_yaml {
+                        let text = yaml::to_json(piece)
+                            .map_err(|(within, problem)| damaged(within, format!("invalid YAML: {problem}")))?;
+                        (piece.len(), Some(Part::Yaml(Json { range: 0..text.len(), text: Arc::new(text) })))
+                    } else {
+                        (piece.len(), Some(Part::Foreign))
+                    }
                 }
             }
         };
@@ -177,21 +180,32 @@ enum Line {
 }
 
 fn classify(line: &str) -> Line {
-    let starts =
-        |word: &str| line.strip_prefix(word).is_some_and(|rest| rest.chars().next().is_none_or(char::is_whitespace));
-    let is_key = |key: &str| !key.is_empty() && !key.contains(char::is_whitespace);
     match line.trim_start().chars().next() {
         None | Some('#') => Line::Filler,
         _ if line.starts_with([' ', '\t', '{', '}', ']']) => Line::Yaml,
-        _ if starts("---") || starts("...") => Line::Separator,
+        _ if starts_with_word(line, "---") || starts_with_word(line, "...") => Line::Separator,
         _ if line.starts_with(LOG_START) => Line::LogStart,
         _ if MESSAGES.iter().any(|start| line.starts_with(start)) => Line::Message,
-        _ if ["NAME", "NAMESPACE", "LAST"].into_iter().any(starts) && !line.contains(char::is_lowercase) => Line::Table,
-        _ if starts("-") || line.split_once(':').is_some_and(|(key, _)| is_key(key) && starts(&format!("{key}:"))) => {
-            Line::Yaml
-        }
+        _ if is_table_header(line) => Line::Table,
+        _ if starts_with_word(line, "-") || starts_with_key(line) => Line::Yaml,
         _ => Line::Text,
     }
+}
+
+fn starts_with_word(line: &str, word: &str) -> bool {
+    line.strip_prefix(word).is_some_and(|rest| rest.chars().next().is_none_or(char::is_whitespace))
+}
+
+/// Whether a line starts like an entry of a YAML mapping.
+fn starts_with_key(line: &str) -> bool {
+    let Some((key, _)) = line.split_once(':') else { return false };
+    !key.is_empty() && !key.contains(char::is_whitespace) && starts_with_word(line, &format!("{key}:"))
+}
+
+/// Whether a line is the header of one of kubectl's tables.
+fn is_table_header(line: &str) -> bool {
+    ["NAME", "NAMESPACE", "LAST"].into_iter().any(|title| starts_with_word(line, title))
+        && !line.contains(char::is_lowercase)
 }
 
 /// The YAML document at the start of a text. The output of several commands has no separators, so a document also ends
@@ -201,13 +215,17 @@ fn yaml_piece(text: &str) -> &str {
     for line in lines(text) {
         let is_top = !line.starts_with([' ', '\t']);
         let repeats = line.starts_with("apiVersion:") && std::mem::replace(&mut has_version, true);
-        let is_other = || !matches!(classify(line), Line::Yaml | Line::Filler) || starts_json(&text[length..]);
-        if length > 0 && is_top && (repeats || line.starts_with('\u{feff}') || is_other()) {
+        if length > 0 && is_top && (repeats || line.starts_with('\u{feff}') || !is_yaml(line, &text[length..])) {
             break;
         }
         length += line.len();
     }
     &text[..length]
+}
+
+/// Whether a line can belong to a YAML document. `rest` is the text from the start of that line.
+fn is_yaml(line: &str, rest: &str) -> bool {
+    matches!(classify(line), Line::Yaml | Line::Filler) && !starts_json(rest)
 }
 
 #[cfg(test)]

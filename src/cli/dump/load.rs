@@ -68,7 +68,8 @@ pub fn load(path: &Path, limits: Limits) -> Result<(Objects, Vec<String>), DumpE
         let is_data = ["json", "yaml", "yml"]
             .iter()
             .any(|end| file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(end)));
-        let named = Some(Subject::of_file(&file)).filter(|subject| is_data && subject.is_read());
+        let subject = Subject::of_file(&file);
+        let named = if is_data && subject.is_read() { Some(subject) } else { None };
         let read = match read_text(&file, &*file == path, &mut bytes_left, limits)? {
             Text::Read(text) => add_file(&mut objects, &file, text),
             Text::Skipped(why) => Ok(Content { skipped: Some((why, 1)), has_failed: true, ..Content::default() }),
@@ -119,7 +120,7 @@ pub fn load(path: &Path, limits: Limits) -> Result<(Objects, Vec<String>), DumpE
         notes.push(format!("skipped {}; no built-in gate reads its kind", problem.summary()));
         first_problem.get_or_insert(problem);
     }
-    if let Some(problem) = first_problem.filter(|_| !has_objects) {
+    if !has_objects && let Some(problem) = first_problem {
         return Err(problem);
     }
     if notes.others > 0 {

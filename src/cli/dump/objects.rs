@@ -53,7 +53,8 @@ impl Object {
 
     /// `Kind namespace/name`
     pub fn describe(&self, kind: &str) -> ObjectName {
-        let [namespace, name] = [&*self.namespace, &*self.name].map(|part| Some(part).filter(|part| !part.is_empty()));
+        let [namespace, name] =
+            [&*self.namespace, &*self.name].map(|part| if part.is_empty() { None } else { Some(part) });
         ObjectName::new(kind, namespace, name)
     }
 
@@ -205,8 +206,10 @@ impl Objects {
             Err(error) => return Err(location.error(format!("invalid document: {error}"), SAVE_AGAIN)),
         };
         let (api_version, kind) = (parse::<String>(envelope.api_version), parse::<String>(envelope.kind));
-        let Some((api_version, kind)) = api_version.as_deref().zip(kind.as_deref()).or(within.typed) else {
-            return Ok(None);
+        let (api_version, kind) = match (api_version.as_deref(), kind.as_deref(), within.typed) {
+            (Some(api_version), Some(kind), _) => (api_version, kind),
+            (_, _, Some(of_list)) => of_list,
+            _ => return Ok(None),
         };
         let metadata = envelope.metadata.map_or_default(|metadata| members(metadata.get()));
         let text = |key: &str| parse::<String>(metadata.get(key).copied()).unwrap_or_default();
@@ -289,9 +292,8 @@ impl Objects {
         kinds.extend(list.typed.map(|(api_version, kind)| kind_of(api_version, kind)));
         // Only a list shows which CRDs exist. A single CRD does not rule out others.
         if kinds.contains(&crd) && !is_page {
-            let group = |crd: &Object| parse::<String>(field(field(crd.json.as_str(), "spec")?.get(), "group"));
             let added = self.by_kind.get(&crd).into_iter().flatten().skip(known_crds);
-            self.crd_groups.get_or_insert_default().extend(added.filter_map(group));
+            self.crd_groups.get_or_insert_default().extend(added.filter_map(group_of_crd));
         }
         let file = &location.file;
         let coverage = match (is_page, kinds.is_empty()) {
@@ -302,8 +304,10 @@ impl Objects {
             (false, true) => Coverage::EmptyList { file: Arc::clone(file) },
             (false, false) => Coverage::Listed,
         };
-        let named = kinds.is_empty().then(|| Subject::of_file(file));
-        for subject in kinds.into_iter().map(Subject::Kind).chain(named) {
+        if kinds.is_empty() {
+            self.mark(Subject::of_file(file), coverage.clone());
+        }
+        for subject in kinds.into_iter().map(Subject::Kind) {
             self.mark(subject, coverage.clone());
         }
         Ok(())
@@ -345,6 +349,10 @@ impl Objects {
     }
 }
 
+fn group_of_crd(crd: &Object) -> Option<String> {
+    parse::<String>(field(field(crd.json.as_str(), "spec")?.get(), "group"))
+}
+
 impl Dump {
     /// What the dump shows of maint's installation. A list that failed or lacks pages shows nothing.
     pub fn search(&self, at: Timestamp) -> Search {
@@ -369,14 +377,17 @@ impl Dump {
 }
 
 fn conflict(kind: &str, first: &Object, second: &Object) -> DumpError {
-    let version = |object: &Object| object.value()["metadata"]["resourceVersion"].as_str().unwrap_or("none").to_owned();
     let problem = format!(
         "{} differs from the one in {}:{} (resourceVersion {} and {})",
         second.describe(kind),
         first.location.file.display(),
         first.location.line,
-        version(second),
-        version(first)
+        resource_version(second),
+        resource_version(first)
     );
     second.location.error(problem, "the files were saved at different times; keep only one set")
+}
+
+fn resource_version(object: &Object) -> String {
+    object.value()["metadata"]["resourceVersion"].as_str().unwrap_or("none").to_owned()
 }

@@ -75,18 +75,13 @@ impl<'a> Reader<'a> {
         let (value, doubt): (Vec<&Object>, _) = match daemons {
             Some((_, Err((kind, detail)))) => return Observation::Failed { kind, detail, at },
             Some((description, Ok(selectors))) => {
-                let is_selected = |pod: &&Object| selectors.iter().any(|selector| selects(selector, pod));
-                (objects.iter().filter(is_selected).collect(), missing_pods(description, &selectors, objects))
+                let selected = objects.iter().filter(|pod| selectors.iter().any(|selector| selects(selector, pod)));
+                (selected.collect(), missing_pods(description, &selectors, objects))
             }
             None => {
                 let namespaces = spec.namespaces.names(self.settings);
-                let is_selected = |object: &&Object| {
-                    // Keep an object that lacks its namespace, so that the gate can report it.
-                    let namespace = &*object.namespace;
-                    (namespace.is_empty() || namespaces.as_ref().is_none_or(|names| names.contains(&namespace)))
-                        && spec.label_selector.is_none_or(|selector| has_label(&object.labels(), selector))
-                };
-                let value: Vec<&Object> = objects.iter().filter(is_selected).collect();
+                let value: Vec<&Object> =
+                    objects.iter().filter(|object| is_listed(object, spec, namespaces.as_deref())).collect();
                 let doubt = if value.is_empty() { self.missing_namespace(spec, objects) } else { None };
                 (value, doubt.or_else(|| self.missing_node(spec, objects)))
             }
@@ -106,12 +101,14 @@ impl<'a> Reader<'a> {
         let (name, at) = (list_name(spec), self.at);
         match snapshot.lists.get(&name) {
             Some(Observation::Known { value: saved, .. }) => {
-                let is_saved = |name: &&str| saved.iter().any(|file| file == name);
                 let needed = spec.namespaces.names(self.settings);
-                (!saved.is_empty() && !needed.is_some_and(|names| names.iter().all(is_saved))).then(|| {
-                    let saved = saved.join(", ");
-                    self.partial(format!("the snapshot has {name} only from {saved}; take it with these settings"))
-                })
+                let has_needed =
+                    needed.is_some_and(|names| names.iter().all(|name| saved.iter().any(|file| file == name)));
+                if saved.is_empty() || has_needed {
+                    return None;
+                }
+                let saved = saved.join(", ");
+                Some(self.partial(format!("the snapshot has {name} only from {saved}; take it with these settings")))
             }
             Some(Observation::Absent { .. }) => Some(Observation::Absent { at }),
             Some(Observation::Failed { kind, detail, .. }) => {
@@ -173,15 +170,13 @@ impl<'a> Reader<'a> {
 
     /// Detects a renewed node Lease without a Node, which means that only some nodes were saved.
     fn missing_node(&self, spec: &SourceSpec, nodes: &[Object]) -> Option<String> {
-        let newest = self.dump.newest_lease().filter(|_| spec.id == SourceId::Nodes)?;
+        if spec.id != SourceId::Nodes {
+            return None;
+        }
+        let newest = self.dump.newest_lease()?;
         let known: BTreeSet<&str> = nodes.iter().map(|node| &*node.name).collect();
-        let is_orphaned = |lease: &&Object| {
-            &*lease.namespace == Lease::NODE_NAMESPACE
-                && !lease.name.is_empty()
-                && !known.contains(&*lease.name)
-                && renew_time(lease).is_some_and(|renewed| newest.duration_since(renewed).as_secs() <= ALIVE_SECONDS)
-        };
-        let missing = &self.dump.objects.of(&Lease::SPEC).iter().find(is_orphaned)?.name;
+        let mut leases = self.dump.objects.of(&Lease::SPEC).iter();
+        let missing = &leases.find(|lease| !known.contains(&*lease.name) && is_of_live_node(lease, newest))?.name;
         Some(format!(
             "the dump has a current Lease for {missing} but no Node {missing}; save the output of `kubectl get \
              nodes -A -o yaml` without names or selectors"
@@ -209,6 +204,21 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Whether a Lease is a node's, and was renewed at about the time of the `newest` one.
+fn is_of_live_node(lease: &Object, newest: Timestamp) -> bool {
+    &*lease.namespace == Lease::NODE_NAMESPACE
+        && !lease.name.is_empty()
+        && renew_time(lease).is_some_and(|renewed| newest.duration_since(renewed).as_secs() <= ALIVE_SECONDS)
+}
+
+/// Whether an object is in one of the namespaces, if they are limited, and has the source's label.
+fn is_listed(object: &Object, spec: &SourceSpec, namespaces: Option<&[&str]>) -> bool {
+    // Keep an object that lacks its namespace, so that the gate can report it.
+    let namespace = &*object.namespace;
+    (namespace.is_empty() || namespaces.is_none_or(|names| names.contains(&namespace)))
+        && spec.label_selector.is_none_or(|selector| has_label(&object.labels(), selector))
+}
+
 /// Detects a DaemonSet whose namespace has no pods. `description` starts the message, such as `kured runs`.
 fn missing_pods(description: &str, selectors: &[PodSelector], pods: &[Object]) -> Option<String> {
     let namespace =
@@ -220,8 +230,11 @@ fn missing_pods(description: &str, selectors: &[PodSelector], pods: &[Object]) -
 }
 
 fn selects(selector: &PodSelector, pod: &Object) -> bool {
-    let has_all = |labels: Value| selector.labels.iter().all(|(key, value)| labels[key] == **value);
-    *pod.namespace == *selector.namespace && has_all(pod.labels())
+    if *pod.namespace != *selector.namespace {
+        return false;
+    }
+    let labels = pod.labels();
+    selector.labels.iter().all(|(key, value)| labels[key] == **value)
 }
 
 fn has_label(labels: &Value, selector: &str) -> bool {

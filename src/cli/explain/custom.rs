@@ -14,10 +14,10 @@ use crate::cli::terminal::Text;
 pub(super) fn explain(name: &str, settings: &Settings) -> Result<(Text, Value), Failure> {
     let Some(gate) = settings.custom.iter().find(|gate| gate.id.as_str().eq_ignore_ascii_case(name)) else {
         let known = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
-        let help = UnknownName::new("gate", name, known).nearest.map_or_else(
-            || "use --config to specify the file that defines it".to_owned(),
-            |nearest| format!("did you mean `{nearest}`?"),
-        );
+        let help = match UnknownName::new("gate", name, known).nearest {
+            Some(nearest) => format!("did you mean `{nearest}`?"),
+            None => "use --config to specify the file that defines it".to_owned(),
+        };
         return Err(Failure::usage(format!("the configuration has no gate `{name}`\n  help: {help}")));
     };
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();

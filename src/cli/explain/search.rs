@@ -61,8 +61,7 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
     let reasons = Reason::ALL.iter().map(|reason| (reason.as_str(), runbooks::page_of(*reason)));
     let pages = topics.iter().map(|topic| (topic.name, topic.text.as_str())).chain(gates).chain(reasons);
 
-    let rank = |name, text| Reverse((count(&phrase, name).min(1), count(&phrase, &without_links(text))));
-    let mut found: Vec<_> = pages.map(|(name, text)| (rank(name, text), name)).collect();
+    let mut found: Vec<_> = pages.map(|(name, text)| (page_rank(&phrase, name, text), name)).collect();
     found.retain(|(Reverse(counts), _)| *counts != (0, 0));
     found.sort_unstable();
 
@@ -74,6 +73,11 @@ pub(super) fn pages_with(phrase: &str) -> Vec<&'static str> {
         }
     }
     names
+}
+
+/// The sort key of a page: whether its name has the phrase, and how often its text does.
+fn page_rank(phrase: &[String], name: &str, text: &str) -> Reverse<(usize, usize)> {
+    Reverse((count(phrase, name).min(1), count(phrase, &without_links(text))))
 }
 
 /// A section that a search has found.
@@ -108,11 +112,9 @@ fn without_contractions(phrase: &str) -> String {
 fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<Hit<'a>> {
     let fillers = words(FILLERS);
     let subject: Vec<&String> = phrase.iter().filter(|word| !fillers.contains(word)).collect();
-    let both_ways = |text: &str| [words(text), words(&text.to_lowercase())].concat();
-
     let mut found = Vec::new();
     for section in sections {
-        let (mut heading, body) = (both_ways(section.heading), both_ways(&section.body));
+        let (mut heading, body) = (words_both_ways(section.heading), words_both_ways(&section.body));
         // The name of a guide's file often has a synonym of its title.
         let file = words(section.path.trim_end_matches(".md").rsplit('/').next().unwrap_or_default());
         let names_file = section.is_title && file == phrase;
@@ -130,7 +132,7 @@ fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<Hi
         let text = if in_heading > 0 { section.body.clone() } else { section.body.split("```").step_by(2).collect() };
         let is_exact = count(phrase, section.heading) > 0;
         let is_whole_guide = section.is_title && in_heading == subject.len();
-        let uses = both_ways(&text).iter().filter(|word| subject.contains(word)).count();
+        let uses = words_both_ways(&text).iter().filter(|word| subject.contains(word)).count();
         let by_heading =
             (words(section.heading) == phrase, names_file, in_heading + anywhere, is_exact, is_whole_guide);
         let rank = (by_heading, count(phrase, &text), uses);
@@ -139,4 +141,9 @@ fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<Hi
 
     found.sort_by_key(|(rank, _)| *rank);
     found.into_iter().map(|(_, hit)| hit).collect()
+}
+
+/// The words of a text, with a name such as `CoreDNS` both in its parts and as one word.
+fn words_both_ways(text: &str) -> Vec<String> {
+    [words(text), words(&text.to_lowercase())].concat()
 }

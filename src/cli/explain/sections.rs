@@ -72,11 +72,10 @@ fn with_command(label: &str, target: &str) -> String {
 /// A row of a table as an item of a list, which can be wrapped.
 fn list_item(header: &'static str, row: &'static str) -> String {
     let cells = |line: &'static str| line.trim_matches('|').split(" | ").map(str::trim);
-    let with_title =
-        |(title, cell): (&str, &str)| if title.is_empty() { cell.to_owned() } else { format!("{title}: {cell}") };
-
-    let lines: Vec<String> =
-        cells(header).zip(cells(row)).filter(|(_, cell)| !cell.is_empty()).map(with_title).collect();
+    let mut lines = Vec::new();
+    for (title, cell) in cells(header).zip(cells(row)).filter(|(_, cell)| !cell.is_empty()) {
+        lines.push(if title.is_empty() { cell.to_owned() } else { format!("{title}: {cell}") });
+    }
     format!("- {}\n", lines.join("\n  - "))
 }
 

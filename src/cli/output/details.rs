@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::v1alpha1::{
-    DrainStatus, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry,
+    DowntimeStatus, DrainStatus, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry,
 };
 use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
 use maint_core::command;
@@ -66,14 +66,15 @@ pub fn verdict(maintenance: &Maintenance, style: Style, now: Timestamp) -> Text 
     let (status, explanation) = (severity_of(maintenance), maintenance.explain());
     let line = line(maintenance, explanation.as_ref(), now);
     let mut text = Text::from(style.headline(status, line));
+    text.indent(2).lines(explanation.iter().flat_map(Explanation::lines));
+
     // The message of a successful run contains the downtime.
     let has_failed = matches!(maintenance.phase(), Phase::Failed | Phase::Cancelled);
-    let downtime =
-        maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.reported_downtime()?.summary());
-    let drain = maintenance.status.as_ref().filter(|_| has_failed).and_then(|status| status.drain.as_ref());
-    let erased = drain.and_then(DrainStatus::erased_line);
-
-    text.indent(2).lines(explanation.iter().flat_map(Explanation::lines)).lines(downtime).lines(erased);
+    if has_failed && let Some(status) = &maintenance.status {
+        let downtime = status.reported_downtime().and_then(DowntimeStatus::summary);
+        let erased = status.drain.as_ref().and_then(DrainStatus::erased_line);
+        text.indent(2).lines(downtime).lines(erased);
+    }
     text
 }
 
@@ -90,7 +91,9 @@ fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Times
     if !status.outcome.is_empty() {
         let _ = write!(line, " ({})", status.outcome);
     }
-    if let Some(started) = status.step_started_at.as_ref().and_then(Time::instant).filter(|_| !phase.is_terminal()) {
+    if !phase.is_terminal()
+        && let Some(started) = status.step_started_at.as_ref().and_then(Time::instant)
+    {
         let _ = write!(line, " for {}", format_age(started, now));
     }
     let message = explanation.map_or(&status.message, |explanation| &explanation.headline);
@@ -180,11 +183,6 @@ fn next_steps(maintenance: &Maintenance, now: Timestamp) -> Vec<NextStep> {
 
 fn node(text: &mut Text, status: &MaintenanceStatus) {
     let Some(node) = &status.node else { return };
-    let change = |before: &str, after: &str| match (before == after, after.is_empty()) {
-        (_, true) => before.to_owned(),
-        (true, _) => format!("{before} (unchanged)"),
-        _ => format!("{before} -> {after}"),
-    };
     let mut rows = vec![
         vec!["boot ID".to_owned(), change(&node.boot_id_before, &node.boot_id_after)],
         vec!["kernel".to_owned(), change(&node.kernel_before, &node.kernel_after)],
@@ -196,6 +194,17 @@ fn node(text: &mut Text, status: &MaintenanceStatus) {
         rows.push(vec!["cordon".to_owned(), "set before the run; left in place".to_owned()]);
     }
     text.section("node").table(&[], rows);
+}
+
+/// A value before and after the run. `after` is empty if it is not known.
+fn change(before: &str, after: &str) -> String {
+    if after.is_empty() {
+        before.to_owned()
+    } else if before == after {
+        format!("{before} (unchanged)")
+    } else {
+        format!("{before} -> {after}")
+    }
 }
 
 fn timeline(text: &mut Text, maintenance: &Maintenance, status: &MaintenanceStatus) {

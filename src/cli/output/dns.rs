@@ -18,15 +18,18 @@ pub(super) fn summary(dns: &DnsStatus) -> String {
 
 /// The statistics, followed by the events.
 pub(super) fn lines(dns: &DnsStatus) -> Vec<String> {
-    let event = |event: &DnsEvent| match event.ready {
-        None => format!("{}  unknown", local_time::event(&event.at)),
-        Some(0) => format!("{}  NONE ready", local_time::event(&event.at)),
-        Some(ready) => format!("{}  {ready} ready", local_time::event(&event.at)),
-    };
-    let mut lines: Vec<String> = dns.events.iter().map(event).collect();
+    let mut lines: Vec<String> = dns.events.iter().map(event_line).collect();
     if dns.events_left_out > 0 {
         lines.insert(DnsStatus::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
     lines.extend(dns.counted_until.iter().map(|until| format!("{}  end of measurement", local_time::event(until))));
     std::iter::once(summary(dns)).chain(lines).collect()
+}
+
+fn event_line(event: &DnsEvent) -> String {
+    match event.ready {
+        None => format!("{}  unknown", local_time::event(&event.at)),
+        Some(0) => format!("{}  NONE ready", local_time::event(&event.at)),
+        Some(ready) => format!("{}  {ready} ready", local_time::event(&event.at)),
+    }
 }

@@ -123,14 +123,16 @@ fn headline(report: &DoctorReport, style: Style) -> Line {
         Verdict::Clear if needs_user => (Status::Warn, "WAITING for you"),
         Verdict::Clear => (Status::Pass, "READY"),
     };
-    let parts: Vec<String> = [
-        (blocks > 0).then(|| count(blocks, "problem")),
-        (unknowns > 0).then(|| format!("{unknowns} unknown")),
-        (warnings > 0).then(|| count(warnings, "warning")),
-    ]
-    .into_iter()
-    .flatten()
-    .collect();
+    let mut parts = Vec::new();
+    if blocks > 0 {
+        parts.push(count(blocks, "problem"));
+    }
+    if unknowns > 0 {
+        parts.push(format!("{unknowns} unknown"));
+    }
+    if warnings > 0 {
+        parts.push(count(warnings, "warning"));
+    }
     let summary = match (parts.is_empty(), report.verdict) {
         (true, Verdict::Clear) => "no problems found".to_owned(),
         (true, _) => "no check returned a result".to_owned(),

@@ -7,10 +7,6 @@ pub(super) const TITLE: &str = "time without a Ready pod";
 
 /// One row for each workload that was or may have been down.
 pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
-    let row = |one: &WorkloadDowntime| {
-        let part = if one.database { "primary of " } else { "" };
-        vec![format!("{part}{} {}/{}", one.kind, one.namespace, one.name), one.time()]
-    };
     let mut rows: Vec<Vec<String>> = downtime.affected().map(row).collect();
     if downtime.workloads_left_out > 0 {
         rows.push(vec![format!("{} more", downtime.workloads_left_out), "not listed".to_owned()]);
@@ -19,4 +15,9 @@ pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
         rows.push(vec!["(incomplete)".to_owned(), String::new()]);
     }
     rows
+}
+
+fn row(one: &WorkloadDowntime) -> Vec<String> {
+    let part = if one.database { "primary of " } else { "" };
+    vec![format!("{part}{} {}/{}", one.kind, one.namespace, one.name), one.time()]
 }

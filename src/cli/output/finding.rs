@@ -106,17 +106,21 @@ fn gate_width() -> usize {
 
 /// Leaves out the findings that would read like an earlier one, as when several gates cannot read one source.
 pub(super) fn distinct<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Vec<&'a Finding> {
-    let shown = |one: &'a Finding| {
-        (one.status, one.reason, &one.message, &one.evidence, one.other_effects().collect::<Vec<_>>())
-    };
-
     let mut kept = Vec::new();
     for finding in findings {
-        if kept.iter().copied().all(|earlier| shown(earlier) != shown(finding)) {
+        if kept.iter().copied().all(|earlier| !reads_alike(earlier, finding)) {
             kept.push(finding);
         }
     }
     kept
+}
+
+fn reads_alike(one: &Finding, other: &Finding) -> bool {
+    one.status == other.status
+        && one.reason == other.reason
+        && one.message == other.message
+        && one.evidence == other.evidence
+        && one.other_effects().eq(other.other_effects())
 }
 
 /// The first entries of a check's evidence, one per line, and the number of the others.

@@ -82,8 +82,8 @@ impl HistoryEntry {
         let status = maintenance.status.as_ref();
         // The run ended when it entered its terminal phase.
         let ended = status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
-        let seconds = match (ended.filter(|_| phase.is_terminal()), maintenance.created()) {
-            (Some(ended), Some(created)) => Some(ended.duration_since(created).as_secs().max(0)),
+        let seconds = match (ended, maintenance.created()) {
+            (Some(ended), Some(created)) if phase.is_terminal() => Some(ended.duration_since(created).as_secs().max(0)),
             _ => None,
         };
         Self {
@@ -95,7 +95,7 @@ impl HistoryEntry {
             phase: phase.into(),
             outcome: status.map_or_default(|status| status.outcome.to_string()),
             seconds,
-            run_seconds: maintenance.run_seconds(now).filter(|_| phase.is_terminal()),
+            run_seconds: if phase.is_terminal() { maintenance.run_seconds(now) } else { None },
             requested_by: maintenance.spec.requested_by.clone(),
             requested_by_username: maintenance.spec.requested_by_username.clone(),
             message: status.map_or_default(|status| status.message.clone()),

@@ -73,14 +73,11 @@ fn grant(maintenance: &Maintenance, status: &MaintenanceStatus, kured: &KuredSta
 
 fn lock(maintenance: &Maintenance, kured: &KuredStatus, now: Timestamp) -> Option<String> {
     let over = maintenance.phase().is_terminal();
-    let ours = |at: &Time| match at.instant() {
-        Some(from) => {
-            format!("held by maint since {}, for {}", event(at), duration(now.duration_since(from).as_secs()))
-        }
-        None => format!("held by maint since {at}"),
-    };
     if let Some(closing) = &kured.closing {
-        return Some(closing.taken_at.as_ref().map_or_else(|| "not held by maint yet".to_owned(), ours));
+        return Some(match &closing.taken_at {
+            Some(at) => held_by_maint(at, now),
+            None => "not held by maint yet".to_owned(),
+        });
     }
     if let Some(gone) = &kured.lock_gone_since {
         return Some(format!("gone since {}, boot ID unchanged", event(gone)));
@@ -91,7 +88,21 @@ fn lock(maintenance: &Maintenance, kured: &KuredStatus, now: Timestamp) -> Optio
     }
     let held = kured.held_since.as_ref()?;
     let finalizers = maintenance.metadata.finalizers.as_ref().is_none_or(Vec::is_empty);
-    Some(if over && finalizers { format!("held by maint from {}, released", event(held)) } else { ours(held) })
+    Some(if over && finalizers {
+        format!("held by maint from {}, released", event(held))
+    } else {
+        held_by_maint(held, now)
+    })
+}
+
+/// Describes a lock that maint has held since `at`.
+fn held_by_maint(at: &Time, now: Timestamp) -> String {
+    match at.instant() {
+        Some(from) => {
+            format!("held by maint since {}, for {}", event(at), duration(now.duration_since(from).as_secs()))
+        }
+        None => format!("held by maint since {at}"),
+    }
 }
 
 /// Describes when a finished run releases the lock.

@@ -172,9 +172,10 @@ fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
         _ if holder.name == MANUAL => format!("{}: locked manually", holder.name),
         _ => format!("{}: node", holder.name),
     };
-    let age = holder
-        .created
-        .map_or_else(|| ", no creation time".to_owned(), |at| format!(", held for {}", format_age(at, now)));
+    let age = match holder.created {
+        Some(at) => format!(", held for {}", format_age(at, now)),
+        None => ", no creation time".to_owned(),
+    };
     let expired = if holder.expired { ", expired" } else { "" };
     let cordoned = if holder.unschedulable == Some(true) && !holder.ours { ", kured will not uncordon it" } else { "" };
     format!("{who}{age}{expired}{cordoned}")

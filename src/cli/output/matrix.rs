@@ -70,13 +70,15 @@ pub struct EarlierSweep {
 
 impl From<&MatrixReport> for EarlierSweep {
     fn from(report: &MatrixReport) -> Self {
-        let not_ready = |server: &&ApiServer| server.readiness != Readiness::Ready;
-        let server = || {
-            let found = report.api_servers.iter().find(not_ready);
-            found.map_or_else(String::new, |server| format!("API server {} was not ready", server.name))
+        let what = if let Some(problem) = report.problems.first() {
+            problem.clone()
+        } else if let Some(suspect) = report.suspects.first() {
+            suspect.what.clone()
+        } else if let Some(server) = report.api_servers.iter().find(|server| server.readiness != Readiness::Ready) {
+            format!("API server {} was not ready", server.name)
+        } else {
+            String::new()
         };
-        let suspect = || report.suspects.first().map(|suspect| suspect.what.clone());
-        let what = report.problems.first().cloned().or_else(suspect).unwrap_or_else(server);
         Self { verdict: report.verdict, what }
     }
 }
@@ -206,17 +208,20 @@ impl MatrixReport {
     /// worse.
     #[must_use]
     pub fn with_earlier_sweeps(mut self, past: &[EarlierSweep]) -> Self {
-        let severity = |verdict: MatrixVerdict| match verdict {
-            MatrixVerdict::Healthy => 0,
-            MatrixVerdict::Unknown => 1,
-            MatrixVerdict::Broken => 2,
-        };
         let Some(worst) = past.iter().max_by_key(|past| severity(past.verdict)) else { return self };
         if severity(worst.verdict) > severity(self.verdict) {
             self.verdict = worst.verdict;
             self.problems.push(format!("an earlier sweep was {}: {}", worst.verdict, worst.what));
         }
         self
+    }
+}
+
+const fn severity(verdict: MatrixVerdict) -> u8 {
+    match verdict {
+        MatrixVerdict::Healthy => 0,
+        MatrixVerdict::Unknown => 1,
+        MatrixVerdict::Broken => 2,
     }
 }
 
@@ -311,13 +316,7 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
     }
     for server in &after.api_servers {
         let was = before.api_servers.iter().find(|known| known.name == server.name).map(|known| &known.readiness);
-        let state = |readiness: &Readiness| match readiness {
-            Readiness::Ready => "ready",
-            Readiness::NotReady { .. } => "not ready",
-            Readiness::Unreachable { .. } => "unreachable",
-            Readiness::Unknown { .. } => "unknown",
-        };
-        let (was, is) = (was.map_or("not expected", state), state(&server.readiness));
+        let (was, is) = (was.map_or("not expected", readiness_label), readiness_label(&server.readiness));
         if was != is {
             lines.push(format!("API server {} was {was}, is now {is}", server.name));
         }
@@ -331,6 +330,15 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         lines.push(format!("and {}", maint_core::text::count(more, "more change")));
     }
     lines
+}
+
+const fn readiness_label(readiness: &Readiness) -> &'static str {
+    match readiness {
+        Readiness::Ready => "ready",
+        Readiness::NotReady { .. } => "not ready",
+        Readiness::Unreachable { .. } => "unreachable",
+        Readiness::Unknown { .. } => "unknown",
+    }
 }
 
 #[cfg(test)]

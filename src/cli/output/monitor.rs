@@ -30,9 +30,11 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     let mut context = vec![name.to_owned()];
     context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("started {}", format_ago(at.0, now))));
     context.extend(status.made_at.instant().map(|at| format!("last changed {}", format_ago(at, now))));
-    context.extend(
-        check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("deadline {}", local_time::stored(&at))),
-    );
+    if status.verdict.is_empty()
+        && let Some(at) = &check.deadline
+    {
+        context.push(format!("deadline {}", local_time::stored(at)));
+    }
     let mut text = Text::from(style.status(severity, word) + " " + &status.message);
     text.indent(2).line(style.dim(context.join(", ")));
     write_checks(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), style, now);
@@ -55,8 +57,9 @@ pub(super) fn text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
 
 /// Converts a stored finding. A status from another version is shown as unknown, with its message.
 fn line(stored: &FindingStatus) -> CheckEntry {
+    let explanation = stored.explain();
     CheckEntry {
-        explanation: Some(stored.explain()).filter(|explanation| !explanation.headline.is_empty()),
+        explanation: if explanation.headline.is_empty() { None } else { Some(explanation) },
         id: stored.gate.clone(),
         status: stored.status.get().unwrap_or(Status::Unknown),
         reason: stored.reason.get().unwrap_or(Reason::ObservationMalformed),

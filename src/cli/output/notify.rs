@@ -9,16 +9,17 @@ use crate::cli::terminal::{Line, Style, Text};
 pub fn notify_test(result: &TestResult, style: Style) -> Text {
     // No table has colors.
     let style = Style { color: false, ..style };
-    let row = |receiver: &ReceiverState| {
-        let (status, text) = match &receiver.error {
-            None => (Status::Pass, "delivered".to_owned()),
-            Some(error) => (Status::Block, format!("failed: {error}")),
-        };
-        [style.mark(status), Line::from(&receiver.name), Line::from(&receiver.kind), Line::from(text)]
-    };
     let mut text = Text::new();
-    text.table(result.receivers.iter().map(row));
+    text.table(result.receivers.iter().map(|receiver| row(receiver, style)));
     text
+}
+
+fn row(receiver: &ReceiverState, style: Style) -> [Line; 4] {
+    let (status, text) = match &receiver.error {
+        None => (Status::Pass, "delivered".to_owned()),
+        Some(error) => (Status::Block, format!("failed: {error}")),
+    };
+    [style.mark(status), Line::from(&receiver.name), Line::from(&receiver.kind), Line::from(text)]
 }
 
 #[cfg(test)]

@@ -140,9 +140,12 @@ pub struct PlanReport {
 impl PlanReport {
     /// Whether a gate blocks for a cause that waiting does not end.
     pub fn is_blocked_for_good(&self) -> bool {
-        let is_lasting = |part: &api::Problem| part.status == Status::Block && part.standing().is_lasting();
-        self.gates.stopping.iter().any(|finding| !finding.problems_where(is_lasting).is_empty())
+        self.gates.stopping.iter().any(|finding| !finding.problems_where(blocks_for_good).is_empty())
     }
+}
+
+fn blocks_for_good(part: &api::Problem) -> bool {
+    part.status == Status::Block && part.standing().is_lasting()
 }
 
 /// Summary of the gate results.
@@ -172,12 +175,15 @@ pub struct GatesReport {
 }
 
 fn lasting_effects(findings: &[Finding]) -> Vec<String> {
-    let describe = |part: &api::Problem| match &part.outlook.needs {
+    findings.iter().flat_map(Finding::lasting_effects).map(describe_effect).collect()
+}
+
+fn describe_effect(part: &api::Problem) -> String {
+    match &part.outlook.needs {
         // The general remedy of a reason adds nothing to its message.
         needs if *needs == Remediation::default_for(part.reason).needs => part.message.clone(),
         needs => format!("{}; needs {needs}", part.message),
-    };
-    findings.iter().flat_map(Finding::lasting_effects).map(describe).collect()
+    }
 }
 
 impl PlanReport {
@@ -347,16 +353,15 @@ impl PlanOrderReport {
         arguments: String,
     ) -> Self {
         let Candidates { nodes, requested, unknown, in_flight, has_primaries } = candidates;
-        let with_request = |(candidate, entry): (Candidate, PlanOrderEntry)| PlanOrderEntry {
-            since: candidate.need.as_ref().and_then(|need| need.created),
-            wish: candidate.need.map(|need| need.description),
-            ..entry
-        };
-        let nodes: Vec<PlanOrderEntry> = nodes.into_iter().zip(entries).map(with_request).collect();
+        let nodes: Vec<PlanOrderEntry> =
+            nodes.into_iter().zip(entries).map(|(candidate, entry)| with_request(entry, candidate)).collect();
         // The verdict is at best unknown if there are no nodes or the reboot requests could not be determined.
         let known = if unknown.is_some() || nodes.is_empty() { Verdict::Unknown } else { Verdict::Clear };
         let is_conditional = !requested || forecast.night.mode == Mode::Observe;
-        let night = forecast.if_allowed.as_ref().filter(|_| is_conditional).unwrap_or(&forecast.night).clone();
+        let night = match &forecast.if_allowed {
+            Some(night) if is_conditional => night.clone(),
+            _ => forecast.night.clone(),
+        };
         Self {
             head: PlanHeader { kind: "PlanOrderReport", ..head },
             verdict: nodes.iter().map(|node| node.verdict).fold(known, Verdict::max),
@@ -372,6 +377,15 @@ impl PlanOrderReport {
             max_nodes_per_window,
             arguments,
         }
+    }
+}
+
+/// Adds the candidate's reboot request to its entry.
+fn with_request(entry: PlanOrderEntry, candidate: Candidate) -> PlanOrderEntry {
+    PlanOrderEntry {
+        since: candidate.need.as_ref().and_then(|need| need.created),
+        wish: candidate.need.map(|need| need.description),
+        ..entry
     }
 }
 
@@ -441,8 +455,6 @@ fn text_headline(preview: &Preview) -> (Status, String) {
 
 /// Returns the status and the verdict line, without the node name.
 fn headline(preview: &Preview) -> (Status, String) {
-    // Skip the gates whose findings the drain plan already reports.
-    let covered_by_drain = |gate: GateId| matches!(gate, GateId::DisruptionBudgets | GateId::Workloads);
     let planned = match &preview.drain {
         Some(Drain::Planned(plan)) => Some(plan),
         _ => None,
@@ -454,7 +466,9 @@ fn headline(preview: &Preview) -> (Status, String) {
     let mut is_unsaid = lacks_action(preview) && preview.in_flight.is_none();
     let (status, line) = if let Some(run) = &preview.in_flight {
         (Status::Block, format!("IN PROGRESS: {} is {}", run.maintenance, run.phase))
-    } else if let Some(problem) = preview.readiness.problem.as_ref().filter(|_| preview.readiness.blocks) {
+    } else if preview.readiness.blocks
+        && let Some(problem) = &preview.readiness.problem
+    {
         is_unsaid &= !matches!(problem, SetupFault::NoAction(_));
         let what = match problem {
             SetupFault::NoAction(_) => NO_ACTION,
@@ -462,10 +476,10 @@ fn headline(preview: &Preview) -> (Status, String) {
         };
         let also = tally.first(Status::Block).map_or_default(|first| format!("; also blocked by {first}"));
         (Status::Block, format!("BLOCKED: {what}{also}"))
-    } else if never > 0 && Finding::first_cause(&preview.findings).is_none_or(|first| covered_by_drain(first.gate)) {
+    } else if never > 0 && Finding::first_cause(&preview.findings).is_none_or(|first| is_covered_by_drain(first.gate)) {
         let others: Vec<String> = findings
             .iter()
-            .filter(|finding| finding.status == Status::Block && !covered_by_drain(finding.gate))
+            .filter(|finding| finding.status == Status::Block && !is_covered_by_drain(finding.gate))
             .map(|finding| format!("{} ({})", finding.gate, finding.reason))
             .collect();
         let also = if others.is_empty() { String::new() } else { format!("; also blocked by {}", others.join(", ")) };
@@ -477,18 +491,21 @@ fn headline(preview: &Preview) -> (Status, String) {
     } else if preview.verdict == Verdict::Unknown {
         (Status::Unknown, format!("UNKNOWN because its pods could not be read ({})", Reason::ObservationFailed))
     } else {
-        let held = planned.map_or(0, |plan| plan.exhausted_budgets());
-        let budgets = match held {
-            0 => None,
-            1 => Some("1 disruption budget currently allows no eviction".to_owned()),
-            _ => Some(format!("{held} disruption budgets currently allow no eviction")),
-        };
-        // Unknown settings may have an action.
-        let none = if lacks_action(preview) { NO_ACTION } else { "no action is known that can reboot it" };
-        let action = preview.acts.action.is_none().then(|| none.to_owned());
-        is_unsaid &= action.is_none();
-        let image = preview.readiness.missing_images.first().map(|_| "it seems to lack an image".to_owned());
-        let doubts: Vec<String> = [action, image, budgets].into_iter().flatten().collect();
+        let mut doubts = Vec::new();
+        if preview.acts.action.is_none() {
+            // Unknown settings may have an action.
+            let none = if lacks_action(preview) { NO_ACTION } else { "no action is known that can reboot it" };
+            doubts.push(none.to_owned());
+            is_unsaid = false;
+        }
+        if !preview.readiness.missing_images.is_empty() {
+            doubts.push("it seems to lack an image".to_owned());
+        }
+        match planned.map_or(0, |plan| plan.exhausted_budgets()) {
+            0 => {}
+            1 => doubts.push("1 disruption budget currently allows no eviction".to_owned()),
+            held => doubts.push(format!("{held} disruption budgets currently allow no eviction")),
+        }
         if doubts.is_empty() {
             (Status::Pass, format!("CLEAR for {}", preview.scope.name))
         } else {
@@ -497,6 +514,11 @@ fn headline(preview: &Preview) -> (Status, String) {
     };
     let also = if is_unsaid { format!("; {NO_ACTION}") } else { String::new() };
     (status, format!("{line}{}{also}", tally.warnings()))
+}
+
+/// Whether the drain plan already reports a gate's findings.
+const fn is_covered_by_drain(gate: GateId) -> bool {
+    matches!(gate, GateId::DisruptionBudgets | GateId::Workloads)
 }
 
 const fn lacks_action(preview: &Preview) -> bool {

@@ -100,9 +100,8 @@ impl PostCheckReport {
                 (Status::Warn, "CLEAR", summary)
             }
             Verdict::Clear => {
-                let has_passed =
-                    |line: &&CheckEntry| matches!(line.status, Status::Pass | Status::Warn) && !line.is_skipped();
-                let passed = maint_core::text::count(self.lines.iter().filter(has_passed).count(), "check");
+                let passed =
+                    maint_core::text::count(self.lines.iter().filter(|line| has_passed(line)).count(), "check");
                 let stable = match self.waited.clear_seconds {
                     Some(seconds) if seconds > 0 => format!(", stable for {}", maint_core::text::duration(seconds)),
                     _ => String::new(),
@@ -123,6 +122,10 @@ impl PostCheckReport {
         let nodes = if self.nodes.is_empty() { String::new() } else { format!(", nodes {}", self.nodes.join(", ")) };
         format!("{}{waited}{nodes}", self.source.describe(self.now))
     }
+}
+
+fn has_passed(line: &CheckEntry) -> bool {
+    matches!(line.status, Status::Pass | Status::Warn) && !line.is_skipped()
 }
 
 /// The last line of a report that is not clear.

@@ -83,8 +83,7 @@ impl ShutdownPlanReport {
             name: wave.to_string(),
             pods: wave.pods.iter().map(|pod| pod.metadata.full_name()).collect(),
         });
-        let has_pods = |namespace: &String| facts.target_pods.valid().any(|pod| pod.metadata.namespace == *namespace);
-        let spared = plan.spared.namespaces.iter().filter(|(namespace, _)| has_pods(namespace));
+        let spared = plan.spared.namespaces.iter().filter(|(namespace, _)| has_pods(facts, namespace));
         let spared = spared.map(|(namespace, reason)| Spared { namespace: namespace.clone(), reason: *reason });
         let workloads = plan.spared.workloads.iter();
         let workloads =
@@ -113,6 +112,10 @@ impl ShutdownPlanReport {
     }
 }
 
+fn has_pods(facts: &Facts, namespace: &str) -> bool {
+    facts.target_pods.valid().any(|pod| pod.metadata.namespace == namespace)
+}
+
 /// Renders the plan as text.
 pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> Text {
     let pods = count(report.waves.iter().map(|wave| wave.pods.len()).sum::<usize>(), "pod");
@@ -131,9 +134,7 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> Text {
     let waves =
         report.waves.iter().zip(1..).map(|(wave, number)| format!("{number}. {}: {}", wave.name, wave.namespaces()));
     let spared = report.spared.iter().map(|one| format!("{} ({})", one.namespace, one.reason));
-    let is_elsewhere =
-        |one: &&SparedWorkload| report.spared.iter().all(|other| other.namespace != one.workload.namespace);
-    let workloads = report.spared_workloads.iter().filter(is_elsewhere);
+    let workloads = report.spared_workloads.iter().filter(|one| !is_in_spared_namespace(report, &one.workload));
 
     text.section("Not stopped, and holds data:").lines(remaining(true));
     text.section("Not read:").lines(&report.unread);
@@ -143,4 +144,8 @@ pub fn shutdown_plan(report: &ShutdownPlanReport, style: Style) -> Text {
     text.section("Spared workloads:").lines(workloads.map(|one| format!("{} ({})", one.workload, one.reason)));
     text.section("Not stopped:").lines(remaining(false));
     text
+}
+
+fn is_in_spared_namespace(report: &ShutdownPlanReport, workload: &WorkloadName) -> bool {
+    report.spared.iter().any(|spared| spared.namespace == workload.namespace)
 }

@@ -159,9 +159,7 @@ impl StatusReport {
                 (phase_rank(maintenance.phase()), run(maintenance, locations.get(maintenance.name()).copied()))
             })
             .collect();
-        // Queued requests come first, in order, followed by skipped ones.
-        let rank = |run: &RunRow| (run.passed_over, run.position, run.roll.as_ref().map(|roll| roll.position));
-        runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
+        runs.sort_by(|a, b| (a.0, queue_rank(&a.1), &a.1.name).cmp(&(b.0, queue_rank(&b.1), &b.1.name)));
         let mut forecast = input.forecast.clone();
         let has_no_leader = health.find(ProblemKind::NoLeader).is_some_and(|problem| problem.level == Level::Broken);
         if health.find(ProblemKind::Removed).is_some() {
@@ -198,6 +196,11 @@ impl StatusReport {
         let needs_user = self.health.problems.iter().any(|problem| problem.next.required);
         self.forecast.status.max(if needs_user { Status::Warn } else { Status::Pass })
     }
+}
+
+/// Queued requests come first, in order, followed by skipped ones.
+fn queue_rank(run: &RunRow) -> (bool, Option<usize>, Option<i64>) {
+    (run.passed_over, run.position, run.roll.as_ref().map(|roll| roll.position))
 }
 
 fn node_row(node: &Node, facts: &Facts, boots: &Boots<'_>, now: Timestamp) -> NodeRow {
@@ -266,8 +269,10 @@ fn run(maintenance: &Maintenance, position: Option<usize>) -> RunRow {
         passed_over: position.is_none() && context::is_blocked(maintenance),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
-        message: status
-            .map_or_else(|| "waiting for a leader to pick it up".to_owned(), |status| status.message.clone()),
+        message: match status {
+            Some(status) => status.message.clone(),
+            None => "waiting for a leader to pick it up".to_owned(),
+        },
         why_not: findings.filter(|finding| finding.status >= Status::Unknown).collect(),
     }
 }

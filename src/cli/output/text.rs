@@ -86,23 +86,27 @@ impl CheckRenderer<'_> {
         text.line(self.summary(nodes));
         self.context(text);
         let common = common(nodes);
-        let is_own = |finding: &&Finding| !is_passing(finding.status) && !common.contains(finding);
-        let mut own: Vec<NodeFindings<'_>> =
-            nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
-        // A node with no findings of its own appears only in the summary.
-        own.retain(|(_, findings)| !findings.is_empty());
+        let mut own: Vec<NodeFindings<'_>> = Vec::new();
+        for node in nodes {
+            let findings: Vec<&Finding> = node
+                .findings
+                .iter()
+                .filter(|finding| !is_passing(finding.status) && !common.contains(finding))
+                .collect();
+            // A node with no findings of its own appears only in the summary.
+            if !findings.is_empty() {
+                own.push((node.name.as_str(), findings));
+            }
+        }
         self.grouped(text, nodes, &own);
         text.blank();
         text.line("all nodes");
         let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.gate);
         for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
-            let of = |node: &&NodeReport| {
-                node.findings.iter().any(|finding| finding.gate == *gate && is_passing(finding.status))
-            };
             let shared = common.iter().find(|finding| finding.gate == *gate);
             if let Some(shared) = shared {
                 Form::Full.write(text, shared, self.style, self.report.now);
-            } else if nodes.iter().all(|node| of(&node)) {
+            } else if nodes.iter().all(|node| passes(node, *gate)) {
                 // The gate passes everywhere, but with different messages. The JSON and the single-node output show
                 // them.
                 Form::Full.item(text, self.style, Status::Pass, *gate, "passes on every node");
@@ -150,7 +154,6 @@ impl CheckRenderer<'_> {
         }
 
         let waits = format!("{}:", closed_window::VERDICT);
-        let group_of = |node: &NodeReport| (node.verdict, closed_window::is_only_obstacle(&node.findings));
         let groups = [
             ((Verdict::Blocked, false), Status::Block, "BLOCKED"),
             ((Verdict::Unknown, false), Status::Unknown, "UNKNOWN"),
@@ -181,6 +184,15 @@ impl CheckRenderer<'_> {
             Form::Full.write(text, finding, self.style, self.report.now);
         }
     }
+}
+
+fn passes(node: &NodeReport, gate: GateId) -> bool {
+    node.findings.iter().any(|finding| finding.gate == gate && is_passing(finding.status))
+}
+
+/// The verdict, and whether a closed window is the only obstacle.
+fn group_of(node: &NodeReport) -> (Verdict, bool) {
+    (node.verdict, closed_window::is_only_obstacle(&node.findings))
 }
 
 /// Returns the findings that are identical on all nodes, in gate order.

@@ -101,20 +101,22 @@ impl WindowsReport {
         let current = schedule.period_at(now);
         // The end of a long period takes time to find, so the occurrences in it share the result.
         let mut known = current.clone();
-        let mut to_report = |occurrence: Occurrence| {
+        let mut next = Vec::new();
+        for occurrence in schedule.next(now, UPCOMING_COUNT) {
             if known.as_ref().is_none_or(|period| period.ends_at.is_some_and(|end| end <= occurrence.starts_at)) {
                 known = schedule.period_at(occurrence.starts_at);
             }
-            OccurrenceReport::new(&occurrence, known.as_ref())
-        };
-        let next = schedule.next(now, UPCOMING_COUNT).into_iter().map(&mut to_report).collect();
+            next.push(OccurrenceReport::new(&occurrence, known.as_ref()));
+        }
         let last = match schedule.state(now) {
             WindowState::Open(_) => None,
             WindowState::Closed(closed) => closed.last,
         };
-        // A blackout can split an occurrence, and its last part is the one that closed.
-        let period_of = |last: &Occurrence| schedule.period_at(last.ends_at - SignedDuration::from_secs(1));
-        let last = last.map(|last| OccurrenceReport::new(&last, period_of(&last).as_ref()));
+        let last = last.map(|last| {
+            // A blackout can split an occurrence, and its last part is the one that closed.
+            let period = schedule.period_at(last.ends_at - SignedDuration::from_secs(1));
+            OccurrenceReport::new(&last, period.as_ref())
+        });
         let in_time = current.as_ref().is_some_and(|period| period.has_time_at(now));
         let open = current.map(|period| OpenPeriodReport {
             occurrence: OccurrenceReport::new(&period.occurrence, Some(&period)),
@@ -167,16 +169,21 @@ impl WindowsReport {
                 Some(next) => {
                     let wait = duration(next.starts_at.duration_since(self.now).as_secs());
                     let opens = local_and_utc(next.starts_at, &next.rules);
-                    let blackout = self.blackout_at(self.now).map_or_else(String::new, |blackout| {
-                        format!("blackout {} lasts until {}; ", blackout.name, local(blackout.ends_at, &blackout.zone))
-                    });
+                    let blackout = match self.blackout_at(self.now) {
+                        Some(blackout) => format!(
+                            "blackout {} lasts until {}; ",
+                            blackout.name,
+                            local(blackout.ends_at, &blackout.zone)
+                        ),
+                        None => String::new(),
+                    };
                     (Status::NotApplicable, format!("CLOSED: {blackout}{} opens in {wait}, {opens}", next.window))
                 }
             };
         };
         let (window, zone) = (&open.occurrence.window, &open.occurrence.rules);
         let status = if self.may_start { Status::Pass } else { Status::Warn };
-        let Some((latest_start, ends_at)) = open.latest_start.zip(open.ends_at) else {
+        let (Some(latest_start), Some(ends_at)) = (open.latest_start, open.ends_at) else {
             return (status, "OPEN: always open; no hard stop".to_owned());
         };
         let left = duration(ends_at.duration_since(self.now).as_secs());
@@ -214,20 +221,22 @@ impl OccurrenceReport {
 
     /// The latest start and the close are those of the open period.
     fn row(&self) -> Vec<String> {
-        let time = |at: Timestamp| {
-            // After six days, the weekday does not identify the day.
-            let format = if at.duration_since(self.starts_at).as_hours() < 6 * 24 { local_time } else { local };
-            format(at, &self.rules)
-        };
         let opens = utc_time(self.starts_at);
         let (latest, closes, both) = match self.hard_stop {
             Some(end) => {
-                let latest = self.latest_start.map_or_else(|| "never".to_owned(), time);
-                (latest, time(end), format!("{opens} to {}", utc_time(end)))
+                let latest = self.latest_start.map_or_else(|| "never".to_owned(), |at| self.later_time(at));
+                (latest, self.later_time(end), format!("{opens} to {}", utc_time(end)))
             }
             None => ("any time".to_owned(), "never".to_owned(), format!("from {opens}")),
         };
         vec![self.id.clone(), self.local_start.clone(), latest, closes, both]
+    }
+
+    /// A local time after the start.
+    fn later_time(&self, at: Timestamp) -> String {
+        // After six days, the weekday does not identify the day.
+        let format = if at.duration_since(self.starts_at).as_hours() < 6 * 24 { local_time } else { local };
+        format(at, &self.rules)
     }
 }
 

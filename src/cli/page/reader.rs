@@ -96,9 +96,8 @@ impl Reader {
             read => read?,
         };
         let (now, choices) = (observed.input(settings).now, choices(&observed.input(settings)));
-        let is_recent = |at: Timestamp| (0..CHECK_SECONDS).contains(&now.duration_since(at).as_secs());
         let (made_at, forecast) = match self.forecast.take() {
-            Some((at, known, forecast)) if is_recent(at) && known == choices => (at, forecast),
+            Some((at, known, forecast)) if is_recent(at, now) && known == choices => (at, forecast),
             _ => (now, Box::pin(forecast::read(&session, &mut observed, MAX_FORECAST_NODES)).await),
         };
         let cluster = observed.input(settings);
@@ -113,7 +112,7 @@ impl Reader {
         }
         drop(observed);
 
-        if !self.check.as_ref().is_some_and(|(at, _)| is_recent(*at)) {
+        if !self.check.as_ref().is_some_and(|(at, _)| is_recent(*at, now)) {
             let reader = KubeReader::new(client, clock.clone());
             let observer = Observer::new(reader, access, Arc::new(settings.clone()), clock.clone())
                 .with_history(Arc::clone(&self.history));
@@ -123,6 +122,10 @@ impl Reader {
         snapshot.check = self.check.as_ref().and_then(|(_, check)| check.clone());
         Ok(snapshot)
     }
+}
+
+fn is_recent(at: Timestamp, now: Timestamp) -> bool {
+    (0..CHECK_SECONDS).contains(&now.duration_since(at).as_secs())
 }
 
 /// The halt, the holds and the unfinished runs. A change of them shows in the forecast at once.
@@ -137,7 +140,7 @@ fn choices(cluster: &HealthInput<'_>) -> Vec<String> {
 /// Evaluates the gates without a sweep, which is left to the leader.
 async fn check(observer: &Observer, status: &StatusReport, settings: &Settings, clock: &Clock) -> Option<CheckReport> {
     let next = status.runs.first().map(|run| &run.node).or(status.nodes.first().map(|node| &node.name));
-    let target = next.filter(|_| status.nodes.len() > MAX_CHECKED_NODES).cloned();
+    let target = if status.nodes.len() > MAX_CHECKED_NODES { next.cloned() } else { None };
     let mut sources = sources_of(Moment::Start, settings);
     sources.remove(&SourceId::Matrix);
     let facts = observer.observe(&Wanted { sources, target: target.clone(), all_paths: false }).await;

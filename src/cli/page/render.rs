@@ -24,12 +24,12 @@ pub fn html(view: &View) -> Result<String, minijinja::Error> {
     environment.add_global("style", Value::from_safe_string(STYLE.to_owned()));
     environment.add_filter("prose", prose);
     environment.add_filter("advice", advice);
-    environment.set_formatter(|output, state, value| match value.as_str().filter(|_| !value.is_safe()) {
-        Some(text) => {
+    environment.set_formatter(|output, state, value| match value.as_str() {
+        Some(text) if !value.is_safe() => {
             let text = shorten(&sanitize(text), VALUE_CHARS);
             escape_formatter(output, state, &Value::from(command::render(&text, cluster_options()).into_owned()))
         }
-        None => escape_formatter(output, state, value),
+        _ => escape_formatter(output, state, value),
     });
     // The name enables escaping.
     environment.render_named_str("page.html", TEMPLATE, Serde(view))
@@ -48,9 +48,6 @@ fn advice(message: &str) -> Value {
 /// Escapes a message, and puts each of its commands into the element that `code_tag` opens.
 fn with_commands(message: &str, code_tag: &'static str) -> Value {
     let message = shorten(&sanitize(message), VALUE_CHARS);
-    let escaped =
-        |part: Option<&str>| HtmlEscape(&command::render(part.unwrap_or_default(), cluster_options())).to_string();
-
     let (mut html, mut copied) = (String::new(), 0);
     for place in command::places(&message) {
         let (before, command) = (escaped(message.get(copied..place.start)), escaped(message.get(place.clone())));
@@ -58,6 +55,10 @@ fn with_commands(message: &str, code_tag: &'static str) -> Value {
         copied = place.end;
     }
     Value::from_safe_string(html + &escaped(message.get(copied..)))
+}
+
+fn escaped(part: Option<&str>) -> String {
+    HtmlEscape(&command::render(part.unwrap_or_default(), cluster_options())).to_string()
 }
 
 /// Allows the page's own style sheet and its empty icon, and nothing else.

@@ -49,6 +49,21 @@ struct Span {
     took: String,
 }
 
+/// A run that has left Pending.
+struct StartedRun<'a> {
+    start: Timestamp,
+    end: Timestamp,
+    maintenance: &'a Maintenance,
+    phases: Vec<(Phase, Timestamp, Timestamp)>,
+}
+
+/// The time that the axis covers.
+#[derive(Clone, Copy)]
+struct Scale {
+    first: Timestamp,
+    length: SignedDuration,
+}
+
 /// The phases of a run after Pending, each with its start and end.
 fn phases(maintenance: &Maintenance, now: Timestamp) -> Vec<(Phase, Timestamp, Timestamp)> {
     let entries = maintenance.status.iter().flat_map(|status| &status.timeline);
@@ -64,54 +79,75 @@ impl Timeline {
     pub fn new(maintenances: &[Maintenance], zone: &Zone, now: Timestamp) -> Option<Self> {
         let started = maintenances.iter().filter_map(|maintenance| {
             let phases = phases(maintenance, now);
-            Some((phases.first()?.1, phases.last()?.2, maintenance, phases))
+            Some(StartedRun { start: phases.first()?.1, end: phases.last()?.2, maintenance, phases })
         });
         let mut runs: Vec<_> = started.collect();
-        runs.sort_by_key(|(start, ..)| *start);
-        let latest = runs.last()?.0;
-        runs.retain(|(start, ..)| latest.duration_since(*start) <= NIGHT);
+        runs.sort_by_key(|run| run.start);
+        let latest = runs.last()?.start;
+        runs.retain(|run| latest.duration_since(run.start) <= NIGHT);
         let more = runs.len().saturating_sub(MAX_LANES);
         let runs = runs.split_off(more);
-        let (first, last) = (runs.first()?.0, runs.iter().map(|(_, end, ..)| *end).max()?);
+        let (first, last) = (runs.first()?.start, runs.iter().map(|run| run.end).max()?);
         let length = last.duration_since(first).max(SignedDuration::from_secs(1));
-        let percent = |part: SignedDuration| format!("{:.2}", 100.0 * part.div_duration_f64(length));
-        let clock = |at: Timestamp, format: &str| at.to_zoned(zone.rules().clone()).strftime(format).to_string();
-        let lane = |(start, end, maintenance, phases): (Timestamp, Timestamp, &Maintenance, Vec<_>)| {
-            let span = |(phase, start, end): (Phase, Timestamp, Timestamp)| Span {
-                phase,
-                start: percent(start.duration_since(first)),
-                width: percent(end.duration_since(start)),
-                took: duration(end.duration_since(start).as_secs()),
-            };
-            let events = maintenance.status.iter().flat_map(|status| &status.timeline).map(|entry| {
-                let at = entry.at.instant().map_or_default(|at| clock(at, "%H:%M:%S"));
-                [at, entry.phase.to_string(), entry.message.clone()]
-            });
-            let mut events = Listing::new(events.rev(), MAX_EVENTS);
-            events.items.reverse();
-            let outcome = maintenance.status.as_ref().map_or("", |status| status.outcome.as_str());
-            Lane {
-                name: maintenance.name().to_owned(),
-                node: maintenance.spec.node_name.clone(),
-                status: match maintenance.phase() {
-                    phase if phase.is_in_flight() && phase != Phase::Held => BUSY,
-                    _ => crate::cli::output::run_status(maintenance).as_str(),
-                },
-                result: match outcome {
-                    "" | "Proven" => maintenance.phase().to_string(),
-                    outcome => format!("{} ({outcome})", maintenance.phase()),
-                },
-                took: duration(end.duration_since(start).as_secs()),
-                spans: phases.into_iter().take(MAX_EVENTS).map(span).collect(),
-                events,
-            }
-        };
+        let scale = Scale { first, length };
+        let lanes = runs.into_iter().map(|run| Lane::new(run, scale, zone));
         let middle = first.saturating_add(length / 2).unwrap_or(first);
         Some(Self {
             started: local(first, zone),
             axis: [first, middle, last]
-                .map(|at| clock(at, if length < SignedDuration::from_mins(5) { "%H:%M:%S" } else { "%H:%M" })),
-            lanes: Listing { items: runs.into_iter().map(lane).collect(), more },
+                .map(|at| clock(at, zone, if length < SignedDuration::from_mins(5) { "%H:%M:%S" } else { "%H:%M" })),
+            lanes: Listing { items: lanes.collect(), more },
         })
     }
+}
+
+impl Lane {
+    fn new(run: StartedRun<'_>, scale: Scale, zone: &Zone) -> Self {
+        let StartedRun { start, end, maintenance, phases } = run;
+        let events = maintenance.status.iter().flat_map(|status| &status.timeline).map(|entry| {
+            let at = entry.at.instant().map_or_default(|at| clock(at, zone, "%H:%M:%S"));
+            [at, entry.phase.to_string(), entry.message.clone()]
+        });
+        let mut events = Listing::new(events.rev(), MAX_EVENTS);
+        events.items.reverse();
+        let outcome = maintenance.status.as_ref().map_or("", |status| status.outcome.as_str());
+        Self {
+            name: maintenance.name().to_owned(),
+            node: maintenance.spec.node_name.clone(),
+            status: match maintenance.phase() {
+                phase if phase.is_in_flight() && phase != Phase::Held => BUSY,
+                _ => crate::cli::output::run_status(maintenance).as_str(),
+            },
+            result: match outcome {
+                "" | "Proven" => maintenance.phase().to_string(),
+                outcome => format!("{} ({outcome})", maintenance.phase()),
+            },
+            took: duration(end.duration_since(start).as_secs()),
+            spans: phases
+                .into_iter()
+                .take(MAX_EVENTS)
+                .map(|(phase, start, end)| scale.span(phase, start, end))
+                .collect(),
+            events,
+        }
+    }
+}
+
+impl Scale {
+    fn span(self, phase: Phase, start: Timestamp, end: Timestamp) -> Span {
+        Span {
+            phase,
+            start: self.percent(start.duration_since(self.first)),
+            width: self.percent(end.duration_since(start)),
+            took: duration(end.duration_since(start).as_secs()),
+        }
+    }
+
+    fn percent(self, part: SignedDuration) -> String {
+        format!("{:.2}", 100.0 * part.div_duration_f64(self.length))
+    }
+}
+
+fn clock(at: Timestamp, zone: &Zone, format: &str) -> String {
+    at.to_zoned(zone.rules().clone()).strftime(format).to_string()
 }

@@ -145,21 +145,10 @@ impl View {
                 (item.next(Some(next)), Listing::new([], 0))
             }
         };
-        let body = snapshot.ok().zip(overview).map(|(read, overview)| {
-            let runs =
-                |pending: bool| read.status.runs.iter().filter(move |run| (run.phase == Phase::Pending) == pending);
-            Body {
-                complete: is_complete(&read.status),
-                facts: facts(&read.status, &read.windows, &zone),
-                nodes: nodes(overview, &read.status),
-                running: Listing::new(runs(false).map(|run| running(run, &zone, now)), MAX_NAMES),
-                timeline: Timeline::new(&read.maintenances, &zone, now),
-                gates: gates(read.check.as_deref(), &explained, &zone),
-                matrix: matrix(read.grid.as_ref(), settings, read.status.nodes.len(), now),
-                backlog: Listing::new(runs(true).map(|run| request(run, &explained, now)), MAX_ITEMS),
-                nights: Listing::new(read.nights().into_iter().map(night), MAX_NIGHTS),
-            }
-        });
+        let body = match (snapshot, overview) {
+            (Ok(read), Some(overview)) => Some(body(read, overview, &explained, settings, &zone)),
+            _ => None,
+        };
         Self {
             cluster: settings.cluster_name.clone(),
             version: VERSION,
@@ -171,58 +160,80 @@ impl View {
     }
 }
 
+fn body(read: &Snapshot, overview: Overview, explained: &Explained, settings: &Settings, zone: &Zone) -> Body {
+    let now = read.now();
+    let (pending, started): (Vec<_>, Vec<_>) = read.status.runs.iter().partition(|run| run.phase == Phase::Pending);
+    Body {
+        complete: is_complete(&read.status),
+        facts: facts(&read.status, &read.windows, zone),
+        nodes: nodes(overview, &read.status),
+        running: Listing::new(started.into_iter().map(|run| running(run, zone, now)), MAX_NAMES),
+        timeline: Timeline::new(&read.maintenances, zone, now),
+        gates: gates(read.check.as_deref(), explained, zone),
+        matrix: matrix(read.grid.as_ref(), settings, read.status.nodes.len(), now),
+        backlog: Listing::new(pending.into_iter().map(|run| request(run, explained, now)), MAX_ITEMS),
+        nights: Listing::new(read.nights().into_iter().map(night), MAX_NIGHTS),
+    }
+}
+
 /// Whether everything could be read.
 fn is_complete(status: &StatusReport) -> bool {
     status.health.find(ProblemKind::Unreadable).is_none()
 }
 
 fn verdict(status: &StatusReport, explained: &Explained) -> (Item, Listing<Item>) {
-    let problem = |problem: &HealthEntry| {
-        let lines = problem.details.iter().cloned().chain(problem.accept.iter().map(ToString::to_string));
-        Item::new(problem.level.status(), &problem.summary, lines)
-            .aside(lasting(problem.since, status.header.generated_at))
-            .next(Some(problem.next.clone()))
-    };
     let (forecast, is_busy) = (&status.forecast, status.runs.iter().any(|run| run.phase != Phase::Pending));
     let tone = if is_busy && status.mark() == Status::Pass { BUSY } else { status.mark().as_str() };
     let is_fine = forecast.status == Status::Pass && status.health.problems.is_empty();
     let tonight = Item::new(tone, &forecast.headline, is_fine.then(|| "Nothing needs you.".to_owned()));
+    let now = status.header.generated_at;
     let mut problems = status.health.problems.iter().filter(|problem| !explained.covers(problem)).peekable();
     // As in `maint status`, the forecast leads unless a problem is worse than a warning.
-    let worst = problems.next_if(|problem| problem.level > Level::Warning).map(problem);
-    let problems = problems.map(problem);
+    let worst = problems.next_if(|problem| problem.level > Level::Warning).map(|problem| problem_item(problem, now));
+    let problems = problems.map(|problem| problem_item(problem, now));
     match worst {
         Some(worst) => (worst, Listing::new([tonight].into_iter().chain(problems), MAX_ITEMS)),
         None => (tonight, Listing::new(problems, MAX_ITEMS)),
     }
 }
 
+fn problem_item(problem: &HealthEntry, now: Timestamp) -> Item {
+    let lines = problem.details.iter().cloned().chain(problem.accept.iter().map(ToString::to_string));
+    Item::new(problem.level.status(), &problem.summary, lines)
+        .aside(lasting(problem.since, now))
+        .next(Some(problem.next.clone()))
+}
+
 fn nodes(overview: Overview, status: &StatusReport) -> Nodes {
     let Overview { rows, notes, states, .. } = overview;
-    let items = |notes: Vec<Note>| {
-        let item = |note: Note| Item::new(note.status, note.title, [note.text]).next(note.next);
-        Listing::new(notes.into_iter().map(item), MAX_ITEMS)
-    };
     Nodes {
         rows: Listing::new(rows, MAX_ITEMS),
-        notes: items(notes),
-        states: items(states),
+        notes: note_items(notes),
+        states: note_items(states),
         ways_out: status.ways_out.clone(),
     }
+}
+
+fn note_items(notes: Vec<Note>) -> Listing<Item> {
+    let items = notes.into_iter().map(|note| Item::new(note.status, note.title, [note.text]).next(note.next));
+    Listing::new(items, MAX_ITEMS)
 }
 
 fn facts(status: &StatusReport, windows: &WindowsReport, zone: &Zone) -> [[String; 3]; 4] {
     let now = status.header.generated_at;
     let window = match (&windows.open, windows.next.first()) {
         (Some(open), _) => {
-            let format = |end: Timestamp| if end.duration_since(now).as_hours() < 6 * 24 { local_time } else { local };
-            let until = open.ends_at.map(|end| format!("until {}", format(end)(end, zone)));
-            ["Window".to_owned(), "Open".to_owned(), until.unwrap_or_else(|| "always".to_owned())]
+            let until = match open.ends_at {
+                Some(end) if end.duration_since(now).as_hours() < 6 * 24 => format!("until {}", local_time(end, zone)),
+                // After six days, the weekday does not identify the day.
+                Some(end) => format!("until {}", local(end, zone)),
+                None => "always".to_owned(),
+            };
+            ["Window".to_owned(), "Open".to_owned(), until]
         }
         (None, Some(next)) => {
-            let blackout = windows
-                .blackout_at(now)
-                .map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
+            let blackout =
+                windows.blackout_at(now).map_or_default(|blackout| format!(", after blackout {}", blackout.name));
             let note = format!("{}, in {}{blackout}", next.window, age(now, next.starts_at));
             // Beyond a week, the weekday does not identify the day.
             let format = if next.starts_at.duration_since(now).as_hours() < 7 * 24 { local_time } else { local };
@@ -326,8 +337,11 @@ fn gates(check: Option<&CheckReport>, explained: &Explained, zone: &Zone) -> Gat
         };
         found.retain(|(node, finding)| !explained.has(node, finding.reason));
         found.dedup_by_key(|(_, finding)| finding.reason);
-        let lines = found.iter().map(|(_, finding)| finding.message.clone());
-        let item = Item::new(status, id.as_str(), lines.chain(found.is_empty().then(|| "see Nodes".to_owned())));
+        let mut lines: Vec<String> = found.iter().map(|(_, finding)| finding.message.clone()).collect();
+        if lines.is_empty() {
+            lines.push("see Nodes".to_owned());
+        }
+        let item = Item::new(status, id.as_str(), lines);
         let next =
             found.first().and_then(|(_, finding)| finding.hint()).map(|hint| NextStep::optional("Runbook", hint));
         open.push((status, item.aside(affected).next(next)));
@@ -352,7 +366,22 @@ fn matrix(grid: Option<&Grid>, settings: &Settings, nodes: usize, now: Timestamp
         (0, unknown) => (Status::Unknown, format!("{unknown} of {paths} unknown")),
         (broken, _) => (Status::Block, format!("{broken} of {paths} broken")),
     };
-    let cell = |verdict: &Option<PathVerdict>| match verdict {
+    let summary = Item::new(status, title, grid.failures.iter().cloned()).aside(format!("{} ago", age(grid.at, now)));
+    Matrix {
+        summary: if status == Status::Pass { summary } else { summary.next(probe) },
+        servers: grid.servers.clone(),
+        rows: grid
+            .nodes
+            .iter()
+            .map(|(node, row)| (node.clone(), row.iter().map(|verdict| cell(*verdict, is_old)).collect()))
+            .collect(),
+        more: grid.nodes_left_out + grid.servers_left_out,
+    }
+}
+
+/// The status and the text of a path in the matrix.
+const fn cell(verdict: Option<PathVerdict>, is_old: bool) -> (Status, &'static str) {
+    match verdict {
         Some(PathVerdict::Reachable) if is_old => (Status::NotApplicable, "was reachable"),
         Some(PathVerdict::Reachable) => (Status::Pass, "reachable"),
         Some(PathVerdict::Broken) => (Status::Block, "broken"),
@@ -360,12 +389,5 @@ fn matrix(grid: Option<&Grid>, settings: &Settings, nodes: usize, now: Timestamp
         Some(PathVerdict::ServerDown) => (Status::Block, "API server down"),
         Some(PathVerdict::Unknown) => (Status::Unknown, "unknown"),
         None => (Status::NotApplicable, "not probed"),
-    };
-    let summary = Item::new(status, title, grid.failures.iter().cloned()).aside(format!("{} ago", age(grid.at, now)));
-    Matrix {
-        summary: summary.next(probe.filter(|_| status != Status::Pass)),
-        servers: grid.servers.clone(),
-        rows: grid.nodes.iter().map(|(node, row)| (node.clone(), row.iter().map(cell).collect())).collect(),
-        more: grid.nodes_left_out + grid.servers_left_out,
     }
 }

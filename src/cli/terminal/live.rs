@@ -30,7 +30,10 @@ fn erase() -> io::Result<()> {
 
 /// Replaces the status line. It is shortened to one row, because more could not be erased.
 fn show(text: &str) -> io::Result<()> {
-    let Some(width) = Stream::Stderr.width().filter(|_| Stream::Stderr.can_redraw()) else { return Ok(()) };
+    let Some(width) = Stream::Stderr.width() else { return Ok(()) };
+    if !Stream::Stderr.can_redraw() {
+        return Ok(());
+    }
     let text = sanitize(text);
     let text = command::with_options(&text, super::cluster_options());
     let line = shorten_by(&text, width.saturating_sub(1), |c| c.width().unwrap_or(0));
@@ -88,9 +91,11 @@ pub async fn with_progress<T>(subcommand: impl Future<Output = T>) -> T {
 
 /// Shows a frame. With `in_place` it replaces the screen of a terminal; otherwise it is appended.
 pub fn redraw(Frame(text): &Frame, in_place: bool) -> io::Result<()> {
-    match Stream::Stdout.size().filter(|_| in_place && Stream::Stdout.can_redraw()) {
-        Some((rows, columns)) => Stream::Stdout.write(&format!("{ERASE_SCREEN}{}", top(text, rows, columns))),
-        None => Stream::Stdout.write(text),
+    match Stream::Stdout.size() {
+        Some((rows, columns)) if in_place && Stream::Stdout.can_redraw() => {
+            Stream::Stdout.write(&format!("{ERASE_SCREEN}{}", top(text, rows, columns)))
+        }
+        _ => Stream::Stdout.write(text),
     }
 }
 
@@ -100,12 +105,15 @@ fn top(text: &str, rows: usize, columns: usize) -> String {
     if text.lines().map(height).sum::<usize>() < rows {
         return text.to_owned();
     }
-    let mut used = 0;
-    let fits = |line: &&str| {
+    let (mut shown, mut used) = (Vec::new(), 0);
+    for line in text.lines() {
         used += height(line);
-        used + 2 <= rows
-    };
-    let shown: Vec<&str> = text.lines().take_while(fits).collect();
+        // The note about the omitted lines and the cursor need a row each.
+        if used + 2 > rows {
+            break;
+        }
+        shown.push(line);
+    }
     let omitted = count(text.lines().count() - shown.len(), "more line");
     let reset = if text.contains('\u{1b}') { "\u{1b}[0m" } else { "" };
     format!("{}{reset}\n… {omitted}; run without --watch to see all\n", shown.join("\n"))

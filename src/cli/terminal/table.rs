@@ -16,8 +16,7 @@ const INDENT: usize = 6;
 pub(super) fn fitted(rows: &[Vec<Line>], limit: usize) -> String {
     let rows: Vec<Vec<&str>> = rows.iter().map(|row| row.iter().map(Line::as_str).collect()).collect();
     let count = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| columns(cell)).max();
-    let widths: Vec<usize> = (0..count).map(|column| width(column).unwrap_or_default()).collect();
+    let widths: Vec<usize> = (0..count).map(|column| column_width(&rows, column)).collect();
     let end_of = |count: usize| widths.iter().take(count).map(|width| GAP + width).sum::<usize>();
     let last_start = end_of(count.saturating_sub(1)) + GAP;
     let kept = if last_start + MIN_WRAPPED <= limit {
@@ -50,6 +49,10 @@ pub(super) fn fitted(rows: &[Vec<Line>], limit: usize) -> String {
         }
     }
     text
+}
+
+fn column_width(rows: &[Vec<&str>], column: usize) -> usize {
+    rows.iter().filter_map(|row| row.get(column)).map(|cell| columns(cell)).max().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod mounts;
 mod parse;
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -37,13 +38,12 @@ const LIST_INHIBITORS: [&str; 5] =
 
 /// Examines the host. `has_program` searches its PATH. `data` has the paths of the pods' directories, one on each line.
 pub(super) fn examine(has_program: impl Fn(&str) -> bool, data: &str) -> anyhow::Result<HostReport> {
-    let unsupported = |why: &str| Ok(HostReport { unsupported: why.to_owned(), ..HostReport::default() });
     // This is the test of sd_booted(3).
     if !Path::new("/run/systemd/system").is_dir() {
-        return unsupported(HostReport::NO_SYSTEMD);
+        return Ok(unsupported(HostReport::NO_SYSTEMD));
     }
     if !has_program("systemctl") {
-        return unsupported("it has no systemctl in the usual directories");
+        return Ok(unsupported("it has no systemctl in the usual directories"));
     }
     let mut report = HostReport::default();
     parse::units(&output("systemctl", &LIST_UNITS)?, &mut report);
@@ -64,6 +64,10 @@ pub(super) fn examine(has_program: impl Fn(&str) -> bool, data: &str) -> anyhow:
     report.newer_kernel = newer_kernel(&report.kernel, installed).unwrap_or_default().to_owned();
     report.reboot_required = Some(HostFile { written_at: written_at(REBOOT_REQUIRED)? });
     Ok(report)
+}
+
+fn unsupported(why: &str) -> HostReport {
+    HostReport { unsupported: why.to_owned(), ..HostReport::default() }
 }
 
 /// `None` if the file does not exist.
@@ -137,18 +141,11 @@ fn require_linked_mounts(data_paths: &[&str], mounts: &mut Vec<String>) {
 
 /// The mount units. One is enabled if another unit wants or requires it, or its automount.
 fn mount_units() -> mounts::Configured {
-    let files = |suffixes: &'static [&str]| {
-        UNIT_DIRECTORIES.into_iter().flat_map(move |directory| {
-            let names = file_names(directory).into_iter();
-            let names = names.filter(move |name| suffixes.iter().any(|suffix| name.ends_with(suffix)));
-            names.map(move |name| (format!("{directory}/{name}"), name))
-        })
-    };
-    let links = files(&[".wants", ".requires"]).flat_map(|(directory, _)| file_names(&directory));
+    let links = unit_files(&[".wants", ".requires"]).into_iter().flat_map(|(directory, _)| file_names(&directory));
     let enabled: BTreeSet<String> = links.map(|name| name.replace(".automount", ".mount")).collect();
 
     let mut configured = mounts::Configured::new();
-    for (path, name) in files(&[".mount"]) {
+    for (path, name) in unit_files(&[".mount"]) {
         if let Some(point) = read(&path).ok().and_then(|text| mounts::mount_unit(&text)) {
             *configured.entry(point).or_default() |= enabled.contains(&name);
         }
@@ -156,19 +153,36 @@ fn mount_units() -> mounts::Configured {
     configured
 }
 
+/// The path and the name of each entry of the unit directories that has one of these suffixes.
+fn unit_files(suffixes: &[&str]) -> Vec<(String, String)> {
+    let mut files = Vec::new();
+    for directory in UNIT_DIRECTORIES {
+        for name in file_names(directory) {
+            if suffixes.iter().any(|suffix| name.ends_with(suffix)) {
+                files.push((format!("{directory}/{name}"), name));
+            }
+        }
+    }
+    files
+}
+
 /// Follows the symbolic links that lead to a mount point. The point itself is not accessed, because a share whose server
 /// is down would block.
 fn resolved(path: String) -> String {
     let point = Path::new(&path);
     let (Some(parent), Some(name)) = (point.parent(), point.file_name()) else { return path };
-    let is_link =
-        |entry: fs::DirEntry| entry.file_name() == name && entry.file_type().is_ok_and(|kind| kind.is_symlink());
-    let real = if fs::read_dir(parent).into_iter().flatten().flatten().any(is_link) {
+    let real = if has_link(parent, name) {
         point.canonicalize()
     } else {
         parent.canonicalize().map(|parent| parent.join(name))
     };
     real.map_or(path, |real| real.to_string_lossy().into_owned())
+}
+
+/// Whether a directory has a symbolic link of this name. Reads only the directory.
+fn has_link(directory: &Path, name: &OsStr) -> bool {
+    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| entry.file_name() == name && entry.file_type().is_ok_and(|kind| kind.is_symlink()))
 }
 
 /// Names the processes that hold one of these locks, without taking any.

@@ -33,7 +33,10 @@ pub fn notes(session: &Session, facts: &Facts, name: &str, is_cancelled: bool) -
 /// Copies the cancel of a pending run to the earlier request that ends with it. Until a leader has handled the cancel,
 /// nothing else keeps that request from returning if the run is deleted. Returns a note if the copy fails.
 pub async fn cancel_earlier_request(session: &Session, facts: &Facts, run: &Maintenance) -> Option<Line> {
-    let command = run.spec.cancel.as_ref().filter(|_| run.phase() == Phase::Pending)?;
+    if run.phase() != Phase::Pending {
+        return None;
+    }
+    let command = run.spec.cancel.as_ref()?;
     let end = AfterEnd::predict(facts, session.leader_settings(), run.name(), true, Phase::Cancelled, session.now())?;
     let earlier = end.ended_request()?;
 
@@ -53,6 +56,9 @@ pub async fn next_attempt(session: &Session, node: &str) -> Option<String> {
 /// The nodes with which the run's rolling reboot continues, if any.
 pub fn roll_note(facts: &Facts, run: &Maintenance) -> Option<Line> {
     let nodes = continues_with(facts, run.spec.roll.as_ref()?, run.name());
+    if nodes.is_empty() {
+        return None;
+    }
     let words: Vec<String> = nodes.iter().copied().map(quoted).collect();
     let all = if words.len() > MAX_NODES { "--all".to_owned() } else { words.join(" ") };
     let note = format!(
@@ -60,5 +66,5 @@ pub fn roll_note(facts: &Facts, run: &Maintenance) -> Option<Line> {
         list(&nodes, MAX_NODES),
         command!("maint cancel {all}")
     );
-    (!nodes.is_empty()).then(|| note.into())
+    Some(note.into())
 }

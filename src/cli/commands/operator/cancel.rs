@@ -184,13 +184,14 @@ impl Cancel {
                 None => idle.push(node),
             }
         }
-        let plan = |run: Maintenance| {
+        let mut planned = Vec::new();
+        for run in runs {
             let returns =
                 run.phase().is_terminal() && returning_request(&facts, &run.spec.node_name) == Some(run.name());
             let effect = if returns { Ok(DOES_NOT_RETURN) } else { cancel_effect(&run, self.accept) };
-            (run, effect)
-        };
-        Ok((runs.into_iter().map(plan).collect(), idle))
+            planned.push((run, effect));
+        }
+        Ok((planned, idle))
     }
 }
 

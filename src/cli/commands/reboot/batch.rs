@@ -40,7 +40,10 @@ pub(super) async fn run(
     let leader = session.leader_node(&facts).await;
     sort_for_roll(&mut nodes, session.leader_settings(), leader.as_deref());
     let active = session.unfinished().await?;
-    let named = args.action_for(scope).or(session.leader_settings().requests.action.filter(|_| args.tonight));
+    let mut named = args.action_for(scope);
+    if args.tonight {
+        named = named.or(session.leader_settings().requests.action);
+    }
     let mut targets = Vec::with_capacity(nodes.len());
     let size = i64::try_from(nodes.len())?;
     for (position, node) in (1..).zip(nodes) {
@@ -55,7 +58,7 @@ pub(super) async fn run(
         let action = Box::pin(choose_action(session, Some(&facts), scope, named, node, &pending)).await?;
         let chosen = action.action.map_or_default(Into::into);
         // The plans depend on the size of the roll. It gets its ID when it is requested.
-        let roll = (!args.tonight).then(|| Roll { id: String::new(), position, size });
+        let roll = if args.tonight { None } else { Some(Roll { id: String::new(), position, size }) };
         let spec = MaintenanceSpec { node_name: name.clone(), action: chosen, roll, ..spec.clone() };
         let mut target = Target { node: node.clone(), pending, spec, action, begins: None };
         if args.tonight {
@@ -74,7 +77,10 @@ pub(super) async fn run(
         return Ok(report.verdict().map_or(Exit::Success, Exit::from));
     }
     let mut warnings = Box::pin(warnings(session, common, scope, &targets)).await;
-    if let Some(first) = targets.first_mut().filter(|_| !args.tonight && !args.detach) {
+    if !args.tonight
+        && !args.detach
+        && let Some(first) = targets.first_mut()
+    {
         // Only the first node's state is known now. The others can change until their turn.
         let (plan, timeout) = (Box::pin(plan(session, scope, first, false)).await, first.spec.start_timeout_seconds);
         args.request.skip_futile_wait(&mut first.spec, &plan);

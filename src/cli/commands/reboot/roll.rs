@@ -44,7 +44,9 @@ pub(super) async fn run(
     let left: Vec<String> =
         rows.iter().filter(|row| row.result == RebootResult::NotRequested).map(|row| quoted(&row.node)).collect();
     let printed = common.print(&RebootReport::new(rows, session.now()), output::reboot);
-    if let Some(first) = targets.first().filter(|_| !left.is_empty()) {
+    if !left.is_empty()
+        && let Some(first) = targets.first()
+    {
         let command = reboot_command(&left.join(" "), &first.spec.scope, None);
         let hint = format!("to continue later, with your other options: {command}");
         // The result matters more than a failure to print it.
@@ -132,8 +134,7 @@ impl Progress<'_> {
         // The prompt may have been open for long.
         let mut active = session.unfinished().await?;
         active.retain(|run| !run.phase().is_terminal());
-        let is_target = |run: &Maintenance| targets.iter().any(|target| target.spec.node_name == run.spec.node_name);
-        if let Some(running) = active.iter().find(|run| run.phase() != Phase::Pending && is_target(run)) {
+        if let Some(running) = active.iter().find(|run| run.phase() != Phase::Pending && self.is_of_target(run)) {
             return Err(in_progress(running));
         }
         let (id, size) = (session.rng.suffix(ID_LENGTH), i64::try_from(targets.len())?);
@@ -143,7 +144,7 @@ impl Progress<'_> {
             }
             let spec = MaintenanceSpec {
                 roll: Some(Roll { id: id.clone(), position, size }),
-                boot_id: Some(target.node.boot_id.clone()).filter(|boot| !boot.is_empty()),
+                boot_id: if target.node.boot_id.is_empty() { None } else { Some(target.node.boot_id.clone()) },
                 ..target.spec.clone()
             };
             let pending: Vec<Maintenance> =
@@ -163,6 +164,11 @@ impl Progress<'_> {
             row.message = stored.spec.roll.as_ref().map_or_default(ToString::to_string);
         }
         Ok(true)
+    }
+
+    /// Whether a run is on one of the roll's nodes.
+    fn is_of_target(&self, run: &Maintenance) -> bool {
+        self.targets.iter().any(|target| target.spec.node_name == run.spec.node_name)
     }
 
     /// Looks for the last request after its creation has failed. Unless it is found, the fate of all is unknown: the

@@ -45,11 +45,10 @@ pub fn select_nodes<'a>(
     selector: Option<&PodSelection>,
     facts: &'a Facts,
 ) -> anyhow::Result<Vec<&'a Node>> {
-    let is_named = |name: &str| given.iter().any(|named| named == name);
     for item in node_items(facts)? {
         // Its labels are unknown, so it may be one of the selected nodes.
         if let Item::Malformed(malformed) = item
-            && (given.is_empty() || is_named(malformed.object.short()))
+            && is_included(given, malformed.object.short())
         {
             return Err(Failure { exit: Exit::Unknown, text: malformed.to_string() }.into());
         }
@@ -58,11 +57,12 @@ pub fn select_nodes<'a>(
     if let Some(unknown) = given.iter().find(|named| !names().any(|name| name == **named)) {
         return Err(Failure::usage(UnknownName::new("node", unknown, names().collect()).to_string()).into());
     }
-    let is_selected = |node: &&Node| match selector {
-        Some(selection) => selection.selector().matches(&node.metadata.labels),
-        None => given.is_empty() || is_named(&node.metadata.name),
+    let nodes: Vec<&Node> = match selector {
+        Some(selection) => {
+            facts.nodes.valid().filter(|node| selection.selector().matches(&node.metadata.labels)).collect()
+        }
+        None => facts.nodes.valid().filter(|node| is_included(given, &node.metadata.name)).collect(),
     };
-    let nodes: Vec<&Node> = facts.nodes.valid().filter(is_selected).collect();
     if nodes.is_empty() {
         return Err(Failure::usage(format!(
             "no node matches\n  hint: {}",
@@ -71,4 +71,9 @@ pub fn select_nodes<'a>(
         .into());
     }
     Ok(nodes)
+}
+
+/// Whether the given names include a node. No names stand for all nodes.
+fn is_included(given: &[String], node: &str) -> bool {
+    given.is_empty() || given.iter().any(|named| named == node)
 }

@@ -21,15 +21,8 @@ use crate::cli::{Common, Exit, Failure, terminal};
 /// Fails with exit code 3 if it could never start.
 pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &mut Target) -> anyhow::Result<()> {
     let name = &target.node.metadata.name;
-    let never = |why: &str, hint: &str| {
-        let text = format!(
-            "nothing was requested, because a reboot of {name} would never start: {why}\n  hint: {hint}; to reboot \
-             now, omit --tonight"
-        );
-        Err(Failure { exit: Exit::Blocked, text }.into())
-    };
     if target.node.boot_id.is_empty() {
-        return never("the node reports no boot ID", "check its kubelet");
+        return Err(never_starts(name, "the node reports no boot ID", "check its kubelet"));
     }
     target.spec = MaintenanceSpec {
         trigger: Trigger::Unattended.into(),
@@ -45,15 +38,24 @@ pub(super) fn prepare(session: &Session, facts: &Facts, scope: &Scope, target: &
     }
     let (settings, now) = (session.leader_settings(), session.clock.now());
     if settings.mode == Mode::Observe {
-        return never("the mode is observe", "set a window, and the mode to auto or approve");
+        return Err(never_starts(name, "the mode is observe", "set a window, and the mode to auto or approve"));
     }
     let input = preview::Input { facts, settings, leader: None, scope: None, manual: false, now, at: None };
     let begins = preview::request(&input, &target.spec, scope, target.action.clone()).begins;
     if let Some(why) = &begins.why_never {
-        return never(why, concat!("see ", const_code!("maint windows")));
+        return Err(never_starts(name, why, concat!("see ", const_code!("maint windows"))));
     }
     target.begins = Some(begins);
     Ok(())
+}
+
+/// The error for a request that would wait forever.
+fn never_starts(name: &str, why: &str, hint: &str) -> anyhow::Error {
+    let text = format!(
+        "nothing was requested, because a reboot of {name} would never start: {why}\n  hint: {hint}; to reboot now, \
+         omit --tonight"
+    );
+    Failure { exit: Exit::Blocked, text }.into()
 }
 
 /// Corrects the start times by the forecast of the window with these requests in its queue.
@@ -69,7 +71,9 @@ pub(super) async fn forecast(session: &Session, leader: Option<&str>, targets: &
     let forecast = preview::forecast(&mut facts, settings, leader, now);
     let nodes: BTreeMap<&str, &NodeForecast> = forecast.nodes.iter().map(|node| (node.node.as_str(), node)).collect();
     for target in targets {
-        if let Some((begins, node)) = target.begins.as_mut().zip(nodes.get(target.spec.node_name.as_str())) {
+        if let Some(begins) = &mut target.begins
+            && let Some(node) = nodes.get(target.spec.node_name.as_str())
+        {
             *begins = node.start_time(begins, &forecast.time_zone());
         }
     }

@@ -18,19 +18,6 @@ pub(super) fn describe(
     is_withdrawn: bool,
 ) -> (Exit, &'static str, Vec<String>) {
     let start = code!("maint start");
-    let not_safe = |why: &str, details: Vec<String>| {
-        let next = match procedure.has_begun() {
-            true => format!("run {} again, or {start} to let the applications start", code!("maint shutdown")),
-            false => "this command has changed nothing".to_owned(),
-        };
-        let missing = Vec::from_iter(procedure.lacks_grant.then(missing_right));
-        [vec![format!("NOT STOPPED: {why}; a power-off now may lose data")], details, missing, vec![next]].concat()
-    };
-    let unfinished = || {
-        let names = (!procedure.unfinished.is_empty())
-            .then(|| format!("still running or attached: {}", list(&procedure.unfinished, MAX_NAMES)));
-        names.into_iter().chain([format!("last step: {}", procedure.progress)]).collect::<Vec<_>>()
-    };
 
     match outcome {
         Some(Outcome::Ended(Ending::Stopped)) => {
@@ -42,10 +29,10 @@ pub(super) fn describe(
         }
         Some(Outcome::Ended(Ending::Incomplete(remaining))) => {
             let details = remaining.iter().take(MAX_NAMES).map(ToString::to_string).collect();
-            (Exit::Blocked, "incomplete", not_safe("maint cannot stop everything that holds data", details))
+            (Exit::Blocked, "incomplete", not_safe(procedure, "maint cannot stop everything that holds data", details))
         }
         Some(Outcome::Ended(Ending::Unknown(unread))) => {
-            (Exit::Unknown, "unknown", not_safe("not everything could be read", vec![unread.to_string()]))
+            (Exit::Unknown, "unknown", not_safe(procedure, "not everything could be read", vec![unread.to_string()]))
         }
         Some(Outcome::Ended(Ending::Lifted | Ending::Starting)) => (
             Exit::Conflict,
@@ -58,8 +45,9 @@ pub(super) fn describe(
             vec![format!("NOT STOPPED: another {} has taken over; wait for its result", code!("maint shutdown"))],
         ),
         Some(Outcome::TimedOut(error)) => {
-            let details = unfinished().into_iter().chain(error.iter().map(|error| format!("last error: {error}")));
-            (Exit::TimedOut, "timed-out", not_safe("the deadline has passed", details.collect()))
+            let details =
+                unfinished(procedure).into_iter().chain(error.iter().map(|error| format!("last error: {error}")));
+            (Exit::TimedOut, "timed-out", not_safe(procedure, "the deadline has passed", details.collect()))
         }
         Some(Outcome::Refused(error)) => {
             let state = match is_withdrawn {
@@ -70,8 +58,34 @@ pub(super) fn describe(
                 "it needs Kubernetes 1.30, maint's namespace, and the rights of a cluster administrator".to_owned();
             (Exit::Error, "refused", vec![format!("NOT STOPPED: {error}"), needs, state])
         }
-        None => (Exit::Interrupted, "interrupted", not_safe("interrupted", unfinished())),
+        None => (Exit::Interrupted, "interrupted", not_safe(procedure, "interrupted", unfinished(procedure))),
     }
+}
+
+/// The lines for a shutdown after which a power-off is not safe.
+fn not_safe(procedure: &Procedure, why: &str, details: Vec<String>) -> Vec<String> {
+    let mut lines = vec![format!("NOT STOPPED: {why}; a power-off now may lose data")];
+    lines.extend(details);
+    if procedure.lacks_grant {
+        lines.push(missing_right());
+    }
+    if procedure.has_begun() {
+        let (shutdown, start) = (code!("maint shutdown"), code!("maint start"));
+        lines.push(format!("run {shutdown} again, or {start} to let the applications start"));
+    } else {
+        lines.push("this command has changed nothing".to_owned());
+    }
+    lines
+}
+
+/// What is still running, and the last step.
+fn unfinished(procedure: &Procedure) -> Vec<String> {
+    let mut lines = Vec::new();
+    if !procedure.unfinished.is_empty() {
+        lines.push(format!("still running or attached: {}", list(&procedure.unfinished, MAX_NAMES)));
+    }
+    lines.push(format!("last step: {}", procedure.progress));
+    lines
 }
 
 /// Who starts the applications, and where.

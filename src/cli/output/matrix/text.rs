@@ -235,8 +235,7 @@ impl MatrixRenderer<'_> {
             text.indent(2).line(&suspect.advice);
             reasons.push(suspect.reason);
         }
-        let down = |server: &ApiServer| !matches!(server.readiness, Readiness::Ready | Readiness::Unknown { .. });
-        if report.api_servers.iter().any(down) {
+        if report.api_servers.iter().any(is_down) {
             reasons.push(Reason::APIServerUnreachable);
         }
         if let Some(reachable) = &report.last_healthy {
@@ -250,4 +249,8 @@ impl MatrixRenderer<'_> {
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);
         text.line(format!("next: {}", Command::explain(first)));
     }
+}
+
+const fn is_down(server: &ApiServer) -> bool {
+    !matches!(server.readiness, Readiness::Ready | Readiness::Unknown { .. })
 }

@@ -11,14 +11,18 @@ use crate::cli::terminal;
 /// names in it.
 pub(super) fn downtime_lines(workloads: &[ExpectedDowntime], limit: impl Fn(DownUntil) -> usize) -> Vec<String> {
     let (controllers, others): (Vec<_>, Vec<_>) = workloads.iter().partition(|one| one.ingress_controller);
-    let of_ingresses =
-        |one: &ExpectedDowntime| format!("{}: every Ingress of {}/{}", one.until.label(), one.namespace, one.name);
-    let line = |until: &DownUntil| {
+    let mut lines = Vec::new();
+    for one in controllers {
+        lines.push(format!("{}: every Ingress of {}/{}", one.until.label(), one.namespace, one.name));
+    }
+    for until in DownUntil::ALL.iter().rev() {
         let names = others.iter().filter(|one| one.until == *until);
         let names = list(names.map(|one| format!("{}/{}", one.namespace, one.name)), limit(*until));
-        (!names.is_empty()).then(|| format!("{}: {names}", until.label()))
-    };
-    controllers.into_iter().map(of_ingresses).chain(DownUntil::ALL.iter().rev().filter_map(line)).collect()
+        if !names.is_empty() {
+            lines.push(format!("{}: {names}", until.label()));
+        }
+    }
+    lines
 }
 
 /// The rows about downtime. `limit` applies only to the workloads that are briefly down.
@@ -89,12 +93,10 @@ pub(super) fn lasting_harm(findings: &[Finding]) -> Vec<String> {
 
 /// What the gates warn of on this node, unless the plan says it elsewhere. Without `-v`, each reason has one line.
 pub(super) fn risks(findings: &[Finding], has_drain_plan: bool) -> Vec<String> {
-    let is_said =
-        |reason: Reason| reason.has(Property::OutlastsRun) || (has_drain_plan && reason.has(Property::InDrainPlan));
     let mut parts: Vec<_> = findings.iter().flat_map(Finding::warnings).collect();
     // With one server, the API server and etcd each warn of the same outage.
     let outage = parts.iter().copied().rfind(|part| part.reason.has(Property::InterruptsApi));
-    parts.retain(|part| part.reason.extent() == Extent::Target && !is_said(part.reason));
+    parts.retain(|part| part.reason.extent() == Extent::Target && !is_said_elsewhere(part.reason, has_drain_plan));
     parts.extend(outage);
     parts.sort_by_key(|part| part.reason);
 
@@ -107,6 +109,10 @@ pub(super) fn risks(findings: &[Finding], has_drain_plan: bool) -> Vec<String> {
         }
     }
     lines
+}
+
+fn is_said_elsewhere(reason: Reason, has_drain_plan: bool) -> bool {
+    reason.has(Property::OutlastsRun) || (has_drain_plan && reason.has(Property::InDrainPlan))
 }
 
 /// One row for each line, of which the first has the label.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maint_core::config::{Mode, Zone};
-use maint_core::preview::{Basis, Estimate, Expectation, Forecast, LeftOutCause, Night, NightRun, NodeForecast};
+use maint_core::preview::{Basis, Estimate, Expectation, Forecast, LeftOutCause, Night, NightRun};
 use maint_core::scheduling::windows::{local, local_and_utc};
 use maint_core::text::{count, duration, list};
 
@@ -24,9 +24,10 @@ pub(super) fn write_night(text: &mut Text, report: &PlanOrderReport) {
     for omitted in night.left_out.iter().filter(|omitted| *requested || omitted.reason != LeftOutCause::NoWindow) {
         left_out.entry((Some(omitted.reason), &omitted.message)).or_default().push(&omitted.node);
     }
-    let is_annotated = |node: &&NodeForecast| node.expected == Expectation::NotNeeded && !node.message.is_empty();
-    for node in forecast.nodes.iter().filter(is_annotated) {
-        left_out.entry((None, &node.message)).or_default().push(&node.node);
+    for node in &forecast.nodes {
+        if node.expected == Expectation::NotNeeded && !node.message.is_empty() {
+            left_out.entry((None, &node.message)).or_default().push(&node.node);
+        }
     }
     let mut section = text.section("not expected to start");
     for ((_, why), nodes) in left_out {
@@ -73,23 +74,24 @@ fn rows(night: &Night) -> Vec<Vec<String>> {
     let any = |has: fn(&NightRun) -> bool| night.runs.iter().any(has);
     let overlap = night.runs.last().is_some_and(|last| last.group < night.runs.len());
     let shown = [overlap, true, true, any(|run| run.pool.is_some()), any(|run| run.zone.is_some()), true, true];
-    let row = |cells: [String; 7]| -> Vec<String> {
-        cells.into_iter().zip(shown).filter(|(_, is_shown)| *is_shown).map(|(cell, _)| cell).collect()
-    };
-    let cells = |run: &NightRun| {
-        let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "-".to_owned());
-        [
-            run.group.to_string(),
-            local(run.starts_at, &time_zone(night, run)),
-            run.node.clone(),
-            name(&run.pool),
-            name(&run.zone),
-            duration(run.duration.seconds),
-            notes(night.mode, run),
-        ]
-    };
     let header = ["GROUP", "START", "NODE", "POOL", "ZONE", "DURATION", "NOTE"].map(str::to_owned);
-    std::iter::once(header).chain(night.runs.iter().map(cells)).map(row).collect()
+    let mut rows = Vec::new();
+    for row in std::iter::once(header).chain(night.runs.iter().map(|run| cells(night, run))) {
+        rows.push(row.into_iter().zip(shown).filter(|(_, is_shown)| *is_shown).map(|(cell, _)| cell).collect());
+    }
+    rows
+}
+
+fn cells(night: &Night, run: &NightRun) -> [String; 7] {
+    [
+        run.group.to_string(),
+        local(run.starts_at, &time_zone(night, run)),
+        run.node.clone(),
+        run.pool.as_deref().unwrap_or("-").to_owned(),
+        run.zone.as_deref().unwrap_or("-").to_owned(),
+        duration(run.duration.seconds),
+        notes(night.mode, run),
+    ]
 }
 
 fn notes(mode: Mode, run: &NightRun) -> String {
@@ -107,7 +109,11 @@ fn notes(mode: Mode, run: &NightRun) -> String {
         Mode::Observe => Some("does not start in mode observe"),
         Mode::Approve | Mode::Auto => Some("needs an approval"),
     };
-    let notes: Vec<&str> =
-        [run.canary.then_some("canary"), start, Some(basis.as_str())].into_iter().flatten().collect();
+    let mut notes = Vec::new();
+    if run.canary {
+        notes.push("canary");
+    }
+    notes.extend(start);
+    notes.push(&basis);
     notes.join("; ")
 }

@@ -110,13 +110,16 @@ fn gate_and_drain_warnings(report: &PlanReport, style: Style) -> Text {
 }
 
 fn write_notes(text: &mut Text, report: &PlanReport) {
-    let is_downtime = |kind: NoteKind| matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode);
     for note in drain_of(report).into_iter().flat_map(|plan| &plan.notes).filter(|note| !is_downtime(note.kind)) {
         text.indent(2).lines(note.line(effects::limit_for(note.kind, MAX_LISTED)).lines());
     }
     for why in &report.unread {
         text.indent(2).lines(format!("unknown: {why}").lines());
     }
+}
+
+const fn is_downtime(kind: NoteKind) -> bool {
+    matches!(kind, NoteKind::BrieflyDown | NoteKind::WaitsForNode)
 }
 
 fn write_obstacles(text: &mut Text, report: &PlanReport) {
@@ -134,6 +137,9 @@ fn evicts(drain: Option<&Drain>) -> Option<String> {
         Some(Drain::Unknown { unknown }) => return Some(format!("unknown: {unknown}")),
         Some(Drain::Planned(plan)) => plan,
     };
+    if plan.planned() == 0 {
+        return None;
+    }
     let pods = || plan.waves.iter().flat_map(|wave| &wave.pods);
     let mut namespaces: BTreeMap<&str, usize> = BTreeMap::new();
     for pod in pods() {
@@ -147,5 +153,5 @@ fn evicts(drain: Option<&Drain>) -> Option<String> {
         0 => String::new(),
         surges => format!("; a replacement starts first for {surges}"),
     };
-    (plan.planned() > 0).then(|| format!("{} from {place}{surges}", count(plan.planned(), "pod")))
+    Some(format!("{} from {place}{surges}", count(plan.planned(), "pod")))
 }

@@ -30,7 +30,13 @@ pub struct ReportRow {
 }
 
 pub(super) fn rows(reports: &Listed<MaintenanceReport>) -> Vec<ReportRow> {
-    let row = |report: &MaintenanceReport| ReportRow {
+    let mut rows: Vec<ReportRow> = reports.valid().filter(|report| report.is_open()).map(row).collect();
+    rows.sort_by_key(|row| std::cmp::Reverse(row.status));
+    rows
+}
+
+fn row(report: &MaintenanceReport) -> ReportRow {
+    ReportRow {
         name: report.metadata.name.clone(),
         status: if report.verdict.is_some() && report.accepted_by.is_none() { Status::Block } else { Status::Warn },
         since: report.created,
@@ -38,25 +44,17 @@ pub(super) fn rows(reports: &Listed<MaintenanceReport>) -> Vec<ReportRow> {
         accepted_by: report.accepted_by.as_ref().map(|author| author.by.clone()),
         accepted_by_username: report.accepted_by.as_ref().and_then(|author| author.username.clone()),
         is_running: report.verdict.is_none(),
-    };
-    let mut rows: Vec<ReportRow> = reports.valid().filter(|report| report.is_open()).map(row).collect();
-    rows.sort_by_key(|row| std::cmp::Reverse(row.status));
-    rows
+    }
 }
 
 impl ReportRow {
     /// The line for a check that is still running. One that failed is a problem of the health verdict.
     pub(super) fn line(&self, now: Timestamp) -> Option<(Status, String)> {
+        if !self.is_running {
+            return None;
+        }
         let Self { name, message, .. } = self;
-        self.is_running.then(|| {
-            (
-                self.status,
-                format!(
-                    "{message}; open for {}; see: {}",
-                    format_age(self.since, now),
-                    command!("maint report {name}")
-                ),
-            )
-        })
+        let age = format_age(self.since, now);
+        Some((self.status, format!("{message}; open for {age}; see: {}", command!("maint report {name}"))))
     }
 }

@@ -87,28 +87,10 @@ impl Overview {
         let nodes: BTreeMap<&str, &NodeRow> = report.nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let mut forecasts: Vec<&NodeForecast> = report.forecast.nodes.iter().collect();
         forecasts.sort_by_key(|node| mark(node) != Status::Block);
-        let row = |forecast: &&NodeForecast| {
-            let node = nodes.get(forecast.node.as_str());
-            let boot = node.and_then(|node| node.last_reboot);
-            let blocker = stopping(forecast)
-                .or_else(|| forecast.blocker().filter(|_| forecast.obstacle == Some(LeftOutCause::Blocked)));
-            Row {
-                name: forecast.node.clone(),
-                status: mark(forecast),
-                need: need(forecast, now),
-                last_reboot: boot.map_or_else(
-                    || "unknown".to_owned(),
-                    |boot| format!("{}{} ago", if boot.observed { "" } else { ">" }, age(boot.at, now)),
-                ),
-                kernel: node.map_or_default(|node| node.kernel.clone()),
-                next: next(forecast, &zone, now),
-                blocker: blocker.map_or_default(|blocker| blocker.finding.explain().headline),
-            }
-        };
+        let rows =
+            forecasts.iter().map(|forecast| row(forecast, nodes.get(forecast.node.as_str()).copied(), &zone, now));
         let mut notes = rolls(&report.runs);
-        let is_told =
-            |node: &NodeForecast| leading(node).is_some_and(|blocker| report.health.tells(blocker.finding.reason));
-        notes.extend(grouped(forecasts.iter().copied().filter(|node| !is_told(node)).filter_map(note)));
+        notes.extend(grouped(forecasts.iter().copied().filter(|node| !is_told(node, report)).filter_map(note)));
         notes.extend(grouped(forecasts.iter().filter_map(|node| backoff_note(node, &zone))));
         let mut states = grouped(report.nodes.iter().flat_map(states));
         states.sort_by_key(|note| std::cmp::Reverse(note.status));
@@ -116,8 +98,33 @@ impl Overview {
         let unintended = blockers.filter(|(_, blocker)| !blocker.standing().is_chosen());
         let reasons = unintended.map(|(node, blocker)| (node.clone(), blocker.finding.reason));
         let explained = if notes.len() <= limit { Explained(reasons.collect()) } else { Explained::default() };
-        Self { rows: forecasts.iter().map(row).collect(), notes, states, explained }
+        Self { rows: rows.collect(), notes, states, explained }
     }
+}
+
+fn row(forecast: &NodeForecast, node: Option<&NodeRow>, zone: &Zone, now: Timestamp) -> Row {
+    let blocker = match stopping(forecast) {
+        None if forecast.obstacle == Some(LeftOutCause::Blocked) => forecast.blocker(),
+        blocker => blocker,
+    };
+    let last_reboot = match node.and_then(|node| node.last_reboot) {
+        Some(boot) => format!("{}{} ago", if boot.observed { "" } else { ">" }, age(boot.at, now)),
+        None => "unknown".to_owned(),
+    };
+    Row {
+        name: forecast.node.clone(),
+        status: mark(forecast),
+        need: need(forecast, now),
+        last_reboot,
+        kernel: node.map_or_default(|node| node.kernel.clone()),
+        next: next(forecast, zone, now),
+        blocker: blocker.map_or_default(|blocker| blocker.finding.explain().headline),
+    }
+}
+
+/// Whether the health verdict already tells what blocks a node.
+fn is_told(node: &NodeForecast, report: &StatusReport) -> bool {
+    leading(node).is_some_and(|blocker| report.health.tells(blocker.finding.reason))
 }
 
 /// The leading blocker, unless it is expected to end in time.
@@ -168,22 +175,12 @@ fn need(node: &NodeForecast, now: Timestamp) -> String {
 }
 
 fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
-    let time = |at: Timestamp| {
-        let format = match at.duration_since(now).as_secs() {
-            ..60 if node.expected == Expectation::Waits => return "when unblocked".to_owned(),
-            ..60 if !node.blockers.is_empty() => return "after a wait".to_owned(),
-            ..60 => return "now".to_owned(),
-            seconds if seconds < 6 * DAY => "%a %H:%M",
-            _ => "%b %-d %H:%M",
-        };
-        at.to_zoned(zone.rules().clone()).strftime(format).to_string()
-    };
     let text = match node.expected {
         Expectation::NotNeeded => "",
         Expectation::InFlight if is_held(node) => "held",
         Expectation::InFlight if node.is_paused => "paused",
         Expectation::InFlight => "in progress",
-        Expectation::Starts => return node.starts_at.map_or_default(time),
+        Expectation::Starts => return node.starts_at.map_or_default(|at| start_time(node, at, zone, now)),
         Expectation::Unknown => "unknown",
         Expectation::Waits if node.needs_user() => "not until fixed",
         Expectation::Waits if node.times_out_at.is_some() => "may time out",
@@ -192,12 +189,24 @@ fn next(node: &NodeForecast, zone: &Zone, now: Timestamp) -> String {
         Expectation::Waits => match (node.obstacle, node.next_attempt) {
             (Some(LeftOutCause::Mode), _) if node.is_blocked_by(Reason::ApprovalRequired) => "if approved",
             (Some(LeftOutCause::Mode | LeftOutCause::NoWindow), _) => "not by itself",
-            (_, Some(at)) => return time(at),
+            (_, Some(at)) => return start_time(node, at, zone, now),
             (Some(LeftOutCause::Blocked), None) => "when unblocked",
             (_, None) => "a later window",
         },
     };
     text.to_owned()
+}
+
+/// The time of a node's start or next attempt. One within a minute is given in words.
+fn start_time(node: &NodeForecast, at: Timestamp, zone: &Zone, now: Timestamp) -> String {
+    let format = match at.duration_since(now).as_secs() {
+        ..60 if node.expected == Expectation::Waits => return "when unblocked".to_owned(),
+        ..60 if !node.blockers.is_empty() => return "after a wait".to_owned(),
+        ..60 => return "now".to_owned(),
+        seconds if seconds < 6 * DAY => "%a %H:%M",
+        _ => "%b %-d %H:%M",
+    };
+    at.to_zoned(zone.rules().clone()).strftime(format).to_string()
 }
 
 /// Why a node waits or may fail. A halt, a hold, the mode and a backoff have lines of their own.
@@ -276,11 +285,12 @@ fn grouped(notes: impl Iterator<Item = Note>) -> Vec<Note> {
             groups.push((note, names));
         }
     }
-    let merge = |(note, names): (Note, Vec<String>)| {
+    let mut merged = Vec::new();
+    for (note, names) in groups {
         let text = if names.len() > 1 { replace_node_name(&note.text, &note.title, "NODE") } else { note.text };
-        Note { title: list(names, MAX_NAMES), text, ..note }
-    };
-    groups.into_iter().map(merge).collect()
+        merged.push(Note { title: list(names, MAX_NAMES), text, ..note });
+    }
+    merged
 }
 
 /// One note for each rolling reboot, with the nodes that it has not finished.
@@ -289,14 +299,15 @@ fn rolls(runs: &[RunRow]) -> Vec<Note> {
     for (roll, run) in runs.iter().filter_map(|run| Some((run.roll.as_ref()?, run))) {
         rolls.entry((&roll.id, roll.size)).or_default().insert(roll.position, run);
     }
-    let note = |((_, size), runs): ((&str, i64), BTreeMap<i64, &RunRow>)| {
+    let mut notes = Vec::new();
+    for ((_, size), runs) in rolls {
         let nodes = runs.iter().map(|(position, run)| format!("{} ({position} of {size}, {})", run.node, run.phase));
-        Note {
+        notes.push(Note {
             status: Status::NotApplicable,
             title: "rolling reboot".to_owned(),
             text: list(nodes, MAX_NAMES),
             next: Some(NextStep::optional("To leave a node out", command!("maint cancel NODE"))),
-        }
-    };
-    rolls.into_iter().map(note).collect()
+        });
+    }
+    notes
 }

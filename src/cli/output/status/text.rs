@@ -163,20 +163,16 @@ fn failed_request(run: &RunRow) -> Option<&Finding> {
 fn write_blockers(text: &mut Text, report: &StatusReport, style: Style) {
     let is_busy = report.runs.iter().any(|run| run.phase != Phase::Pending);
     let shown = report.runs.iter().filter(|run| run.phase != Phase::Held && (run.phase != Phase::Pending || !is_busy));
-    let is_named = |node: &&NodeForecast| stopping(node).is_some_and(|blocker| blocker.finding.status == Status::Block);
-    let named: BTreeSet<&str> = report.forecast.nodes.iter().filter(is_named).map(|node| node.node.as_str()).collect();
+    let named: BTreeSet<&str> =
+        report.forecast.nodes.iter().filter(|node| has_named_blocker(node)).map(|node| node.node.as_str()).collect();
     let shown = shown.filter(|run| !named.contains(run.node.as_str()));
-    let is_new = |finding: &&Finding| match finding.reason {
-        Reason::OutsideWindow => report.windows.is_none(),
-        reason => !report.health.tells(reason),
-    };
     let mut each: Vec<NodeFindings<'_>> = Vec::new();
     let mut unread = None;
     for run in shown {
         // One broken connection leaves most gates without a result.
         let failed = failed_request(run);
         let own = run.why_not.iter().filter(|finding| failed.is_none() || finding.status == Status::Block);
-        each.extend(own.filter(is_new).map(|finding| (run.node.as_str(), vec![finding])));
+        each.extend(own.filter(|finding| is_new(finding, report)).map(|finding| (run.node.as_str(), vec![finding])));
         unread = unread.or(failed);
     }
     if let Some(finding) = unread {
@@ -200,5 +196,17 @@ fn write_blockers(text: &mut Text, report: &StatusReport, style: Style) {
         for finding in findings {
             Form::Full.write(text, finding, style, report.header.generated_at);
         }
+    }
+}
+
+fn has_named_blocker(node: &NodeForecast) -> bool {
+    stopping(node).is_some_and(|blocker| blocker.finding.status == Status::Block)
+}
+
+/// Whether no other line of the report tells a finding.
+fn is_new(finding: &Finding, report: &StatusReport) -> bool {
+    match finding.reason {
+        Reason::OutsideWindow => report.windows.is_none(),
+        reason => !report.health.tells(reason),
     }
 }

@@ -52,11 +52,10 @@ impl<'a> Boots<'a> {
 /// The commands that keep the first node, or all nodes, from their expected unattended runs.
 pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<NextStep> {
     let HealthInput { facts, settings, now, .. } = *cluster;
-    let is_unattended = |node: &&NodeForecast| node.need.as_ref().is_some_and(|need| !need.is_manual());
     let starts: Vec<(&str, Timestamp)> = forecast
         .nodes
         .iter()
-        .filter(is_unattended)
+        .filter(|node| is_unattended(node))
         .filter_map(|node| Some((node.node.as_str(), node.starts_at?)))
         .collect();
     let Some(&(node, first)) = starts.first() else { return Vec::new() };
@@ -87,11 +86,18 @@ pub(super) fn ways_out(cluster: &HealthInput<'_>, forecast: &Forecast) -> Vec<Ne
     own.into_iter().chain(all).collect()
 }
 
+fn is_unattended(node: &NodeForecast) -> bool {
+    node.need.as_ref().is_some_and(|need| !need.is_manual())
+}
+
 /// The result of the latest window that has a report.
 pub(super) fn last_window(cluster: &HealthInput<'_>) -> Option<String> {
     let reports = cluster.reports.iter().filter_map(|report| {
         let message = &report.status.as_ref()?.message;
-        (!message.is_empty()).then_some((report.spec.window.as_ref()?.ends_at.instant()?, message))
+        if message.is_empty() {
+            return None;
+        }
+        Some((report.spec.window.as_ref()?.ends_at.instant()?, message))
     });
     reports.max().map(|(_, message)| message.clone())
 }

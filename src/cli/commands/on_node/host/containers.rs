@@ -44,7 +44,10 @@ pub(super) fn running() -> Vec<Container> {
             continue;
         }
         let Some(mountinfo) = file("mountinfo") else { continue };
-        let started_at = booted_at.zip(file("stat").as_deref().and_then(start_seconds)).map(|(boot, age)| boot + age);
+        let started_at = match (booted_at, file("stat").as_deref().and_then(start_seconds)) {
+            (Some(boot), Some(age)) => Some(boot + age),
+            _ => None,
+        };
         found.insert(id.clone(), Container { pod, id, mountinfo, started_at });
     }
     found.into_values().collect()
@@ -128,13 +131,15 @@ impl<'a> Table<'a> {
 
     /// The paths on the host from which a directory may have been bound. What lies beneath a disk is on a local one.
     fn sources(&self, bound: &Mount<'_>) -> Vec<PathBuf> {
-        let is_same_disk =
-            |mount: &&Mount<'_>| mount.device == bound.device && mount.is_local() && self.disks.contains(&mount.point);
         self.host
             .iter()
-            .filter(is_same_disk)
+            .filter(|mount| self.is_on_same_disk(mount, bound))
             .filter_map(|mount| moved(&bound.root, &mount.root, &mount.point))
             .collect()
+    }
+
+    fn is_on_same_disk(&self, mount: &Mount<'_>, bound: &Mount<'_>) -> bool {
+        mount.device == bound.device && mount.is_local() && self.disks.contains(&mount.point)
     }
 
     /// The disk that the host has at a path, in place of the directory that was bound from there.

@@ -16,25 +16,28 @@ const COPIED: &str = "/etc";
 /// `None` if the path is not a readable directory on a local disk. A share can hang, and is not the node's to lose.
 /// `first_pod_at` is when the first pod of this boot started.
 pub(super) fn state(path: &str, host: &[Mount<'_>], first_pod_at: Option<i64>) -> Option<HostDirectory> {
-    let is_local = |path: &Path| holding(host, path).is_some_and(Mount::is_local);
-    if !is_local(Path::new(path)) {
+    if !is_local(host, Path::new(path)) {
         return None;
     }
     let real = match fs::canonicalize(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             return Some(HostDirectory { empty: true, ..HostDirectory::default() });
         }
-        real => real.ok().filter(|real| is_local(real))?,
+        real => real.ok().filter(|real| is_local(host, real))?,
     };
 
     let empty = fs::read_dir(&real).ok()?.flatten().all(|entry| entry.file_name() == "lost+found");
     let metadata = fs::metadata(&real).ok()?;
-    let created = metadata.created().ok().filter(|_| !real.starts_with(COPIED));
+    let created = if real.starts_with(COPIED) { None } else { metadata.created().ok() };
     Some(HostDirectory {
         created_at: created.and_then(|at| at.duration_since(UNIX_EPOCH).ok()?.as_secs().try_into().ok()),
         empty,
         changed_by_pods: empty && first_pod_at.is_some_and(|start| metadata.mtime() >= start),
     })
+}
+
+fn is_local(host: &[Mount<'_>], path: &Path) -> bool {
+    holding(host, path).is_some_and(Mount::is_local)
 }
 
 #[cfg(test)]

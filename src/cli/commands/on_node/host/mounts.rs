@@ -52,7 +52,7 @@ pub(super) fn fstab(text: &str) -> impl Iterator<Item = Entry> {
             automounted_share,
             point: unescaped(point),
             is_mounted_at_boot: is_automount || !is_manual,
-            automounted_device: device_file(&unescaped(fields.first()?)).filter(|_| is_automount),
+            automounted_device: if is_automount { device_file(&unescaped(fields.first()?)) } else { None },
         })
     })
 }
@@ -78,9 +78,16 @@ fn device_file(source: &str) -> Option<String> {
 
 /// The mount point of a unit file. One that systemd has generated from fstab is skipped, because it outlasts its entry.
 pub(super) fn mount_unit(text: &str) -> Option<String> {
-    let value = |key: &str| text.lines().rev().find_map(|line| line.trim().strip_prefix(key)?.trim().strip_prefix('='));
-    let point = value("Where").filter(|_| value("SourcePath") != Some("/etc/fstab"))?.trim();
+    if setting(text, "SourcePath") == Some("/etc/fstab") {
+        return None;
+    }
+    let point = setting(text, "Where")?.trim();
     Some(if point == "/" { point } else { point.trim_end_matches('/') }.to_owned())
+}
+
+/// The last value of a key in a unit file.
+fn setting<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+    text.lines().rev().find_map(|line| line.trim().strip_prefix(key)?.trim().strip_prefix('='))
 }
 
 /// A line of `mountinfo`.
@@ -141,8 +148,9 @@ impl<'a> Mount<'a> {
         let owner = if self.root == "/" { point.parent() } else { Some(point) };
         // Those names are also common for the datasets of a pool, such as /tank/docker/photos.
         let is_in_system = ["/var/", "/opt/", "/run/"].iter().any(|root| self.point.starts_with(root));
-        let is_named = |name: &&str| owner.is_some_and(|owner| owner.iter().any(|part| part == *name));
-        MANAGED.into_iter().filter(is_named).any(|name| is_in_system || matches!(name, "kubelet" | ".zfs"))
+        let mut managed =
+            MANAGED.into_iter().filter(|name| owner.is_some_and(|owner| owner.iter().any(|part| part == *name)));
+        managed.any(|name| is_in_system || matches!(name, "kubelet" | ".zfs"))
             || OF_PODS.iter().any(|part| self.point.contains(part))
             || (self.point.starts_with("/run/") && !self.point.starts_with("/run/media/"))
             || (self.kind == "overlay" && self.point != "/")

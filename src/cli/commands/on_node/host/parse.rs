@@ -23,20 +23,25 @@ pub(super) fn units(output: &str, report: &mut HostReport) {
 
 /// The blocking shutdown inhibitors in the response to `ListInhibitors`. The kubelet's own has the mode `delay`.
 pub(super) fn inhibitors(output: &str) -> anyhow::Result<Vec<String>> {
-    let fields = inhibitor_fields(output)?;
-    let blocking = |inhibitor: &[String]| match inhibitor {
-        [what, who, why, mode, _user, pid] if mode == "block" && what.split(':').any(|what| what == "shutdown") => {
-            Some(format!("{} (PID {pid}): {}", unescaped(who), unescaped(why)))
+    let mut blocking = Vec::new();
+    for inhibitor in inhibitor_fields(output)?.chunks(6) {
+        if let [what, who, why, mode, _user, pid] = inhibitor
+            && mode == "block"
+            && what.split(':').any(|what| what == "shutdown")
+        {
+            blocking.push(format!("{} (PID {pid}): {}", unescaped(who), unescaped(why)));
         }
-        _ => None,
-    };
-    Ok(fields.chunks(6).filter_map(blocking).collect())
+    }
+    Ok(blocking)
 }
 
 /// Whether the kubelet delays a shutdown, which it does only if its graceful node shutdown is on.
 pub(super) fn has_kubelet_inhibitor(output: &str) -> anyhow::Result<bool> {
-    let is_kubelet = |fields: &[String]| matches!(fields, [_, who, _, mode, ..] if who == "kubelet" && mode == "delay");
-    Ok(inhibitor_fields(output)?.chunks(6).any(is_kubelet))
+    Ok(inhibitor_fields(output)?.chunks(6).any(is_kubelet_delay))
+}
+
+fn is_kubelet_delay(inhibitor: &[String]) -> bool {
+    matches!(inhibitor, [_, who, _, mode, ..] if who == "kubelet" && mode == "delay")
 }
 
 /// The six fields of each inhibitor.
