@@ -171,6 +171,7 @@ fn is_paused(stopped: &Stopped) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::jiff::Timestamp;
     use maint_core::text::command::plain;
 
     use super::*;
