@@ -253,7 +253,10 @@ impl GateSpec {
     /// Evaluates the gate and applies its policy. Returns `None` for policy `off`. Policy `warn` turns a block or an
     /// unknown into a warning.
     pub fn evaluate(&self, input: &GateInput<'_>) -> Option<Finding> {
-        (self.policy(input.settings) != Policy::Off).then(|| self.apply_policy(input.settings, (self.check)(input)))
+        if self.policy(input.settings) == Policy::Off {
+            return None;
+        }
+        Some(self.apply_policy(input.settings, (self.check)(input)))
     }
 
     fn apply_policy(&self, settings: &Settings, finding: Finding) -> Finding {
@@ -303,13 +306,18 @@ fn with_relayed_age(input: &GateInput<'_>, mut finding: Finding) -> Finding {
 
 /// The sources that the enabled gates of a moment need.
 pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
-    GATES
+    let mut sources: BTreeSet<SourceId> = GATES
         .iter()
         .filter(|gate| gate.applies_at(moment, settings) && gate.policy(settings) != Policy::Off)
         .flat_map(|gate| gate.reads_at(moment))
-        .chain(crate::drain::SURGE_READS.into_iter().filter(|_| moment == Moment::Start && settings.drain.has_surge()))
-        .chain(settings.custom_at(moment).filter_map(|_| SourceId::custom_at(moment)))
-        .collect()
+        .collect();
+    if moment == Moment::Start && settings.drain.has_surge() {
+        sources.extend(crate::drain::SURGE_READS);
+    }
+    if settings.custom_at(moment).next().is_some() {
+        sources.extend(SourceId::custom_at(moment));
+    }
+    sources
 }
 
 #[cfg(test)]

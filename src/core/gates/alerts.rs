@@ -86,10 +86,12 @@ pub(super) fn is_of_other_run(other_runs: &OtherRuns<'_>, alert: &Alert) -> bool
 
 fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
     let settings = &input.settings.alerts;
-    let label = |key: &str| alert.labels.get(key).map(String::as_str);
     // An alert without a severity matches every severity.
     let severe = settings.severities.is_empty()
-        || label("severity").is_none_or(|severity| settings.severities.iter().any(|other| other == severity));
+        || alert
+            .labels
+            .get("severity")
+            .is_none_or(|severity| settings.severities.iter().any(|other| other == severity));
     !is_ignored(input, alert) && severe
 }
 

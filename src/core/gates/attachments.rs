@@ -138,11 +138,10 @@ fn check_attachment(
     let (name, node) = (&attachment.metadata.name, &attachment.node_name);
     let label = volumes.label(attachment);
     let object = Subject::new("VolumeAttachment", name);
-    let block = |reason, message, since, evidence| Some(Problem::block(reason, message, evidence).since(since));
     if nodes.is_some_and(|nodes| nodes.is_gone(node)) {
         let message = format!("{label} is attached to node {node}, which does not exist");
         let evidence = Evidence::new(object, "spec.nodeName", node, "a Node that exists");
-        return block(Reason::VolumeAttachmentStale, message, None, evidence);
+        return Some(Problem::block(Reason::VolumeAttachmentStale, message, evidence));
     }
     let deleted = attachment.metadata.deletion_timestamp.as_deref().copied();
     let age = deleted.map(|at| input.now.duration_since(at).as_secs());
@@ -154,8 +153,7 @@ fn check_attachment(
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
         // A node that is off cannot finish the detachment. Unreadable nodes are already an unknown.
         let status = if input.facts.may_be_away(node, input.settings) { Status::Warn } else { Status::Block };
-        return block(Reason::VolumeAttachmentStale, message, deleted, evidence)
-            .map(|stuck| Problem { status, ..stuck });
+        return Some(Problem::new(status, Reason::VolumeAttachmentStale, message, evidence).since(deleted));
     }
     let stays =
         deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| retained.contains(volume));
@@ -163,7 +161,7 @@ fn check_attachment(
         let detaching = age.map_or_default(|age| format!(" (detaching for {})", crate::text::duration(age)));
         let message = format!("{label} is still attached to {node}{detaching}");
         let evidence = Evidence::new(object, "spec.nodeName", node, "another node, or none");
-        return block(Reason::VolumeAttachmentRemaining, message, deleted, evidence);
+        return Some(Problem::block(Reason::VolumeAttachmentRemaining, message, evidence).since(deleted));
     }
     None
 }

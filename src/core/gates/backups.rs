@@ -36,6 +36,7 @@ use super::support::reading::required;
 use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Subject};
 use crate::facts::backup::Progress;
+use crate::facts::cnpg::{self, Cluster};
 use crate::facts::{Listed, Metadata, Pod, PodPhase};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -87,11 +88,18 @@ fn check(input: &GateInput<'_>) -> Finding {
 /// The nodes whose finding at start can differ from the others: those involved in an operation in progress.
 fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let moves = |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(key));
     let backed_up =
         facts.cnpg_backups.valid().any(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str()));
-    let pods = facts.target_pods.valid().filter(moves).chain(facts.cnpg_pods.valid().filter(|_| backed_up));
-    pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::busy_nodes(facts)).collect()
+    let mut pods: Vec<&Pod> = facts.target_pods.valid().filter(|pod| may_move_data(pod)).collect();
+    if backed_up {
+        pods.extend(facts.cnpg_pods.valid());
+    }
+    pods.into_iter().filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::busy_nodes(facts)).collect()
+}
+
+/// Whether an unfinished pod has the label of a data mover, with any value.
+fn may_move_data(pod: &Pod) -> bool {
+    !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(key))
 }
 
 /// Lists a kind that may not be installed. Returns `None` if it is not installed or was not queried.
@@ -166,20 +174,23 @@ fn check_velero<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
     if input.moment != Moment::Start {
         return installed;
     }
-    let mut one = |kind, metadata, progress: &Progress, reason| {
-        if !VELERO_FINAL_PHASES.contains(&progress.phase.as_str()) {
-            let (tool, field, about) = ("Velero", "status.phase", String::new());
-            Job { kind, tool, metadata, progress, field, about, reason, last_success: None }.report(check, input.now);
-        }
-    };
-    for restore in restores.unwrap_or_default() {
-        one("Restore", &restore.metadata, &restore.progress, Reason::RestoreRunning);
+    for restore in restores.into_iter().flatten().filter(|restore| is_velero_working(&restore.progress)) {
+        velero_job("Restore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(check, input.now);
     }
     // Velero's backups can overlap, so a later success says nothing about an earlier backup.
-    for backup in backups.unwrap_or_default() {
-        one("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning);
+    for backup in backups.into_iter().flatten().filter(|backup| is_velero_working(&backup.progress)) {
+        velero_job("Backup", &backup.metadata, &backup.progress, Reason::BackupRunning).report(check, input.now);
     }
     installed
+}
+
+fn is_velero_working(progress: &Progress) -> bool {
+    !VELERO_FINAL_PHASES.contains(&progress.phase.as_str())
+}
+
+const fn velero_job<'a>(kind: &'a str, metadata: &'a Metadata, progress: &'a Progress, reason: Reason) -> Job<'a> {
+    let (tool, field) = ("Velero", "status.phase");
+    Job { kind, tool, metadata, progress, field, about: String::new(), reason, last_success: None }
 }
 
 /// The final phases of a CloudNativePG backup.
@@ -196,24 +207,17 @@ fn check_cnpg<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
     }
     let clusters = optional(check, SourceId::CnpgClusters, &facts.cnpg_clusters).unwrap_or_default();
     let complete = facts.cnpg_clusters.known().is_some_and(|all| all.len() == clusters.len());
-    let exists = |namespace: &str, name: &str| {
-        clusters.iter().any(|cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name)
-    };
     // The backup of a deleted cluster makes no progress.
-    let running: Vec<_> =
-        running.into_iter().filter(|backup| !complete || exists(&backup.metadata.namespace, &backup.subject)).collect();
+    let running: Vec<_> = running
+        .into_iter()
+        .filter(|backup| !complete || has_cluster(&clusters, &backup.metadata.namespace, &backup.subject))
+        .collect();
     if running.is_empty() {
         return true;
     }
     let Some(pods) = required(check, SourceId::CnpgPods, &facts.cnpg_pods) else { return true };
     for backup in running {
-        let here = |pod: &&Pod| {
-            let of = crate::facts::cnpg::cluster_of(pod).is_none_or(|name| name == backup.subject);
-            let namespace = [backup.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
-            let location = pod.node_name.as_deref().map_or(!pod.is_unscheduled(), |node| node == input.target);
-            of && namespace && location && !pod.is_finished()
-        };
-        if pods.iter().any(here) {
+        if pods.iter().any(|pod| may_be_instance_on(input.target, pod, &backup.metadata.namespace, &backup.subject)) {
             let about = format!(" of PostgreSQL cluster {}/{}", backup.metadata.namespace, backup.subject);
             let (metadata, progress) = (&backup.metadata, &backup.progress);
             let (kind, tool, field, reason) = ("Backup", "CloudNativePG", "status.phase", Reason::BackupRunning);
@@ -226,6 +230,18 @@ fn check_cnpg<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool {
         }
     }
     true
+}
+
+fn has_cluster(clusters: &[&Cluster], namespace: &str, name: &str) -> bool {
+    clusters.iter().any(|cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name)
+}
+
+/// Whether the pod may be an unfinished instance of this PostgreSQL cluster on the node. A missing field matches.
+fn may_be_instance_on(node: &str, pod: &Pod, namespace: &str, cluster: &str) -> bool {
+    let is_of_cluster = cnpg::cluster_of(pod).is_none_or(|name| name == cluster);
+    let is_in_namespace = [namespace, ""].contains(&pod.metadata.namespace.as_str());
+    let is_on_node = pod.node_name.as_deref().map_or(!pod.is_unscheduled(), |own| own == node);
+    is_of_cluster && is_in_namespace && is_on_node && !pod.is_finished()
 }
 
 /// Labels of data mover pods: the key, the value (`None` matches any) and the tool. The labels of Longhorn's recurring
@@ -254,10 +270,10 @@ fn check_mover(check: &mut Check<'_>, input: &GateInput<'_>, pod: &Pod) {
     }
     // A running pod without a node name may be on the target.
     let here = pod.node_name.as_deref().map_or(pod.phase == PodPhase::Running, |node| node == input.target);
-    let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
-        pod.metadata.labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
-    };
-    let Some((key, _, tool)) = MOVERS.iter().find(fits).filter(|_| here && !pod.is_finished()) else { return };
+    if !here || pod.is_finished() {
+        return;
+    }
+    let Some((key, _, tool)) = MOVERS.iter().find(|(key, value, _)| has_label(pod, key, *value)) else { return };
     let (name, target) = (pod.metadata.full_name(), input.target);
     let message = format!("pod {name} on {target} is moving data for {tool}");
     let value = pod.metadata.labels.get(key).map_or("", String::as_str);
@@ -272,10 +288,16 @@ fn check_mover(check: &mut Check<'_>, input: &GateInput<'_>, pod: &Pod) {
             format!("pod {name} on {target} is a {tool} destination; any transfer in progress would be interrupted");
         return check.warn(Reason::BackupPodOnTarget, message, evidence);
     }
-    if let Some(why) = abandoned::why(pod.metadata.created, None, input.now).filter(|_| pod.phase == PodPhase::Pending)
+    if pod.phase == PodPhase::Pending
+        && let Some(why) = abandoned::why(pod.metadata.created, None, input.now)
     {
         let message = format!("pod {name} of {tool} on {target} is still Pending: {why}");
         return check.push(Problem::warn(Reason::BackupAbandoned, message, evidence).since(pod.metadata.created));
     }
     add_block(check, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
+}
+
+/// A `value` of `None` matches any.
+fn has_label(pod: &Pod, key: &str, value: Option<&str>) -> bool {
+    pod.metadata.labels.get(key).is_some_and(|found| value.is_none_or(|value| found == value))
 }

@@ -116,10 +116,10 @@ fn check_halt<'a>(input: &GateInput<'a>, check: &mut Check<'a>) {
     let field = format!("data.{key}");
     let Some(halt) = active(check, &object, &field, halt) else { return };
     mutant!(IgnoresHalt => return);
-    let end = halt.until.map_or_else(
-        || format!("until {}", input.facts.unhalt_command(input.settings).code()),
-        |until| format!("until {}", input.settings.local_time(until)),
-    );
+    let end = match halt.until {
+        Some(until) => format!("until {}", input.settings.local_time(until)),
+        None => format!("until {}", input.facts.unhalt_command(input.settings).code()),
+    };
     let message = format!(
         "{} halted maint at {} {end}: {}; {}",
         halt.author(),
@@ -230,13 +230,9 @@ fn check_breaker(input: &GateInput<'_>, check: &mut Check<'_>) {
 /// Checks whether the mode allows an unattended run.
 pub(crate) fn check_mode(input: &GateInput<'_>, check: &mut Check<'_>) {
     mutant!(IgnoresApproval if input.settings.mode == Mode::Approve => return);
-    let is_approved = || match input.run {
-        Some(run) => run.is_approved,
-        None => approved_nodes(input).any(|node| node == input.target),
-    };
     let (reason, message, evidence) = match input.settings.mode {
         Mode::Auto => return,
-        Mode::Approve if is_approved() => return,
+        Mode::Approve if is_approved(input) => return,
         Mode::Approve => (
             Reason::ApprovalRequired,
             format!("mode is approve, so an unattended run needs {}", code!("maint approve {}", input.target)),
@@ -257,6 +253,13 @@ pub(crate) fn check_mode(input: &GateInput<'_>, check: &mut Check<'_>) {
         Reason::ApprovalRequired => problem.needs(format!("an approval ({})", code!("maint approve {}", input.target))),
         _ => problem,
     });
+}
+
+fn is_approved(input: &GateInput<'_>) -> bool {
+    match input.run {
+        Some(run) => run.is_approved,
+        None => approved_nodes(input).any(|node| node == input.target),
+    }
 }
 
 fn check_post_checks(input: &GateInput<'_>, check: &mut Check<'_>, reports: &[&MaintenanceReport]) {
@@ -315,15 +318,17 @@ fn check_verified(input: &GateInput<'_>, check: &mut Check<'_>, nodes: &[&Node],
 /// Whether an unattended run must wait for the post-check that the leader is about to start, as it does again after a
 /// failed one was deleted.
 fn awaits_post_check(input: &GateInput<'_>, node: &Node, verified: &VerifiedBoot) -> bool {
-    let may_cover = |report: &MaintenanceReport| {
-        report.kind == ReportKind::PostCheck.as_str() && (report.is_open() || report.created >= verified.at)
-    };
     input.run.is_some_and(|run| run.requested_at.is_some())
         && input.trigger == Trigger::Unattended
         && input.settings.monitor.post_check
         && !node.is_ignored(input.settings)
         && !node.boot_id.is_empty()
-        && !input.facts.maintenance_reports.valid().any(may_cover)
+        && !input.facts.maintenance_reports.valid().any(|report| may_cover_boot(report, verified))
+}
+
+/// Whether the report is of a post-check that may cover a boot after the verified one.
+fn may_cover_boot(report: &MaintenanceReport, verified: &VerifiedBoot) -> bool {
+    report.kind == ReportKind::PostCheck.as_str() && (report.is_open() || report.created >= verified.at)
 }
 
 #[cfg(test)]

@@ -130,10 +130,6 @@ fn check_expected_servers(
     nodes: &Listing<'_, Node>,
     servers: &[ApiServer],
 ) {
-    let on_target = |server: &ApiServer| {
-        is_on(server, input.target)
-            || nodes.items.iter().any(|node| node.metadata.name == input.target && serves(server, node))
-    };
     for node in nodes.items.iter().filter(|node| node.is_control_plane()) {
         let name = &node.metadata.name;
         let is_required = match input.moment {
@@ -150,7 +146,7 @@ fn check_expected_servers(
         }
     }
     for server in servers {
-        match (input.moment, on_target(server)) {
+        match (input.moment, is_on_target(input, nodes, server)) {
             // A failure on another node blocks later runs. It does not keep the target cordoned.
             (Moment::Verify, false) => {}
             // An unhealthy target must not block the maintenance that may fix it.
@@ -158,6 +154,11 @@ fn check_expected_servers(
             _ => check_readiness(check, server, false),
         }
     }
+}
+
+fn is_on_target(input: &GateInput<'_>, nodes: &Listing<'_, Node>, server: &ApiServer) -> bool {
+    is_on(server, input.target)
+        || nodes.items.iter().any(|node| node.metadata.name == input.target && serves(server, node))
 }
 
 fn check_readiness(check: &mut Check<'_>, server: &ApiServer, on_target: bool) {
@@ -190,7 +191,6 @@ fn check_last_control_plane(
     }
     let (own, others): (Vec<&Node>, Vec<&Node>) =
         nodes.items.iter().filter(|node| node.is_control_plane()).partition(|node| node.metadata.name == input.target);
-    let working = |node: &&Node| node.is_ready() && nodes::lease_is_fresh(input, &leases.items, &node.metadata.name);
     let target = input.target;
     let field = OTHER_SERVERS;
     if others.is_empty() {
@@ -202,11 +202,15 @@ fn check_last_control_plane(
                     .needs_more_nodes("more control-plane nodes to keep the API available"),
             );
         }
-    } else if !others.iter().any(working) {
+    } else if !others.iter().any(|node| is_working(input, leases, node)) {
         let message = format!("no control-plane node other than {target} is Ready ({} checked)", others.len());
         let evidence = Evidence::new(Subject::node(target), field, "0", ">= 1");
         check.block(Reason::APIServerNotReady, message, evidence);
     }
+}
+
+fn is_working(input: &GateInput<'_>, leases: &Listing<'_, Lease>, node: &Node) -> bool {
+    node.is_ready() && nodes::lease_is_fresh(input, &leases.items, &node.metadata.name)
 }
 
 #[cfg(test)]

@@ -86,11 +86,12 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
-    let describe = |each: &&HorizontalPodAutoscaler| {
-        let replicas = crate::text::count(each.current_replicas, "replica");
-        format!("{} is active: {replicas} (minimum {})", object(each), each.min_replicas)
-    };
-    active_autoscalers.iter().map(describe).collect::<Vec<_>>().join("; ")
+    let mut parts = Vec::new();
+    for autoscaler in active_autoscalers {
+        let replicas = crate::text::count(autoscaler.current_replicas, "replica");
+        parts.push(format!("{} is active: {replicas} (minimum {})", object(autoscaler), autoscaler.min_replicas));
+    }
+    parts.join("; ")
 }
 
 fn object(autoscaler: &HorizontalPodAutoscaler) -> Subject {
@@ -206,8 +207,8 @@ fn is_lone_k3s_server<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bo
 fn check_controller_manager<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
     let object = Subject::new("Lease", &format!("{namespace}/{name}"));
-    let is_it = |lease: &&&Lease| lease.metadata.namespace == namespace && lease.metadata.name == name;
-    let Some(lease) = leases.items.iter().find(is_it) else {
+    let found = leases.items.iter().find(|lease| lease.metadata.namespace == namespace && lease.metadata.name == name);
+    let Some(lease) = found else {
         if is_lone_k3s_server(check, input) {
             return;
         }

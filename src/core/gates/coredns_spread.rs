@@ -100,7 +100,10 @@ fn check_distinct_nodes<'a>(check: &mut Check<'_>, input: &'a GateInput<'a>, dns
     let Some(problem) = problem else { return };
     check.push(if wanted > 1 && placement::is_single_node(input) {
         problem.needs_more_nodes(replicas::ON_ONE_NODE)
-    } else if let Some(pods) = placed.filter(|_| dns.complete && dns.undetermined() == 0) {
+    } else if let Some(pods) = placed
+        && dns.complete
+        && dns.undetermined() == 0
+    {
         problem.with_outlook(remedy::move_a_pod(input, &pods, wanted))
     } else {
         replicas::with_fix(input, problem)
@@ -110,9 +113,7 @@ fn check_distinct_nodes<'a>(check: &mut Check<'_>, input: &'a GateInput<'a>, dns
 /// Warns if the target's pod must join another, unless its spec makes it wait for the target instead.
 fn check_room_to_stay_apart(check: &mut Check<'_>, input: &GateInput<'_>, dns: &Dns<'_>) {
     let (target, wanted) = (input.target, usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX));
-    let can_join =
-        |pod: &&Pod| pod.node_name.as_deref() == Some(target) && pod.would_move() && !remedy::stays_apart(pod);
-    let moving: Vec<&Pod> = input.facts.dns_pods.valid().filter(can_join).collect();
+    let moving: Vec<&Pod> = input.facts.dns_pods.valid().filter(|pod| can_join_another(pod, target)).collect();
     if moving.is_empty() || dns.serving_nodes().all(|node| node != target) {
         return;
     }
@@ -136,11 +137,15 @@ fn check_room_to_stay_apart(check: &mut Check<'_>, input: &GateInput<'_>, dns: &
     }
 }
 
+/// Whether a drain of the target can move the pod to the node of another replica.
+fn can_join_another(pod: &Pod, target: &str) -> bool {
+    pod.node_name.as_deref() == Some(target) && pod.would_move() && !remedy::stays_apart(pod)
+}
+
 /// Requires an endpoint on a node that stays up. With `min_nodes` at most 1, the user has accepted that DNS moves
 /// during a drain, so the gate only warns at start, provided that another node accepts the pod.
 fn check_remaining_endpoint<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
-    let leaving = |node: &str| (node == input.target && !placement::keeps_serving(input)) || away.contains(node);
-    let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
+    let staying = dns.serving_nodes().filter(|node| !stops_serving(input, away, node)).count();
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX).min(1);
     if staying >= wanted {
         return;
@@ -156,7 +161,7 @@ fn check_remaining_endpoint<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>,
         );
     } else if is_served_here && input.strategy == Strategy::Drain && input.settings.coredns.min_nodes <= 1 {
         let Some(pods) = placement::live_pods(check, input) else { return };
-        if placement::hosts(input, dns, &pods).iter().all(|node| leaving(&node.metadata.name)) {
+        if placement::hosts(input, dns, &pods).iter().all(|node| stops_serving(input, away, &node.metadata.name)) {
             let message = format!("{message}, and no other node accepts the DNS pods: {}", dns.describe());
             return check.block(Reason::CoreDNSOnlyOnTarget, message, evidence);
         }
@@ -168,6 +173,11 @@ fn check_remaining_endpoint<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>,
         let problem = dns.shortage(staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
         check.extend(problem.map(|problem| replicas::with_fix(input, problem)));
     }
+}
+
+/// Whether this run or another takes DNS on the node down. `away` are the nodes of the other runs.
+fn stops_serving(input: &GateInput<'_>, away: &BTreeSet<&str>, node: &str) -> bool {
+    (node == input.target && !placement::keeps_serving(input)) || away.contains(node)
 }
 
 #[cfg(test)]

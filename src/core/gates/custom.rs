@@ -26,7 +26,9 @@ pub(crate) fn evaluate_gate(gate: &CustomGate, input: &GateInput<'_>) -> Finding
     if !finding.blocks() {
         return finding;
     }
-    if let Some(why) = gate.self_dependence(&[input.moment]).filter(|_| finding.status == Status::Block) {
+    if finding.status == Status::Block
+        && let Some(why) = gate.self_dependence(&[input.moment])
+    {
         finding.message.extend(["; the gate ", &why]);
     }
     if let Some(line) = gate.runbook.trim().lines().next() {
@@ -90,15 +92,18 @@ fn add_problem(
     message: String,
     evidence: Evidence,
 ) {
-    // maint cannot know whether a different value is better or worse, so the value must be identical.
-    let is_identical = |then: &Evidence| is_same_field(then, &evidence) && then.value == evidence.value;
-    if matches!(input.moment, Moment::Verify | Moment::Settle) && evidence_of(input, gate.gate()).any(is_identical) {
+    if matches!(input.moment, Moment::Verify | Moment::Settle) && was_identical(input, gate, &evidence) {
         check.warn(reason, format!("{message}; already failing before the run"), evidence);
     } else if reason == Reason::CustomGateFalse {
         check.block(reason, message, evidence);
     } else {
         check.unknown(reason, message, evidence);
     }
+}
+
+/// maint cannot know whether a different value is better or worse, so the baseline must have the identical one.
+fn was_identical(input: &GateInput<'_>, gate: &CustomGate, evidence: &Evidence) -> bool {
+    evidence_of(input, gate.gate()).any(|then| is_same_field(then, evidence) && then.value == evidence.value)
 }
 
 #[cfg(test)]

@@ -131,7 +131,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let has_nodes = NodeIndex::read(&mut check, input).is_some();
     let pods = required(&mut check, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
-    if let Some(pods) = pods.filter(|_| has_nodes) {
+    if has_nodes && let Some(pods) = pods {
         let by_namespace = AffectedIndex::new(pods.items, |pod| {
             Affects::from_nodes(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });

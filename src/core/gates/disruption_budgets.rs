@@ -136,14 +136,9 @@ fn is_covered(entry: &PodEntry<'_>, budget: &BudgetSummary) -> bool {
 fn lasting_cause<'a>(input: &GateInput<'a>, view: &DrainView<'a>, summary: &BudgetSummary) -> Option<&'a Pod> {
     let is_exhausted = summary.verdict == BudgetVerdict::Now && summary.operator.is_none();
     let budget = budget_of(input, summary).filter(|budget| is_exhausted && budget.is_observed())?;
-    let is_cause = |pod: &&Pod| {
-        let is_active = pod.is_live();
-        is_active
-            && pod.node_name.as_deref() != Some(input.target)
-            && is_failing(pod, input.now)
-            && budget.covers(&pod.metadata)
-    };
-    let mut failing: Vec<&Pod> = input.facts.other_pods.valid().filter(is_cause).collect();
+    let others = input.facts.other_pods.valid();
+    let mut failing: Vec<&Pod> =
+        others.filter(|pod| is_failing_elsewhere(input, pod) && budget.covers(&pod.metadata)).collect();
     // Overlapping selectors list a pod twice.
     failing.sort_by(|first, other| first.metadata.name.cmp(&other.metadata.name));
     failing.dedup_by(|first, other| first.metadata.name == other.metadata.name);
@@ -158,6 +153,10 @@ fn lasting_cause<'a>(input: &GateInput<'a>, view: &DrainView<'a>, summary: &Budg
     let kept = view.disrupted().filter(|entry| budget.covers(&entry.pod.metadata) && is_kept_failing(input, entry));
     let kept: Vec<&Pod> = kept.map(|entry| entry.pod).collect();
     if failing.len() + kept.len() > tolerated { kept.first().copied() } else { None }
+}
+
+fn is_failing_elsewhere(input: &GateInput<'_>, pod: &Pod) -> bool {
+    pod.is_live() && pod.node_name.as_deref() != Some(input.target) && is_failing(pod, input.now)
 }
 
 /// Whether the pod keeps failing, and its budget refuses its eviction. A crashing pod without a readiness probe is Ready for
@@ -199,15 +198,16 @@ fn check_leftovers(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainVie
 
 /// The namespaces and label selectors of the pods on other nodes that the gate needs.
 pub(super) fn related_pods(facts: &Facts) -> impl Iterator<Item = (String, String)> {
-    // Longhorn has a budget for each node, and none of them needs other pods.
-    let is_relevant = |budget: &&PodDisruptionBudget| {
-        budget.may_be_inflated() || Operator::of_budget(budget) != Some(Operator::Longhorn)
-    };
-    let budgets = facts.pod_disruption_budgets.valid().filter(is_relevant);
+    let budgets = facts.pod_disruption_budgets.valid().filter(|budget| may_need_other_pods(budget));
     budgets.flat_map(|budget| {
         let covered = facts.target_pods.valid().filter(|pod| budget.covers(&pod.metadata));
         covered.flat_map(|pod| selections(budget, pod))
     })
+}
+
+/// Longhorn has a budget for each node, and none of them needs other pods.
+fn may_need_other_pods(budget: &PodDisruptionBudget) -> bool {
+    budget.may_be_inflated() || Operator::of_budget(budget) != Some(Operator::Longhorn)
 }
 
 /// The pods to list for a budget that covers this pod.
@@ -222,9 +222,7 @@ fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String, String)> 
 
 /// Adds an unknown if pods on other nodes or volumes affect the result and cannot be read.
 fn require_related<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainView<'_>) {
-    let needs_pods =
-        |entry: &PodEntry<'_>| entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty());
-    if view.disrupted().any(needs_pods) {
+    if view.disrupted().any(needs_other_pods) {
         read_built_in(check, SourceId::OtherPods, &input.facts.other_pods);
     } else if view.disrupted().any(|entry| entry.guarded) {
         require_readable(check, SourceId::OtherPods, &input.facts.other_pods);
@@ -240,6 +238,10 @@ fn require_related<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &D
     if view.to_evict().any(|entry| !entry.pod.placement.claims.is_empty() && !queues.insert(&entry.queue)) {
         read_built_in(check, SourceId::PersistentVolumes, &input.facts.persistent_volumes);
     }
+}
+
+fn needs_other_pods(entry: &PodEntry<'_>) -> bool {
+    entry.budgets.iter().any(|budget| !selections(budget, entry.pod).is_empty())
 }
 
 /// Whether the budget covers a pod of which it is unknown whether it surges.

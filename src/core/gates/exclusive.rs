@@ -109,13 +109,16 @@ fn describe_limit(input: &GateInput<'_>, fleet: &Fleet<'_>) -> String {
 
 /// The target's limit. A pool that loses a few nodes must not roll back the runs that started within its percentage.
 fn limit_of(input: &GateInput<'_>, fleet: &Fleet<'_>, unavailable: &BTreeMap<&str, Unavailable>) -> u32 {
-    let is_run = |name: &&str| fleet.active().any(|run| run.node_name == *name);
     match fleet.topology(input.target).pool {
-        Some(pool) if input.moment != Moment::Start && unavailable.keys().all(is_run) => {
+        Some(pool) if input.moment != Moment::Start && unavailable.keys().all(|name| has_active_run(fleet, name)) => {
             pool.max_unavailable.rounded_up(fleet.size(pool))
         }
         pool => fleet.limit(pool),
     }
+}
+
+fn has_active_run(fleet: &Fleet<'_>, node: &str) -> bool {
+    fleet.active().any(|run| run.node_name == node)
 }
 
 /// Blocks a new run until the cluster has recovered from other runs, regardless of the limit.
@@ -219,22 +222,14 @@ fn check_count(
     let strict = target.is_none_or(|node| node.is_server(input.settings));
     mutant!(StartsTwo => let strict = false);
     let servers: Vec<&&str> = unavailable.iter().filter(|(_, node)| node.is_server).map(|(name, _)| name).collect();
-    let named = |names: &mut dyn Iterator<Item = String>| {
-        let shown = (&mut *names).take(5).collect::<Vec<_>>().join("; ");
-        match names.count() {
-            0 => shown,
-            more => format!("{shown}; and {more} more"),
-        }
-    };
-    let mut described = unavailable.iter().map(|(name, node)| format!("{name} is {}", node.why.join(" and ")));
     let message = if count >= limit {
-        let listed = named(&mut described);
+        let listed = describe_unavailable(unavailable);
         let colon = if listed.is_empty() { "" } else { ": " };
         let counted = unavailable_count(unavailable.len());
         let limit = describe_limit(input, fleet);
         format!("{counted}, which reaches the limit of {limit} (max_unavailable){colon}{listed}")
     } else if strict && !servers.is_empty() {
-        let listed = named(&mut described);
+        let listed = describe_unavailable(unavailable);
         format!(
             "{} is a control-plane node, so all other control-plane nodes must be available: {listed}",
             input.target
@@ -248,6 +243,16 @@ fn check_count(
         evidence.push(Evidence::new(Part::Limits, "max_unavailable", limit.to_string(), "at least 1"));
     }
     check.push(Problem::block(Reason::TooManyUnavailable, message, evidence).since(since));
+}
+
+/// Says why the first five nodes are unavailable, and counts the rest.
+fn describe_unavailable(unavailable: &BTreeMap<&str, Unavailable>) -> String {
+    let mut described = unavailable.iter().map(|(name, node)| format!("{name} is {}", node.why.join(" and ")));
+    let shown = described.by_ref().take(5).collect::<Vec<_>>().join("; ");
+    match described.count() {
+        0 => shown,
+        more => format!("{shown}; and {more} more"),
+    }
 }
 
 fn check_lock(
@@ -278,10 +283,7 @@ fn check_lock(
             continue;
         }
         // A multi-owner lock has room for the entries of a concurrent run, whose node is already counted above.
-        let is_of = |run: &&MaintenanceSummary| {
-            run.node_name == *holder || belongs_to_run(entry, &run.node_name, &run.metadata.uid)
-        };
-        if lock.format == Format::Multi && runs.values().any(is_of) {
+        if lock.format == Format::Multi && runs.values().any(|run| is_entry_of(run, entry)) {
             continue;
         }
         if let Some(uid) = owner_of(entry) {
@@ -308,6 +310,11 @@ fn check_lock(
             check.push(Problem::warn(Reason::KuredLockHeld, message, evidence).since(entry.created));
         }
     }
+}
+
+/// Whether the run holds the entry, or kured on its node does.
+fn is_entry_of(run: &MaintenanceSummary, entry: &Entry) -> bool {
+    run.node_name == entry.node_id || belongs_to_run(entry, &run.node_name, &run.metadata.uid)
 }
 
 /// Formats when the entry was created and whether it has expired. Expiry does not free the entry, but it explains

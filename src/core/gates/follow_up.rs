@@ -12,7 +12,7 @@ use crate::drain::{is_only_node, surge_candidates};
 use crate::facts::cnpg::{self, Database};
 use crate::facts::network::is_cilium;
 use crate::facts::{
-    DaemonSet, EndpointSlice, Facts, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector, ReplicaSet, Webhook,
+    DaemonSet, EndpointSlice, Facts, MaintenanceSummary, MirrorPod, Node, Pod, PodSelector, Webhook,
     services_of_receivers,
 };
 use crate::gates::replacements::controllers::ATTACHER;
@@ -23,8 +23,11 @@ pub const ROUNDS: usize = 3;
 
 /// The sources to read for these. The ReplicaSets alone do not always show what their Deployment wants.
 pub fn with_implied(sources: &BTreeSet<SourceId>) -> BTreeSet<SourceId> {
-    let implied = sources.contains(&SourceId::ReplicaSets).then_some(SourceId::RolledBackDeployments);
-    sources.iter().copied().chain(implied).collect()
+    let mut all = sources.clone();
+    if sources.contains(&SourceId::ReplicaSets) {
+        all.insert(SourceId::RolledBackDeployments);
+    }
+    all
 }
 
 /// Whether a source that has not been read yet is selected in this round. A selection can depend on an earlier round.
@@ -56,16 +59,10 @@ const fn is_read_last(source: SourceId) -> bool {
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.valid();
     let released = || pods().filter(|pod| pod.is_released() && !pod.is_terminating());
-    let everything = || BTreeSet::from([(String::new(), String::new())]);
-    let control_plane = || {
-        let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
-        BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
-    };
     let webhooks = || facts.fail_closed_webhooks();
     let lacking_pods = || facts.daemon_sets.valid().filter(|set| set.lacks_pods());
-    let needs_labels = |webhook: &Webhook| webhook.affects_pods() && webhook.needs_namespace_labels();
     let selected = match source {
-        SourceId::Namespaces if pods().any(Pod::is_recreated) || webhooks().any(needs_labels) => everything(),
+        SourceId::Namespaces if pods().any(Pod::is_recreated) || webhooks().any(needs_namespaces) => everything(),
         SourceId::DaemonPods => {
             let is_small = is_small_cluster(facts, settings);
             // An accepted one may count a crashing pod as Ready just now.
@@ -104,9 +101,8 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::OtherPods => {
             let related = related_pods(facts, settings);
             // Another pod may use the same claim.
-            let has_claim = |pod: &Pod| pod.would_move() && pod.placement.lasting_claims().next().is_some();
             let is_needed = !related.is_empty()
-                || pods().any(|pod| needs_capacity(pod) || has_claim(pod))
+                || pods().any(|pod| needs_capacity(pod) || moves_with_claim(pod))
                 || checks_remote_clients(facts, settings);
             if is_needed && is_small_cluster(facts, settings) { everything() } else { related }
         }
@@ -143,10 +139,9 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             BTreeSet::from([(String::new(), format!("app.kubernetes.io/name={}", cnpg::OPERATOR))])
         }
         SourceId::CnpgOperatorPods if facts.cnpg_operators.valid().all(|set| set.ready_replicas == 0) => {
-            let of_set = |set: &ReplicaSet| {
-                (set.metadata.namespace.clone(), format!("app.kubernetes.io/name={}", cnpg::OPERATOR))
-            };
-            facts.cnpg_operators.valid().filter(|set| cnpg::is_operator(&set.metadata)).map(of_set).collect()
+            let operators = facts.cnpg_operators.valid().filter(|set| cnpg::is_operator(&set.metadata));
+            let labels = format!("app.kubernetes.io/name={}", cnpg::OPERATOR);
+            operators.map(|set| (set.metadata.namespace.clone(), labels.clone())).collect()
         }
         SourceId::CnpgPlugins if facts.cnpg_clusters.valid().any(|cluster| !cluster.plugins.is_empty()) => {
             BTreeSet::from([(String::new(), cnpg::PLUGIN_LABEL.to_owned())])
@@ -162,8 +157,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
             surge_candidates(facts, settings).map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::WorkloadDeployments => {
-            let is_failing = |pod: &&Pod| pod.deployment().is_some() && !pod.is_ready() && !pod.is_finished();
-            let failing = facts.workload_pods.valid().filter(is_failing);
+            let failing = facts.workload_pods.valid().filter(|pod| is_unready_in_deployment(pod));
             failing.map(|pod| (pod.metadata.namespace.clone(), String::new())).collect()
         }
         SourceId::RolledBackDeployments => {
@@ -199,6 +193,27 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
+}
+
+fn everything() -> BTreeSet<(String, String)> {
+    BTreeSet::from([(String::new(), String::new())])
+}
+
+fn control_plane() -> BTreeSet<(String, String)> {
+    let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
+    BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
+}
+
+fn needs_namespaces(webhook: &Webhook) -> bool {
+    webhook.affects_pods() && webhook.needs_namespace_labels()
+}
+
+fn moves_with_claim(pod: &Pod) -> bool {
+    pod.would_move() && pod.placement.lasting_claims().next().is_some()
+}
+
+fn is_unready_in_deployment(pod: &Pod) -> bool {
+    pod.deployment().is_some() && !pod.is_ready() && !pod.is_finished()
 }
 
 fn is_watched(run: &MaintenanceSummary, facts: &Facts) -> bool {

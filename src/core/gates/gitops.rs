@@ -106,7 +106,6 @@ fn read<'a, T>(
 /// `is_awaited` says whether any object waits for another.
 fn check_object(input: &GateInput<'_>, check: &mut Check<'_>, kind: &str, other: &FluxObject, is_awaited: bool) {
     let (name, object) = (other.metadata.full_name(), other.metadata.subject(kind));
-    let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
     let (status, reason, message, since, evidence) = match other.state() {
         FluxState::Ready => return,
         FluxState::Suspended => {
@@ -120,11 +119,13 @@ fn check_object(input: &GateInput<'_>, check: &mut Check<'_>, kind: &str, other:
             )
         }
         FluxState::Reconciling(ready) => {
-            let value = ready
-                .map_or_else(|| "missing".to_owned(), |ready| format!("{} {}", ready.status.as_str(), ready.reason));
+            let value = match ready {
+                Some(ready) => format!("{} {}", ready.status.as_str(), ready.reason),
+                None => "missing".to_owned(),
+            };
             let message = format!("{kind} {name} is reconciling{}", condition_suffix(ready));
             let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True for the current generation");
-            (Status::Block, Reason::GitOpsReconciling, message, since(ready), evidence)
+            (Status::Block, Reason::GitOpsReconciling, message, ready.and_then(|ready| ready.last_transition), evidence)
         }
         FluxState::Failing(condition) => {
             let (namespace, own) = (quoted(&other.metadata.namespace), quoted(&other.metadata.name));
@@ -133,7 +134,7 @@ fn check_object(input: &GateInput<'_>, check: &mut Check<'_>, kind: &str, other:
             let message = format!("{kind} {name} is failing{}; see {see}", condition_suffix(Some(condition)));
             let field = format!("status.conditions[{}]", condition.kind);
             let evidence = Evidence::new(object, field, value, "Ready=True");
-            (Status::Block, Reason::GitOpsFailing, message, since(Some(condition)), evidence)
+            (Status::Block, Reason::GitOpsFailing, message, condition.last_transition, evidence)
         }
     };
     let after = matches!(input.moment, Moment::Verify | Moment::Settle);

@@ -23,7 +23,7 @@ use crate::api::host::{is_available, is_storage_unit};
 use crate::api::v1alpha1::{HostReport, HostStatus};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Subject};
 use crate::config::Settings;
-use crate::facts::{Facts, Node};
+use crate::facts::Facts;
 use crate::mutant;
 use crate::text::{count, list};
 
@@ -85,16 +85,23 @@ fn check(input: &GateInput<'_>) -> Finding {
 pub(crate) fn why_disabled(settings: &Settings) -> Option<&'static str> {
     match GATE.policy(settings) {
         Policy::Off => Some(GATE_IS_OFF),
-        _ => (!settings.action.pod.enabled).then_some(PODS_ARE_OFF),
+        _ if !settings.action.pod.enabled => Some(PODS_ARE_OFF),
+        _ => None,
     }
 }
 
 /// Why no host is examined between runs, if so.
 pub(crate) fn why_not_between_runs(facts: &Facts, settings: &Settings) -> Option<&'static str> {
     let is_large = !super::other_pods::is_small_cluster(facts, settings);
-    why_disabled(settings)
-        .or_else(|| is_large.then_some("the cluster has more nodes than [workloads] capacity_max_nodes"))
-        .or_else(|| settings.image.is_none().then_some("maint's own image is unknown"))
+    if let Some(why) = why_disabled(settings) {
+        Some(why)
+    } else if is_large {
+        Some("the cluster has more nodes than [workloads] capacity_max_nodes")
+    } else if settings.image.is_none() {
+        Some("maint's own image is unknown")
+    } else {
+        None
+    }
 }
 
 /// The nodes of which it is unknown whether they have `/var/run/reboot-required`, each with the reason. One that is down is not
@@ -105,15 +112,29 @@ pub(crate) fn unread_hosts<'a>(facts: &'a Facts, settings: &Settings) -> Vec<(&'
     }
 
     let (records, of_cluster) = (facts.host_records(settings), why_not_between_runs(facts, settings));
-    let why = |node: &Node| {
-        let status = &records.of(node).filter(|record| record.boot_id == node.boot_id)?.status;
-        let error = (status.failures >= HostStatus::MAX_FAILURES).then_some(&status.error);
-        error.or_else(|| Some(&status.skipped).filter(|why| !why.is_empty())).cloned()
-    };
-    let nodes = facts.nodes.valid().filter(|node| node.is_ready() && !node.is_ignored(settings));
-    nodes
-        .filter_map(|node| Some((node.metadata.name.as_str(), of_cluster.map(str::to_owned).or_else(|| why(node))?)))
-        .collect()
+    let mut unread = Vec::new();
+    for node in facts.nodes.valid().filter(|node| node.is_ready() && !node.is_ignored(settings)) {
+        let why = match (of_cluster, records.of(node)) {
+            (Some(why), _) => Some(why),
+            (None, Some(record)) if record.boot_id == node.boot_id => why_unread(&record.status),
+            (None, _) => None,
+        };
+        if let Some(why) = why {
+            unread.push((node.metadata.name.as_str(), why.to_owned()));
+        }
+    }
+    unread
+}
+
+/// Why the examinations of a host have been given up or skipped, if so.
+fn why_unread(status: &HostStatus) -> Option<&str> {
+    if status.failures >= HostStatus::MAX_FAILURES {
+        Some(&status.error)
+    } else if status.skipped.is_empty() {
+        None
+    } else {
+        Some(&status.skipped)
+    }
 }
 
 /// Reports what a host has lost in a boot.
@@ -132,12 +153,13 @@ pub(crate) fn lost_paths<'a>(before: &'a HostReport, after: &'a HostReport) -> V
 
 /// Whether a mount or a storage unit is not as it was, for the host or for a pod.
 pub(crate) fn has_lost_storage(before: &HostReport, after: &HostReport) -> bool {
-    let is_lost = |unit: &String| {
-        !is_available(unit, &after.active) || after.failed.contains(unit) || after.starting.contains(unit)
-    };
     !lost_paths(before, after).is_empty()
         || pods::newly_missed(before, after).next().is_some()
-        || before.active.iter().any(|unit| is_storage_unit(unit) && is_lost(unit))
+        || before.active.iter().any(|unit| is_storage_unit(unit) && is_unit_down(unit, after))
+}
+
+fn is_unit_down(unit: &String, report: &HostReport) -> bool {
+    !is_available(unit, &report.active) || report.failed.contains(unit) || report.starting.contains(unit)
 }
 
 /// The object is the process, mount or unit, because a run stores a finding again only if its objects change.
@@ -159,8 +181,12 @@ fn check_idle(check: &mut Check<'_>, node: &str, report: &HostReport) {
 
 /// The mounts that were there before and are gone. A sorted list whose end is omitted says nothing about later paths.
 fn lost_mounts<'a>(before: &'a HostReport, after: &'a HostReport) -> impl Iterator<Item = &'a String> {
-    let is_listed = |path: &&String| !after.omits_mounts || after.mounts.last().is_some_and(|last| *path <= last);
-    before.mounts.iter().filter(is_listed).filter(|path| !after.mounts.contains(path))
+    before.mounts.iter().filter(|path| would_list(after, path) && !after.mounts.contains(path))
+}
+
+/// Whether the report would list this path if it were mounted.
+fn would_list(report: &HostReport, path: &str) -> bool {
+    !report.omits_mounts || report.mounts.last().is_some_and(|last| path <= last.as_str())
 }
 
 fn newly_read_only<'a>(before: &'a HostReport, after: &'a HostReport) -> impl Iterator<Item = &'a String> {
@@ -183,8 +209,10 @@ fn missing(node: &str, path: &str) -> (String, Evidence) {
 
 fn compare_mounts(check: &mut Check<'_>, node: &str, host: &HostStatus, before: &HostReport, after: &HostReport) {
     mutant!(IgnoresLostMount => return);
-    let must_return = |path: &&String| !is_optional(host, before, path) && !is_removed(host, after, path);
-    for path in lost_mounts(before, after).filter(must_return) {
+    for path in lost_mounts(before, after) {
+        if is_optional(host, before, path) || is_removed(host, after, path) {
+            continue;
+        }
         let (message, evidence) = missing(node, path);
         check.block(Reason::HostMountMissing, message, evidence);
     }

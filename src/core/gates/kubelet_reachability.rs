@@ -100,6 +100,20 @@ impl ExpectedPath<'_> {
     fn touches(&self, node: &str) -> bool {
         self.node.metadata.name == node || self.server.node.as_deref() == Some(node)
     }
+
+    fn leads_to(&self, node: &str) -> bool {
+        self.node.metadata.name == node
+    }
+
+    /// Whether the path leads to a worker other than the target, and fails although its API server is not down.
+    fn fails_at_other_worker(&self, input: &GateInput<'_>) -> bool {
+        let has_failed = !matches!(self.verdict(), PathVerdict::Reachable | PathVerdict::ServerDown);
+        has_failed && !self.node.is_server(input.settings) && !self.leads_to(input.target)
+    }
+
+    fn describe(&self) -> String {
+        format!("{} to {}: {}", self.server.name, self.node.metadata.name, self.detail())
+    }
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -218,17 +232,14 @@ pub(crate) fn failed_servers<'a>(facts: &'a Facts, target: &str) -> Vec<&'a ApiS
     let paths = facts.matrix.known().into_iter().flat_map(|matrix| &matrix.paths);
     let down: BTreeSet<&str> =
         paths.filter(|path| path.verdict == PathVerdict::ServerDown).map(|path| path.server.as_str()).collect();
-    let has_failed = |server: &ApiServer| {
-        matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
-            || down.contains(server.name.as_str())
-    };
-    facts
-        .api_servers
-        .known()
-        .into_iter()
-        .flatten()
-        .filter(|server| !serves(server, target) && has_failed(server))
-        .collect()
+    let servers = facts.api_servers.known().into_iter().flatten();
+    servers.filter(|server| !serves(server, target) && has_failed(server, &down)).collect()
+}
+
+/// `down` are the API servers that the sweep found down.
+fn has_failed(server: &ApiServer, down: &BTreeSet<&str>) -> bool {
+    matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. })
+        || down.contains(server.name.as_str())
 }
 
 /// Describes the failed end of a path, unless that is the target. `away` are the other nodes that are down.
@@ -240,22 +251,25 @@ fn failed_end(path: &ExpectedPath<'_>, target: &str, away: &BTreeSet<&str>, serv
         Some(format!("node {name} is not Ready"))
     } else if servers.iter().any(|server| server.name == path.server.name) {
         Some(format!("API server {} has failed", path.server.name))
+    } else if node != target && path.verdict() == PathVerdict::Unhealthy {
+        Some(format!("the kubelet of {node} is unhealthy"))
     } else {
-        (node != target && path.verdict() == PathVerdict::Unhealthy)
-            .then(|| format!("the kubelet of {node} is unhealthy"))
+        None
     }
 }
 
 /// The nodes that the other API servers have probed, and that none of them reaches.
 fn unreachable_from_others<'a>(paths: &[ExpectedPath<'a>], target: &str) -> BTreeSet<&'a str> {
-    let probed = paths.iter().filter(|path| path.path.is_some() && !path.touches(target));
-    let nodes = |reached: bool| -> BTreeSet<&'a str> {
-        let known =
-            probed.clone().filter(|path| !matches!(path.verdict(), PathVerdict::ServerDown | PathVerdict::Unknown));
-        let selected = known.filter(|path| (path.verdict() == PathVerdict::Reachable) == reached);
-        selected.map(|path| path.node.metadata.name.as_str()).collect()
-    };
-    &nodes(false) - &nodes(true)
+    let (mut reached, mut missed) = (BTreeSet::new(), BTreeSet::new());
+    for path in paths.iter().filter(|path| path.path.is_some() && !path.touches(target)) {
+        let nodes = match path.verdict() {
+            PathVerdict::ServerDown | PathVerdict::Unknown => continue,
+            PathVerdict::Reachable => &mut reached,
+            _ => &mut missed,
+        };
+        nodes.insert(path.node.metadata.name.as_str());
+    }
+    &missed - &reached
 }
 
 /// Marks the failed paths that only warn, with the reason.
@@ -266,37 +280,27 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
         .map(|path| path.node.metadata.name.as_str())
         .filter(|name| *name != input.target)
         .collect();
-    let worker = |path: &ExpectedPath<'_>| {
-        let failed = !matches!(path.verdict(), PathVerdict::Reachable | PathVerdict::ServerDown);
-        failed && !path.node.is_server(input.settings) && path.node.metadata.name != input.target
-    };
-    let workers: BTreeSet<&str> =
-        paths.iter().filter(|path| worker(path)).map(|path| path.node.metadata.name.as_str()).collect();
+    let workers: BTreeSet<&str> = paths
+        .iter()
+        .filter(|path| path.fails_at_other_worker(input))
+        .map(|path| path.node.metadata.name.as_str())
+        .collect();
     let limit = tolerated_failures(input);
     let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let servers = failed_servers(input.facts, input.target);
-    let is_to_target = |path: &ExpectedPath<'_>| path.node.metadata.name == input.target;
-    let is_reached = paths.iter().any(|path| is_to_target(path) && path.verdict() == PathVerdict::Reachable);
+    let is_reached = paths.iter().any(|path| path.leads_to(input.target) && path.verdict() == PathVerdict::Reachable);
     let unreachable = unreachable_from_others(paths, input.target);
-    // Unless something shows that the worker has failed, the target's API server has lost the path with its reboot.
-    let is_lost_by_target = |path: &ExpectedPath<'_>| {
-        mutant!(ToleratesLostPaths => return false);
-        let has_failed = path.node.is_down()
-            || path.verdict() == PathVerdict::Unhealthy
-            || unreachable.contains(path.node.metadata.name.as_str());
-        back && path.touches(input.target) && !has_failed
-    };
-    let is_to_repair = |path: &ExpectedPath<'_>| {
-        mutant!(ExcusesUnrepairedPaths if back => return false);
-        is_repair(input) && is_to_target(path) && path.verdict() == PathVerdict::Broken
-    };
     for path in paths.iter_mut().filter(|path| path.verdict() != PathVerdict::Reachable) {
-        let applies = input.moment == Moment::Verify && (is_reached || !is_to_target(path));
-        path.exemption = match applies.then(|| failed_end(path, input.target, &away, &servers)).flatten() {
+        let applies = input.moment == Moment::Verify && (is_reached || !path.leads_to(input.target));
+        let failed = if applies { failed_end(path, input.target, &away, &servers) } else { None };
+        path.exemption = match failed {
             Some(what) => Some(format!("{what}, which blocks other runs but does not keep {} cordoned", input.target)),
-            _ if is_to_repair(path) => (input.moment == Moment::Start).then(|| MAY_BE_REPAIRED.to_owned()),
-            _ if tolerated && worker(path) && !is_lost_by_target(path) => {
+            _ if is_to_repair(input, path, back) => (input.moment == Moment::Start).then(|| MAY_BE_REPAIRED.to_owned()),
+            _ if tolerated
+                && path.fails_at_other_worker(input)
+                && !(back && is_lost_by_target(input, path, &unreachable)) =>
+            {
                 Some(format!("tolerated while fewer than {limit} workers fail (max_unavailable)"))
             }
             _ if back && was_failing(input, GateId::KubeletReachability, &path.evidence()) => {
@@ -305,6 +309,21 @@ fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
             _ => None,
         };
     }
+}
+
+/// Unless something shows that the worker has failed, the target's API server has lost the path with its reboot.
+fn is_lost_by_target(input: &GateInput<'_>, path: &ExpectedPath<'_>, unreachable: &BTreeSet<&str>) -> bool {
+    mutant!(ToleratesLostPaths => return false);
+    let has_failed = path.node.is_down()
+        || path.verdict() == PathVerdict::Unhealthy
+        || unreachable.contains(path.node.metadata.name.as_str());
+    path.touches(input.target) && !has_failed
+}
+
+/// Whether the run is to repair this path. `back` says whether the target has returned.
+fn is_to_repair(input: &GateInput<'_>, path: &ExpectedPath<'_>, back: bool) -> bool {
+    mutant!(ExcusesUnrepairedPaths if back => return false);
+    is_repair(input) && path.leads_to(input.target) && path.verdict() == PathVerdict::Broken
 }
 
 /// Adds one problem for a group of paths. It only warns if all of them are exempt.
@@ -331,9 +350,8 @@ fn report_broken(check: &mut Check<'_>, input: &GateInput<'_>, matrix: &Matrix, 
     for problem in
         diagnose(seen.iter().map(AsRef::as_ref), &context).problems.iter().filter(|problem| problem.is_broken())
     {
-        let named =
-            |path: &matrix::diagnosis::PathId| by_name.get(&(path.server.as_str(), path.node.as_str())).copied();
-        let members: Vec<&ExpectedPath<'_>> = problem.pairs.iter().filter_map(named).collect();
+        let names = problem.pairs.iter().map(|path| (path.server.as_str(), path.node.as_str()));
+        let members: Vec<&ExpectedPath<'_>> = names.filter_map(|name| by_name.get(&name).copied()).collect();
         let first = members.first();
         let detail = first.map_or_default(|path| path.detail());
         let at = match (problem.shape, first) {
@@ -350,10 +368,7 @@ fn report_broken(check: &mut Check<'_>, input: &GateInput<'_>, matrix: &Matrix, 
             if !new.is_empty() {
                 explanation.cause.push_str(". Every path worked when the run started");
             }
-            let seen = |path: &&ExpectedPath<'_>| {
-                format!("{} to {}: {}", path.server.name, path.node.metadata.name, path.detail())
-            };
-            explanation.evidence = members.iter().take(MAX_PATHS_SHOWN).map(seen).collect();
+            explanation.evidence = members.iter().take(MAX_PATHS_SHOWN).map(|path| path.describe()).collect();
             found = found.explained(explanation);
         }
         check.push(found);
@@ -371,10 +386,10 @@ fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
 }
 
 fn report_unknown(check: &mut Check<'_>, paths: &[ExpectedPath<'_>]) {
-    let open = || paths.iter().filter(|path| path.verdict() == PathVerdict::Unknown);
     // Report exempt paths separately, so that they are not hidden in a message about other paths.
     for exempt in [false, true] {
-        let part: Vec<&ExpectedPath<'_>> = open().filter(|path| path.exemption.is_some() == exempt).collect();
+        let open = paths.iter().filter(|path| path.verdict() == PathVerdict::Unknown);
+        let part: Vec<&ExpectedPath<'_>> = open.filter(|path| path.exemption.is_some() == exempt).collect();
         if part.is_empty() {
             continue;
         }

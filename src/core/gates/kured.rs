@@ -255,9 +255,10 @@ fn check_locks(
             check.block(Reason::KuredLockFormat, message, Evidence::new(&object, &field, seen, wanted));
         }
         for entry in entries(location.text.as_deref()) {
-            // A run beside this one releases its entries once its withdrawn grant is spent.
-            let is_beside = |uid: &str| location.concurrency > 1 && is_other_run(input, uid, fleet::is_active);
-            if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid) && !is_beside(uid)) {
+            if let Some(uid) = owner_of(&entry)
+                && !is_own(input, uid)
+                && !is_beside(input, location, uid)
+            {
                 let message = describe_holder(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or held by this run");
                 check.push(Problem::block(Reason::KuredLockHeldByMaint, message, evidence).since(entry.created));
@@ -266,6 +267,11 @@ fn check_locks(
         check_stale_holders(input, check, location, &field);
         check_flux_removal(check, daemon_sets, location);
     }
+}
+
+/// Whether another run may share the lock with this one. It releases its entries once its withdrawn grant is spent.
+fn is_beside(input: &GateInput<'_>, location: &LockLocation, uid: &str) -> bool {
+    location.concurrency > 1 && is_other_run(input, uid, fleet::is_active)
 }
 
 /// Blocks if the lock is full and a holder no longer exists. That slot is never released, so the node would be drained
@@ -279,10 +285,11 @@ fn check_stale_holders(input: &GateInput<'_>, check: &mut Check<'_>, location: &
         .filter(|entry| entry.node_id != input.target && !entry.is_expired(input.now))
         .filter(|entry| !input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)))
         .collect();
-    let is_stale = |entry: &&Entry| release::is_orphaned(entry, node_exists(input, &entry.node_id));
-    let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= location.concurrency.max(1)) else {
+    if taken.len() < location.concurrency.max(1) {
         return;
-    };
+    }
+    let stale = taken.iter().find(|entry| release::is_orphaned(entry, node_exists(input, &entry.node_id)));
+    let Some(entry) = stale else { return };
     let (object, holder) = (location.object(), &entry.node_id);
     let message = format!(
         "kured on {} cannot acquire its lock on {object}: there is no free slot, and holder {holder} is not a node; \
@@ -295,8 +302,10 @@ fn check_stale_holders(input: &GateInput<'_>, check: &mut Check<'_>, location: &
 }
 
 fn check_flux_removal(check: &mut Check<'_>, daemon_sets: &[&DaemonSet], location: &LockLocation) {
-    let of = |set: &&&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
-    let Some(daemon_set) = daemon_sets.iter().find(of) else { return };
+    let found = daemon_sets
+        .iter()
+        .find(|set| set.metadata.namespace == location.namespace && set.metadata.name == location.name);
+    let Some(daemon_set) = found else { return };
     if let Some((label, manager)) = flux_strips_lock(daemon_set, &location.key) {
         let object = location.object();
         let message = format!(
@@ -324,10 +333,10 @@ fn is_other_run(input: &GateInput<'_>, uid: &str, state: fn(&MaintenanceSummary)
 
 /// Like [`describe_other_maintenance`], but does not call a Maintenance deleted if the list could not be read.
 fn describe_holder(object: &Subject, entry: &Entry, uid: &str, maintenances: Option<&[&MaintenanceSummary]>) -> String {
-    maintenances.map_or_else(
-        || describe_unknown_holder(object, entry),
-        |maintenances| describe_other_maintenance(object, entry, uid, maintenances),
-    )
+    match maintenances {
+        Some(maintenances) => describe_other_maintenance(object, entry, uid, maintenances),
+        None => describe_unknown_holder(object, entry),
+    }
 }
 
 fn describe_unknown_holder(object: &Subject, entry: &Entry) -> String {
@@ -432,9 +441,7 @@ fn check_leftover_entry<'a>(
         // kured drops the owner whenever it rewrites a multi-owner lock.
         None if is_maint_entry(entry) => {
             let is_own = input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid));
-            let is_owner =
-                |run: &MaintenanceSummary| run.in_flight() && belongs_to_run(entry, &run.node_name, &run.metadata.uid);
-            if is_own || (input.settings.is_parallel() && input.facts.maintenances.valid().any(is_owner)) {
+            if is_own || is_of_parallel_run(input, entry) {
                 return;
             }
             (Reason::KuredLockHeldByMaint, describe_unknown_holder(object, entry))
@@ -455,6 +462,12 @@ fn check_leftover_entry<'a>(
         (Status::Block, message)
     };
     check.push(Problem::new(status, reason, message, evidence).since(entry.created));
+}
+
+/// Whether runs may overlap and the entry belongs to one that is in flight.
+fn is_of_parallel_run(input: &GateInput<'_>, entry: &Entry) -> bool {
+    let mut runs = input.facts.maintenances.valid().filter(|run| run.in_flight());
+    input.settings.is_parallel() && runs.any(|run| belongs_to_run(entry, &run.node_name, &run.metadata.uid))
 }
 
 #[cfg(test)]

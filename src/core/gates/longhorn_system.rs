@@ -155,7 +155,8 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
         Affects::Nodes(manager.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
     });
     let upgrades = everything.upgrades;
-    let finding_for = |input: &'a GateInput<'a>| {
+    let mut findings = Vec::with_capacity(inputs.len());
+    for input in inputs {
         system.input = input;
         let node = input.target;
         let selection = Selection {
@@ -165,9 +166,9 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
             attachments: attachments.of(node),
             upgrades: upgrades.clone(),
         };
-        build_finding(check.clone(), input, find_problems(&system, &selection), count)
-    };
-    Some(inputs.iter().map(finding_for).collect())
+        findings.push(build_finding(check.clone(), input, find_problems(&system, &selection), count));
+    }
+    Some(findings)
 }
 
 fn build_finding(mut check: Check<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {

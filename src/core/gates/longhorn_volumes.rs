@@ -143,11 +143,12 @@ fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> 
         volume::evaluate(&VolumeState::new(&cluster, volume), &mut problems);
         Affects::from_nodes(!problems.is_empty(), nodes)
     });
-    let finding_for = |input: &'a GateInput<'a>| {
+    let mut findings = Vec::with_capacity(inputs.len());
+    for input in inputs {
         cluster.input = input;
-        build_finding(check.clone(), input, examine(&cluster, &volumes.of(input.target)), totals)
-    };
-    Some(inputs.iter().map(finding_for).collect())
+        findings.push(build_finding(check.clone(), input, examine(&cluster, &volumes.of(input.target)), totals));
+    }
+    Some(findings)
 }
 
 fn build_finding(mut check: Check<'_>, input: &GateInput<'_>, found: Found, totals: Totals) -> Finding {
@@ -228,9 +229,9 @@ fn examine<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Found {
 /// Whether every replica is on an ignored node that is down, so that no run can affect the volume.
 fn is_only_on_nodes_away(view: &VolumeState<'_, '_>) -> bool {
     let input = view.cluster.input;
-    let is_away = |node: &str| node != view.target() && input.facts.is_away(node, input.settings);
     let replicas = view.replica_states().unwrap_or_default();
-    !replicas.is_empty() && replicas.iter().all(|state| is_away(&state.object.node))
+    let mut nodes = replicas.iter().map(|state| state.object.node.as_str());
+    !replicas.is_empty() && nodes.all(|node| node != view.target() && input.facts.is_away(node, input.settings))
 }
 
 /// The number of volumes in the cluster.

@@ -147,10 +147,12 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
         problems.extend(checker.foreign_pod_cidrs(&facts.cilium_nodes.valid().collect::<Vec<_>>()));
     }
     let failing: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
-    let is_outlier = |node: &&Node| {
-        failing.contains(node.metadata.name.as_str())
-            || !node.is_ready()
-            || node.internal_ips.iter().any(|ip| values.contains(ip))
-    };
-    facts.nodes.valid().filter(is_outlier).map(|node| node.metadata.name.as_str()).collect()
+    let mut outliers = BTreeSet::new();
+    for node in facts.nodes.valid() {
+        let name = node.metadata.name.as_str();
+        if failing.contains(name) || !node.is_ready() || node.internal_ips.iter().any(|ip| values.contains(ip)) {
+            outliers.insert(name);
+        }
+    }
+    outliers
 }

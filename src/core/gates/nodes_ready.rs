@@ -58,18 +58,22 @@ fn check(input: &GateInput<'_>) -> Finding {
         .map(|node| (node, problems(input, node, leases.as_ref())))
         .filter(|(_, problems)| !problems.is_empty())
         .collect();
-    let strict = |node: &Node| node.is_server(input.settings) || node.metadata.name == input.target;
-    let workers = failing.iter().filter(|(node, _)| !strict(node)).count();
+    let workers = failing.iter().filter(|(node, _)| is_other_worker(input, node)).count();
     let limit = tolerated_failures(input);
     let tolerated = u32::try_from(workers).unwrap_or(u32::MAX) < limit;
     for (node, problems) in failing {
         for problem in problems {
-            add(input, &mut check, problem, (tolerated && !strict(node)).then_some(limit));
+            add(input, &mut check, problem, (tolerated && is_other_worker(input, node)).then_some(limit));
         }
     }
     let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
     let (subject, verb) = (crate::text::count(count, noun), crate::text::plural(count, "is", "are"));
     check.finish(format!("{subject} {verb} Ready and healthy (Lease, conditions)"))
+}
+
+/// Only the failure of such a node can be tolerated.
+fn is_other_worker(input: &GateInput<'_>, node: &Node) -> bool {
+    !node.is_server(input.settings) && node.metadata.name != input.target
 }
 
 /// Indexes Leases by node, to avoid a quadratic scan in large clusters.
@@ -88,12 +92,13 @@ fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 /// `tolerated` is the limit under which the problem only warns, if it does.
 fn add(input: &GateInput<'_>, check: &mut Check<'_>, problem: Problem, tolerated: Option<u32>) {
-    let was_failing = || problem.evidence.iter().any(|evidence| was_failing(input, GateId::NodesReady, evidence));
     check.push(if input.moment == Moment::Verify {
         problem.excused(&format!("this does not keep {} cordoned, but no other run will start", input.target))
     } else if let Some(limit) = tolerated {
         problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
-    } else if input.moment == Moment::Settle && was_failing() {
+    } else if input.moment == Moment::Settle
+        && problem.evidence.iter().any(|evidence| was_failing(input, GateId::NodesReady, evidence))
+    {
         problem.excused("already the case before the run")
     } else {
         problem

@@ -115,10 +115,13 @@ fn report(check: &mut Check<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
     let message = format!("static pod {pod} {problem}");
     let evidence = Evidence::new(Subject::new("Pod", pod), "status.conditions[Ready]", "not True", "True");
     let exemption = match input.moment {
-        Moment::Verify | Moment::Settle => {
-            was_failing(input, GateId::StaticPods, &evidence).then_some("already the case before the run")
+        Moment::Verify | Moment::Settle if was_failing(input, GateId::StaticPods, &evidence) => {
+            Some("already the case before the run")
         }
-        _ => (node == input.target).then_some("it runs on the target node"),
+        Moment::Start | Moment::Cordoned | Moment::Handover if node == input.target => {
+            Some("it runs on the target node")
+        }
+        _ => None,
     };
     match exemption {
         Some(exemption) => check.warn(Reason::StaticPodNotReady, format!("{message}; {exemption}"), evidence),

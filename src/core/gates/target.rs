@@ -127,7 +127,10 @@ fn manager(node: &Node) -> String {
 }
 
 fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {
-    let is_own = owner(check, node).zip(input.run).is_some_and(|(owner, run)| run.maintenance_uid == owner.maintenance);
+    let is_own = match (owner(check, node), input.run) {
+        (Some(owner), Some(run)) => run.maintenance_uid == owner.maintenance,
+        _ => false,
+    };
     let name = &node.metadata.name;
     let object = Subject::node(name);
     let (state, advice, evidence) = if let Some((why, field, value)) = node.departure() {

@@ -22,6 +22,7 @@
 use super::support::storage::{NodeIndex, required};
 use super::{Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy, Subject};
+use crate::facts::Node;
 use crate::facts::kubevirt::{Instance, Migration, VirtualPhase};
 
 /// The registry entry of this gate.
@@ -139,12 +140,7 @@ impl<'a> EvictionChecker<'a> {
         let needs_default = instances.iter().any(|instance| instance.eviction_strategy.is_none());
         let default_strategy = if needs_default { default_strategy(check, input) } else { None };
         let (nodes, migrations) = (nodes?, migrations?);
-        let is_destination = |node: &crate::facts::Node| {
-            let name = node.metadata.name.as_str();
-            let labeled = node.metadata.labels.get(LABEL_SCHEDULABLE).is_some_and(|value| value == "true");
-            name != input.target && labeled && nodes.is_ready(name) && nodes.is_schedulable(name)
-        };
-        let has_destination = facts.nodes.valid().any(is_destination);
+        let has_destination = facts.nodes.valid().any(|node| is_destination(input, &nodes, node));
         Some(Self { input, migrations: migrations.items, default_strategy, has_destination })
     }
 
@@ -238,6 +234,13 @@ impl<'a> EvictionChecker<'a> {
             Evidence::new(object(instance), "spec.evictionStrategy", strategy, "LiveMigrate on a migratable instance");
         check.warn(Reason::VirtualMachineStops, message, evidence);
     }
+}
+
+/// Whether a virtual machine can migrate from the target to this node.
+fn is_destination(input: &GateInput<'_>, nodes: &NodeIndex<'_>, node: &Node) -> bool {
+    let name = node.metadata.name.as_str();
+    let labeled = node.metadata.labels.get(LABEL_SCHEDULABLE).is_some_and(|value| value == "true");
+    name != input.target && labeled && nodes.is_ready(name) && nodes.is_schedulable(name)
 }
 
 /// Blocks and returns true if the instance is starting or terminating, because the effect of an eviction is not yet

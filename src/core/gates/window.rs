@@ -152,21 +152,23 @@ fn blackout_problem(blackout: &BlackoutPeriod, consequence: &str) -> Problem {
 fn report_closed(input: &GateInput<'_>, check: &mut Check<'_>, closed: &Closed) {
     let schedule = fleet::schedule_of(input.facts, input.settings, input.target);
     let current = schedule.blackout_at(input.now);
-    let opens = closed.next.as_ref().map_or_else(
-        || "no future window is scheduled".to_owned(),
-        |next| {
-            let skipped =
-                schedule.delaying_blackout(input.now, next).filter(|skipped| Some(skipped) != current.as_ref());
-            let after = skipped.map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
+    let opens = match &closed.next {
+        Some(next) => {
+            let after = match schedule.delaying_blackout(input.now, next) {
+                Some(skipped) if Some(&skipped) != current.as_ref() => format!(", after blackout {}", skipped.name),
+                _ => String::new(),
+            };
             format!("{} opens {}{after}", next.window, local_and_utc(next.starts_at, &next.zone))
-        },
-    );
+        }
+        None => "no future window is scheduled".to_owned(),
+    };
     let problem = if let Some(blackout) = &current {
         blackout_problem(blackout, &format!("; {opens}"))
     } else {
-        let last = closed.last.as_ref().map_or_else(String::new, |last| {
-            format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone))
-        });
+        let last = match &closed.last {
+            Some(last) => format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone)),
+            None => String::new(),
+        };
         let message = format!("no window is open{last}; {opens}");
         let since = closed.last.as_ref().map(|last| last.ends_at);
         let evidence = Evidence::new(Part::Configuration, "window", "closed", "open");
@@ -217,9 +219,11 @@ fn check_earlier_runs<'a>(input: &GateInput<'a>, check: &mut Check<'a>, open: &O
     let fleet = Fleet::from_facts(input.facts, input.settings);
     let own_pool = fleet.topology(input.target).pool;
     let started = fleet.started(own_pool, &id);
-    let is_reached = |limit: &u32| u32::try_from(started.len()).unwrap_or(u32::MAX) >= *limit;
-    let Some(limit) = fleet.nodes_per_window(own_pool).filter(is_reached) else {
-        if let Some(own_pool) = own_pool.filter(|_| !check.is_blocking()) {
+    let used = u32::try_from(started.len()).unwrap_or(u32::MAX);
+    let Some(limit) = fleet.nodes_per_window(own_pool).filter(|limit| used >= *limit) else {
+        if let Some(own_pool) = own_pool
+            && !check.is_blocking()
+        {
             pool::check(input, check, &fleet, own_pool, &id);
         }
         return;

@@ -319,12 +319,12 @@ pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
         Item::Malformed(_) => None,
     });
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-    let with_position = |name: String| {
+    let mut in_turns = BTreeSet::new();
+    for name in ready_daemon_sets(valid, node) {
         let count = counts.entry(name.split('/').next().unwrap_or_default().to_owned()).or_default();
         *count += 1;
-        (*count, name)
-    };
-    let in_turns: BTreeSet<(usize, String)> = ready_daemon_sets(valid, node).into_iter().map(with_position).collect();
+        in_turns.insert((*count, name));
+    }
     let mut names: Vec<String> = in_turns.into_iter().take(MAX_DAEMON_SETS).map(|(_, name)| name).collect();
     names.sort();
     names
@@ -333,6 +333,5 @@ pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
 fn ready_daemon_sets<'a>(pods: impl Iterator<Item = &'a Pod>, node: &str) -> BTreeSet<String> {
     let here = pods
         .filter(|pod| pod.node_name.as_deref() == Some(node) && pod.is_controlled_by("DaemonSet") && pod.is_ready());
-    let name = |pod: &Pod| pod.controller.as_ref().map(|owner| format!("{}/{}", pod.metadata.namespace, owner.name));
-    here.filter_map(name).collect()
+    here.filter_map(|pod| Some(format!("{}/{}", pod.metadata.namespace, pod.controller.as_ref()?.name))).collect()
 }

@@ -75,18 +75,21 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> bool
     let system_backups = optional(check, SourceId::LonghornSystemBackups, &facts.longhorn_system_backups);
     let system_restores = optional(check, SourceId::LonghornSystemRestores, &facts.longhorn_system_restores);
     if input.moment == Moment::Start {
-        let works = |progress: &Progress| !SYSTEM_FINAL_STATES.contains(&progress.phase.as_str());
-        for restore in system_restores.into_iter().flatten().filter(|other| works(&other.progress)) {
+        for restore in system_restores.into_iter().flatten().filter(|other| is_system_job_running(&other.progress)) {
             job("SystemRestore", &restore.metadata, &restore.progress, Reason::RestoreRunning).report(check, input.now);
         }
         let last_success =
             abandoned::last_success(facts.longhorn_system_backups.valid().map(|backup| &backup.progress), "Ready");
-        for backup in system_backups.into_iter().flatten().filter(|other| works(&other.progress)) {
+        for backup in system_backups.into_iter().flatten().filter(|other| is_system_job_running(&other.progress)) {
             let job = job("SystemBackup", &backup.metadata, &backup.progress, Reason::BackupRunning);
             Job { last_success, ..job }.report(check, input.now);
         }
     }
     true
+}
+
+fn is_system_job_running(progress: &Progress) -> bool {
+    !SYSTEM_FINAL_STATES.contains(&progress.phase.as_str())
 }
 
 /// The volumes that are being backed up or purged.
@@ -181,7 +184,8 @@ fn check_tickets<'a>(
             if permanent && input.strategy == Strategy::CordonOnly {
                 continue;
             }
-            let abandoned = abandoned_backups.get(attachment.volume.as_str()).filter(|_| *kind == BACKUP_TICKET);
+            let abandoned =
+                if *kind == BACKUP_TICKET { abandoned_backups.get(attachment.volume.as_str()) } else { None };
             let is_old = !permanent && abandoned::why(ticket.satisfied_at, None, input.now).is_some();
             let is_interruptible = [BACKUP_TICKET, SNAPSHOT_TICKET].contains(kind);
             if (abandoned.is_some() || is_old) && is_interruptible && leaves_with_pod(input, attachment, claim) {

@@ -87,8 +87,10 @@ pub(crate) fn why_not_between_runs(facts: &Facts, settings: &Settings) -> Option
         Some("[canary] is not enabled")
     } else if !settings.monitor.post_check {
         Some("the service's post-check is off")
+    } else if !is_small_cluster(facts, settings) {
+        Some("the cluster has more nodes than [workloads] capacity_max_nodes")
     } else {
-        (!is_small_cluster(facts, settings)).then_some("the cluster has more nodes than [workloads] capacity_max_nodes")
+        None
     }
 }
 

@@ -14,14 +14,11 @@ pub(super) fn stays_apart(pod: &Pod) -> bool {
 
 /// For pods that share a node. Deleting one lasts only if the next drain need not join them again.
 pub(super) fn move_a_pod(input: &GateInput<'_>, pods: &[&Pod], wanted: usize) -> Remediation {
-    let shares_node = |pod: &&Pod| pods.iter().filter(|other| other.node_name == pod.node_name).count() > 1;
-    let Some(pod) = pods.iter().copied().filter(|pod| pod.deployment().is_some()).find(shares_node) else {
+    let Some(pod) = pods.iter().copied().filter(|pod| pod.deployment().is_some()).find(|pod| shares_node(pod, pods))
+    else {
         return by_user("a DNS pod to be moved to another node".to_owned());
     };
-    let accepts = |node: &&Node| {
-        !node.is_ignored_and_down(input.settings) && Constraints::for_pod(pod, input.facts).allow(node, Taints::All)
-    };
-    if !stays_apart(pod) && input.facts.nodes.valid().filter(accepts).count() <= wanted {
+    if !stays_apart(pod) && input.facts.nodes.valid().filter(|node| accepts(input, node, pod)).count() <= wanted {
         return spread(Some(pod));
     }
     let (namespace, name) = (quoted(&pod.metadata.namespace), quoted(&pod.metadata.name));
@@ -29,6 +26,14 @@ pub(super) fn move_a_pod(input: &GateInput<'_>, pods: &[&Pod], wanted: usize) ->
         "a pod to move, once another node is available: {}",
         command!("kubectl -n {namespace} delete pod {name}")
     ))
+}
+
+fn shares_node(pod: &Pod, pods: &[&Pod]) -> bool {
+    pods.iter().filter(|other| other.node_name == pod.node_name).count() > 1
+}
+
+fn accepts(input: &GateInput<'_>, node: &Node, pod: &Pod) -> bool {
+    !node.is_ignored_and_down(input.settings) && Constraints::for_pod(pod, input.facts).allow(node, Taints::All)
 }
 
 /// For a cluster without a spare node. The old pods count during the rollout, so both new ones can land on one node.

@@ -51,23 +51,21 @@ fn check_database(check: &mut Check<'_>, input: &GateInput<'_>, database: &Datab
     let ready = pods.iter().filter(|pod| pod.is_ready()).count();
     let goes_down = input.strategy == Strategy::Drain && pods.iter().all(|pod| is_here(pod) || !pod.is_ready());
     let before = |field: &str| count_at_start(input, &object, field);
-    let mut report = |blocks: bool, reason, field: &str, count: usize, wanted: usize| {
-        let message = format!("{object} has too few {field}: expected {wanted}, found {count}");
-        let evidence = vec![Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"))];
-        check.push(Problem::new(if blocks { Status::Block } else { Status::Warn }, reason, message, evidence));
-    };
-    match input.moment {
-        Moment::Start if ready < all => report(pods.iter().any(is_here), Reason::DatabaseIncomplete, READY, ready, all),
-        Moment::Start if goes_down => report(false, Reason::DatabaseGoesDown, ELSEWHERE, 0, 1),
+    let (blocks, reason, field, count, wanted) = match input.moment {
+        Moment::Start if ready < all => (pods.iter().any(is_here), Reason::DatabaseIncomplete, READY, ready, all),
+        Moment::Start if goes_down => (false, Reason::DatabaseGoesDown, ELSEWHERE, 0, 1),
         Moment::Handover if goes_down && all > 1 => {
             let known_at_start = before(ELSEWHERE).is_some() || before(READY) == Some(0);
-            report(!known_at_start, Reason::DatabaseIncomplete, ELSEWHERE, 0, 1);
+            (!known_at_start, Reason::DatabaseIncomplete, ELSEWHERE, 0, 1)
         }
         Moment::Settle if ready < all => {
-            report(before(READY).is_none_or(|then| ready < then), Reason::DatabaseIncomplete, READY, ready, all);
+            (before(READY).is_none_or(|then| ready < then), Reason::DatabaseIncomplete, READY, ready, all)
         }
-        _ => {}
-    }
+        _ => return,
+    };
+    let message = format!("{object} has too few {field}: expected {wanted}, found {count}");
+    let evidence = Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"));
+    check.push(Problem::new(if blocks { Status::Block } else { Status::Warn }, reason, message, evidence));
 }
 
 /// The count in the baseline, if it was already too low at the start.

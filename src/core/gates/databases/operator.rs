@@ -46,20 +46,26 @@ pub(super) fn check_handover<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>
 
     // An operator that no other node takes returns only after the reboot, so waiting would fail every run.
     let was_on_target = input.run.is_some_and(|run| run.workloads.iter().any(|one| one.to_string() == evidence.object));
-    let is_pending = |pod: &&Pod| pod.metadata.namespace == current.metadata.namespace && pod.unschedulable().is_some();
     let waits_for_target = was_on_target
         && read_built_in(check, SourceId::CnpgOperatorPods, &input.facts.cnpg_operator_pods)
-            .is_some_and(|pods| pods.items.iter().any(is_pending));
+            .is_some_and(|pods| pods.items.iter().any(|pod| is_unschedulable_in(&current.metadata.namespace, pod)));
 
     let problem = Problem::block(Reason::DatabaseOperatorNotReady, message, evidence);
     check.push(if waits_for_target { problem.excused("no other node takes its pod") } else { problem });
 }
 
+fn is_unschedulable_in(namespace: &str, pod: &Pod) -> bool {
+    pod.metadata.namespace == namespace && pod.unschedulable().is_some()
+}
+
 /// The operator's ReplicaSet with a Ready pod, or else the one that should have the most.
 fn current<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<&'a ReplicaSet> {
     let listed = read_built_in(check, SourceId::CnpgOperators, &input.facts.cnpg_operators)?;
+    if !listed.complete {
+        return None;
+    }
     let sets = listed.items.into_iter().filter(|set| resembles_cnpg_operator(set) && !set.metadata.is_untrusted);
-    sets.rev().max_by_key(|set| (set.ready_replicas > 0, set.replicas)).filter(|_| listed.complete)
+    sets.rev().max_by_key(|set| (set.ready_replicas > 0, set.replicas))
 }
 
 fn evidence(set: &ReplicaSet) -> Evidence {
@@ -74,12 +80,11 @@ fn check_plugins<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, namespace:
     require_readable(check, SourceId::CnpgPlugins, &input.facts.cnpg_plugins);
 
     for plugin in plugins {
-        let slices = || {
-            let beside = input.facts.cnpg_plugins.valid().filter(|slice| slice.metadata.namespace == namespace);
-            beside.filter(|slice| slice.metadata.labels.get(cnpg::PLUGIN_LABEL) == Some(*plugin))
-        };
-        let is_ready = slices().flat_map(|slice| &slice.endpoints).any(|endpoint| endpoint.ready);
-        if let Some(slice) = slices().next().filter(|_| !is_ready) {
+        let beside = input.facts.cnpg_plugins.valid().filter(|slice| slice.metadata.namespace == namespace);
+        let slices: Vec<_> =
+            beside.filter(|slice| slice.metadata.labels.get(cnpg::PLUGIN_LABEL) == Some(*plugin)).collect();
+        let is_ready = slices.iter().flat_map(|slice| &slice.endpoints).any(|endpoint| endpoint.ready);
+        if !is_ready && let Some(slice) = slices.first() {
             let service = slice.metadata.labels.get(LABEL_SERVICE_NAME).unwrap_or(&slice.metadata.name);
             let evidence = Evidence::new(
                 Subject::new("Service", &format!("{namespace}/{service}")),

@@ -18,8 +18,12 @@ pub(super) fn selections(budget: &PodDisruptionBudget, pod: &Pod) -> Vec<(String
     }
     let Some(operator) = Operator::of_budget(budget).or_else(|| Operator::of_pod(pod)) else { return Vec::new() };
     let labels = operator.controllers().iter().flat_map(Controller::labels);
-    let standbys = (operator == Operator::Zalando).then(|| (pod.metadata.namespace.clone(), String::new()));
-    labels.map(|(key, value)| (String::new(), format!("{key}={value}"))).chain(standbys).collect()
+    let mut found: Vec<_> = labels.map(|(key, value)| (String::new(), format!("{key}={value}"))).collect();
+    if operator == Operator::Zalando {
+        // The standbys are in the namespace of their leader.
+        found.push((pod.metadata.namespace.clone(), String::new()));
+    }
+    found
 }
 
 /// Returns why the budget's operator will not let its pods leave the target.
@@ -29,10 +33,7 @@ pub(super) fn obstacle(
     summary: &BudgetSummary,
 ) -> Option<(Reason, String)> {
     let operator = summary.operator?;
-    let is_it = |budget: &&&PodDisruptionBudget| {
-        budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name
-    };
-    let (entry, budget) = view.to_evict().find_map(|entry| Some((entry, *entry.budgets.iter().find(is_it)?)))?;
+    let (entry, budget) = view.to_evict().find_map(|entry| Some((entry, budget_of(entry, summary)?)))?;
     // While OSDs are down or recovering, Rook sets `maxUnavailable: 0` on all other failure domains. A cordon does not
     // change that (`reconcilePDBsForOSDs` in Rook's `clusterdisruption/osd.go`).
     if operator == Operator::Rook && summary.allowed < 1 && budget.is_observed() {
@@ -50,12 +51,22 @@ pub(super) fn obstacle(
     Some((Reason::OperatorCannotMovePod, format!("{operator} must move pod {}, but {why}", entry.pod.metadata.name)))
 }
 
+/// The summarized budget, if it covers the entry's pod.
+fn budget_of<'a>(entry: &PodEntry<'a>, summary: &BudgetSummary) -> Option<&'a PodDisruptionBudget> {
+    let mut budgets = entry.budgets.iter().copied();
+    budgets.find(|budget| budget.metadata.namespace == summary.namespace && budget.metadata.name == summary.name)
+}
+
 /// An operator in the budget's own namespace needs no trust, because it decides only about that namespace's pods.
 fn stopped_component(input: &GateInput<'_>, operator: Operator, namespace: &str) -> Option<String> {
     operator.controllers().iter().find_map(|component| {
-        let counts = |pod: &&Pod| !pod.metadata.is_untrusted || pod.metadata.namespace == namespace;
-        let pods: Vec<&Pod> =
-            input.facts.other_pods.valid().filter(counts).filter(|pod| component.runs_in(pod)).collect();
+        let pods: Vec<&Pod> = input
+            .facts
+            .other_pods
+            .valid()
+            .filter(|pod| !pod.metadata.is_untrusted || pod.metadata.namespace == namespace)
+            .filter(|pod| component.runs_in(pod))
+            .collect();
         match pods.first() {
             _ if pods.iter().any(|pod| pod.is_ready()) => None,
             Some(pod) => Some(format!("pod {} is not Ready ({})", pod.metadata.full_name(), pod.not_ready_reason())),
@@ -73,12 +84,19 @@ fn switchover_obstacle(input: &GateInput<'_>, view: &DrainView<'_>, leader: &Pod
     if node.metadata.labels.get("master").is_some_and(|value| value == "true") {
         return Some("it ignores the cordon of a node labeled master=true".to_owned());
     }
-    let (leader, owner) = (&leader.pod.metadata, &leader.pod.controller);
-    let is_standby = |pod: &&Pod| {
-        pod.metadata.namespace == leader.namespace && pod.metadata.name != leader.name && pod.controller == *owner
-    };
-    let is_pinned = |pod: &Pod| view.entries.iter().any(|entry| entry.pinned && entry.pod.metadata == pod.metadata);
-    let standbys: Vec<&Pod> = input.facts.other_pods.valid().filter(is_standby).collect();
-    let can_take_over = standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !is_pinned(pod));
-    (!can_take_over).then(|| "no Ready standby can run on another node".to_owned())
+    let standbys: Vec<&Pod> = input.facts.other_pods.valid().filter(|pod| is_standby_of(leader.pod, pod)).collect();
+    if standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !is_pinned(view, pod)) {
+        return None;
+    }
+    Some("no Ready standby can run on another node".to_owned())
+}
+
+fn is_standby_of(leader: &Pod, pod: &Pod) -> bool {
+    pod.metadata.namespace == leader.metadata.namespace
+        && pod.metadata.name != leader.metadata.name
+        && pod.controller == leader.controller
+}
+
+fn is_pinned(view: &DrainView<'_>, pod: &Pod) -> bool {
+    view.entries.iter().any(|entry| entry.pinned && entry.pod.metadata == pod.metadata)
 }

@@ -4,7 +4,7 @@ use crate::api::{Evidence, Reason, Status, Subject};
 use crate::drain::{Disposition, DrainView, PERMANENTLY_STUCK_SECONDS, StayReason};
 use crate::facts::{DaemonSet, Pod};
 use crate::gates::{Check, GateInput, Problem, drain_input};
-use crate::kured::{Flag, installations};
+use crate::kured::{Flag, Flags, installations};
 use crate::text::duration;
 
 pub(super) fn check(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
@@ -38,9 +38,10 @@ pub(super) fn check(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainVi
 /// (`skipDeletedFilter` in kubectl's `drain/filters.go`).
 fn kured_waits(input: &GateInput<'_>, pod: &Pod, overdue: i64) -> bool {
     let daemon_sets: Vec<&DaemonSet> = input.facts.daemon_sets.valid().collect();
-    let skips = |limit: i64| (1..overdue).contains(&limit);
     drain_input(input).is_evicted_by_kured(pod, input.facts)
-        && installations(&daemon_sets)
-            .iter()
-            .any(|installation| !installation.template.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(skips))
+        && installations(&daemon_sets).iter().any(|installation| !skips_deleted_pod(&installation.template, overdue))
+}
+
+fn skips_deleted_pod(flags: &Flags, overdue: i64) -> bool {
+    flags.int(Flag::SkipWaitForDeleteTimeout).is_ok_and(|limit| (1..overdue).contains(&limit))
 }

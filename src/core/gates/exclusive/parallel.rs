@@ -66,11 +66,15 @@ fn check_overlap<'a>(
 }
 
 fn check_hooks(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<'_>, others: &[&MaintenanceSummary]) {
+    if check.is_blocking() {
+        return;
+    }
     let own = (input.target, input.scope.name.as_str());
-    let hook_of = |run: &MaintenanceSummary| fleet.shared_hook([own, (&run.node_name, &run.scope)]);
-    let shared = others.iter().find_map(|run| Some((&run.node_name, hook_of(run)?)));
-    if let Some((node, hook)) = shared.filter(|_| !check.is_blocking()) {
-        report(check, node, &format!("both runs use hook {}, which does not set `parallel = true`", hook.name));
+    for run in others {
+        if let Some(hook) = fleet.shared_hook([own, (&run.node_name, &run.scope)]) {
+            let why = format!("both runs use hook {}, which does not set `parallel = true`", hook.name);
+            return report(check, &run.node_name, &why);
+        }
     }
 }
 
@@ -123,8 +127,10 @@ fn separation(input: &GateInput<'_>, fleet: &Fleet<'_>, run: &MaintenanceSummary
         None => {
             let uses_kured = input.run?.action? == Action::Kured;
             let is_mixed = uses_kured != (run.action == Action::Kured);
-            (is_mixed && fleet::kured_concurrency(input.facts).is_some())
-                .then(|| "only one of the runs uses kured, whose lock the other holds until it ends".to_owned())
+            if !is_mixed || fleet::kured_concurrency(input.facts).is_none() {
+                return None;
+            }
+            Some("only one of the runs uses kured, whose lock the other holds until it ends".to_owned())
         }
     }
 }
@@ -153,11 +159,8 @@ fn shared_quorum<'a>(
 /// Longhorn may have placed a replica between the start and the cordon. Of two such runs, the first by name goes ahead
 /// unless the other is committed.
 fn check_new_replicas(input: &GateInput<'_>, check: &mut Check<'_>, others: &[&MaintenanceSummary]) {
-    let goes_first = |run: &&&MaintenanceSummary| {
-        run.phase != Phase::Settling
-            && (run.phase.get().is_ok_and(Phase::is_committed) || run.node_name.as_str() < input.target)
-    };
-    let first: Vec<&str> = others.iter().filter(goes_first).map(|run| run.node_name.as_str()).collect();
+    let first: Vec<&str> =
+        others.iter().filter(|run| goes_before(run, input.target)).map(|run| run.node_name.as_str()).collect();
     if first.is_empty() {
         return;
     }
@@ -168,6 +171,10 @@ fn check_new_replicas(input: &GateInput<'_>, check: &mut Check<'_>, others: &[&M
     }
 }
 
+fn goes_before(run: &MaintenanceSummary, target: &str) -> bool {
+    run.phase != Phase::Settling && (run.phase.get().is_ok_and(Phase::is_committed) || run.node_name.as_str() < target)
+}
+
 /// A run without a slot in kured's lock would stay drained until another node has returned. A Held run counts while it
 /// has an entry.
 fn check_concurrency(input: &GateInput<'_>, check: &mut Check<'_>) {
@@ -175,15 +182,16 @@ fn check_concurrency(input: &GateInput<'_>, check: &mut Check<'_>) {
     let Some(lowest) = locations.iter().min_by_key(|location| location.concurrency) else { return };
     let locks = locations.iter().filter_map(|topology| topology.lock().ok().flatten());
     let holders: BTreeSet<String> = locks.flat_map(|lock| lock.entries).map(|entry| entry.node_id).collect();
-    let takes_slot = |run: &&MaintenanceSummary| {
-        run.node_name != input.target
-            && (fleet::is_active(run) || (run.in_flight() && holders.contains(&run.node_name)))
-    };
-    let (taken, limit) = (input.facts.maintenances.valid().filter(takes_slot).count(), lowest.concurrency);
+    let others = input.facts.maintenances.valid().filter(|run| run.node_name != input.target);
+    let (taken, limit) = (others.filter(|run| takes_slot(run, &holders)).count(), lowest.concurrency);
     if taken >= limit {
         let runs = count(taken, "other run");
         let message = format!("with {runs} in flight, the limit of {limit} is reached (kured's --concurrency)");
         let evidence = Evidence::new(lowest.object(), "--concurrency", limit.to_string(), format!("more than {taken}"));
         check.block(Reason::TooManyUnavailable, message, evidence);
     }
+}
+
+fn takes_slot(run: &MaintenanceSummary, holders: &BTreeSet<String>) -> bool {
+    fleet::is_active(run) || (run.in_flight() && holders.contains(&run.node_name))
 }

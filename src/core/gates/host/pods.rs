@@ -28,14 +28,13 @@ pub(crate) fn check<'a>(
     }
 
     let Some(pods) = required(check, source, pods) else { return };
-    let find = |uid: &str| pods.iter().copied().find(|pod| pod.metadata.uid == uid && may_have_data(pod));
     for missed in missed {
-        if let Some(pod) = find(&missed.pod) {
+        if let Some(pod) = pod_with_data(&pods, &missed.pod) {
             check.push(started_without(node, pod, missed));
         }
     }
     for (path, uid) in emptied {
-        if let Some(pod) = find(uid) {
+        if let Some(pod) = pod_with_data(&pods, uid) {
             let name = pod.metadata.full_name();
             let message = format!("pod {name} has lost its data: {path} on node {node} was emptied during the reboot");
             let evidence = state_of("Pod", &name, &format!("{path} is empty"), "its data");
@@ -45,6 +44,10 @@ pub(crate) fn check<'a>(
             check.push(problem.needs(format!("the content of {path} and a restart of its containers, then {accept}")));
         }
     }
+}
+
+fn pod_with_data<'a>(pods: &[&'a Pod], uid: &str) -> Option<&'a Pod> {
+    pods.iter().copied().find(|pod| pod.metadata.uid == uid && may_have_data(pod))
 }
 
 /// Whether the pod is an application that can have data on its node. A DaemonSet's pod starts whatever the host's state.
@@ -69,11 +72,11 @@ fn is_emptied(path: &str, before: &HostReport, after: &HostReport) -> bool {
         return false;
     }
 
-    match old.created_at.zip(new.created_at) {
+    match (old.created_at, new.created_at) {
         // The kubelet creates a missing directory, and the application may have filled it since.
-        Some((first, second)) if first != second => true,
-        Some(_) => new.empty && !new.changed_by_pods,
-        None => new.empty,
+        (Some(first), Some(second)) if first != second => true,
+        (Some(_), Some(_)) => new.empty && !new.changed_by_pods,
+        _ => new.empty,
     }
 }
 

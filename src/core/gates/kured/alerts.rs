@@ -43,16 +43,18 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, check: &mut Check<'a>, flags: 
     }
     let firing_only = is_drained || flags.is_some_and(|flags| flags.bool(Flag::AlertFiringOnly) == Ok(true));
     let other_runs = OtherRuns::from_input(input);
-    let counts = |alert: &&Alert| {
+    let mut names = BTreeSet::new();
+    for alert in required(check, SourceId::KuredAlerts, &input.facts.kured_alerts)? {
         let is_pending = alert.labels.get("alertstate").is_some_and(|state| state == "pending");
-        !(is_ignored(input, alert)
+        let is_harmless = is_ignored(input, alert)
             || is_of_other_run(&other_runs, alert)
             || settings.ignore_alerts.iter().any(|name| name == alert.name())
             || (firing_only && is_pending)
-            || (is_drained && may_be_caused_by_drain(input, alert)))
-    };
-    let alerts = required(check, SourceId::KuredAlerts, &input.facts.kured_alerts)?;
-    let names: BTreeSet<&str> = alerts.into_iter().filter(counts).map(Alert::name).collect();
+            || (is_drained && may_be_caused_by_drain(input, alert));
+        if !is_harmless {
+            names.insert(alert.name());
+        }
+    }
     if !names.is_empty() {
         let message = format!("[kured] prometheus has active alerts: {}", crate::text::list(&names, MAX_NAMES));
         let evidence =
@@ -63,15 +65,17 @@ pub(super) fn check<'a>(input: &'a GateInput<'a>, check: &mut Check<'a>, flags: 
 }
 
 fn may_be_caused_by_drain(input: &GateInput<'_>, alert: &Alert) -> bool {
-    let is_target = |value: &str| {
-        let host = host_of(value).trim_matches(['[', ']']);
-        host == input.target || input.run.is_some_and(|run| run.addresses_before.iter().any(|address| address == host))
-    };
     alert.labels.iter().any(|(key, value)| {
         // Longhorn's instance manager is evicted too, but is not among the run's workloads.
-        is_target(value)
+        names_target(input, value)
             || (key.ends_with("namespace") && (lost_pods(input, value) || *value == input.settings.longhorn.namespace))
     })
+}
+
+/// Whether the value of a label is the target's name or one of its addresses, with or without a port.
+fn names_target(input: &GateInput<'_>, value: &str) -> bool {
+    let host = host_of(value).trim_matches(['[', ']']);
+    host == input.target || input.run.is_some_and(|run| run.addresses_before.iter().any(|address| address == host))
 }
 
 fn lost_pods(input: &GateInput<'_>, namespace: &str) -> bool {

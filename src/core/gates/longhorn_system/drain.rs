@@ -6,7 +6,7 @@
 use super::scheduler::{Scheduler, locations_elsewhere};
 use super::system::{Selection, System};
 use crate::api::{Evidence, Moment, Reason, Strategy, Subject};
-use crate::facts::longhorn::{AttachState, ProcessState, Replica, Volume};
+use crate::facts::longhorn::{AttachState, InstanceManager, ProcessState, Replica, Volume};
 use crate::gates::Problem;
 use crate::gates::support::longhorn_settings::{DrainPolicy, Setting};
 
@@ -18,13 +18,12 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     if drains {
         problems.extend(manually_attached(system, selection));
     }
-    let here = |replica: &&&Replica| system.is_target(&replica.node);
     let held: Vec<(&Volume, &Replica, &[&Replica])> = selection
         .volumes
         .iter()
         .map(|volume| (*volume, system.replicas_of(volume)))
         .filter(|(volume, _)| volume.metadata.deletion_timestamp.is_none())
-        .filter_map(|(volume, replicas)| Some((volume, *replicas.iter().find(here)?, replicas)))
+        .filter_map(|(volume, replicas)| Some((volume, replica_on_target(system, replicas)?, replicas)))
         // A replica that was never used has no data (longhorn#2673). Erasure-coded volumes are not evaluated by their
         // replicas.
         .filter(|(_, replica, _)| replica.was_healthy || replica.failed_at.is_some())
@@ -45,9 +44,9 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     match policy {
         DrainPolicy::AlwaysAllow => {}
         DrainPolicy::BlockIfLast | DrainPolicy::AllowIfStopped if drains => {
-            let stopped =
-                |volume: &Volume| policy == DrainPolicy::AllowIfStopped && volume.state == AttachState::Detached;
-            let unprotected = held.iter().filter(|(volume, ..)| !stopped(volume));
+            let allows_stopped = policy == DrainPolicy::AllowIfStopped;
+            let unprotected =
+                held.iter().filter(|(volume, ..)| !(allows_stopped && volume.state == AttachState::Detached));
             problems.extend(
                 unprotected.filter_map(|(_, replica, all)| check_protected_peer(system, replica, all, &policy_name)),
             );
@@ -55,6 +54,10 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
         DrainPolicy::Evicts => check_evictions(system, &held, &policy_name, drains, problems),
         _ => {}
     }
+}
+
+fn replica_on_target<'r>(system: &System<'_>, replicas: &[&'r Replica]) -> Option<&'r Replica> {
+    replicas.iter().copied().find(|replica| system.is_target(&replica.node))
 }
 
 /// A manually attached volume stays attached (harvester#6264), unless Longhorn is configured to detach it.
@@ -65,10 +68,12 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         return Vec::new();
     }
     let target = system.input.target;
-    let here = |attachment: &&&crate::facts::longhorn::Attachment| {
-        attachment.tickets.iter().any(|ticket| ticket.kind == MANUAL_TICKET && ticket.node == target)
-    };
-    let problem = |volume: &String| {
+    let mut problems = Vec::new();
+    for attachment in &selection.attachments {
+        if !attachment.tickets.iter().any(|ticket| ticket.kind == MANUAL_TICKET && ticket.node == target) {
+            continue;
+        }
+        let volume: &String = &attachment.volume;
         let claim = system.volume(volume).and_then(|volume| volume.claim.as_deref());
         let label = claim.map_or_else(|| volume.clone(), |claim| format!("{volume} ({claim})"));
         let message = format!(
@@ -78,18 +83,20 @@ fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Prob
         let object =
             Subject::new("VolumeAttachment", &format!("{}/{volume}", system.input.settings.longhorn.namespace));
         let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
-        Problem::block(Reason::LonghornManuallyAttached, message, evidence)
-    };
-    selection.attachments.iter().filter(here).map(|attachment| problem(&attachment.volume)).collect()
+        problems.push(Problem::block(Reason::LonghornManuallyAttached, message, evidence));
+    }
+    problems
 }
 
 /// Whether Longhorn counts this replica. It must be on a schedulable node whose instance manager is running and has a
 /// budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
-    let manager = |manager: &&&crate::facts::longhorn::InstanceManager| {
-        manager.kind != "engine" && manager.state == ProcessState::Running && system.is_protected(manager)
-    };
-    system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|other| manager(&other))
+    system.nodes.is_schedulable(&replica.node)
+        && system.managers_on(&replica.node).iter().any(|manager| protects_replicas(system, manager))
+}
+
+fn protects_replicas(system: &System<'_>, manager: &InstanceManager) -> bool {
+    manager.kind != "engine" && manager.state == ProcessState::Running && system.is_protected(manager)
 }
 
 /// The healthy replicas of a volume that are not on the target.
@@ -138,14 +145,8 @@ fn check_evictions(
         .collect();
     let Some((_, first, _)) = moving.first() else { return };
     let target = system.input.target;
-    // Longhorn deletes a surplus replica, such as one left by a canceled eviction, so it needs no new node
-    // (`cleanupExtraHealthyReplicas` in longhorn-manager).
-    let is_spare = |volume: &Volume, all: &[&Replica]| {
-        let counted = other_replicas(system, all).filter(|replica| is_counted(system, replica)).count();
-        i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
-    };
     let mut scheduler = Scheduler::new(system);
-    let mut needed = moving.iter().filter(|(volume, _, all)| drains && !is_spare(volume, all));
+    let mut needed = moving.iter().filter(|(volume, _, all)| drains && !has_enough_elsewhere(system, volume, all));
     let stuck = needed.find_map(|(volume, replica, _)| Some((replica, immovable(system, &mut scheduler, volume)?)));
     if let Some((replica, why)) = stuck {
         let name = &replica.metadata.name;
@@ -160,7 +161,10 @@ fn check_evictions(
     // An eviction does not remove a failed replica, which stays until it is stale.
     let mut replicas = held.iter().flat_map(|(_, _, all)| all.iter());
     let failed = replicas.find(|replica| system.is_target(&replica.node) && replica.failed_at.is_some());
-    if let Some(replica) = failed.filter(|_| drains && evicts_all) {
+    if drains
+        && evicts_all
+        && let Some(replica) = failed
+    {
         let name = &replica.metadata.name;
         let message = format!(
             "Longhorn would block the drain of {target} until the failed replica {name} is deleted, because \
@@ -175,6 +179,13 @@ fn check_evictions(
     let object = first.metadata.subject("Replica");
     let evidence = Evidence::new(object, "spec.nodeID", target, "unchanged, with a different policy");
     problems.push(Problem::warn(Reason::LonghornCordonMovesReplicas, message, evidence));
+}
+
+/// Longhorn deletes a surplus replica, such as one left by a canceled eviction, so it needs no new node
+/// (`cleanupExtraHealthyReplicas` in longhorn-manager).
+fn has_enough_elsewhere(system: &System<'_>, volume: &Volume, all: &[&Replica]) -> bool {
+    let counted = other_replicas(system, all).filter(|replica| is_counted(system, replica)).count();
+    i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
 }
 
 /// Explains why Longhorn cannot move the volume's replica off the target. `None` if it can.

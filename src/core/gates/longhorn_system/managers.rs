@@ -65,9 +65,7 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
     if manager.state == ProcessState::Running || !is_required_on(system, node) || system.nodes.is_gone(node) {
         return None;
     }
-    let sibling =
-        |other: &&&InstanceManager| is_running(other) && engine(other) == engine(manager) && other.kind == manager.kind;
-    if !manager.has_instances && system.managers_on(node).iter().any(|other| sibling(&other)) {
+    if !manager.has_instances && system.managers_on(node).iter().any(|other| replaces(other, manager)) {
         return None;
     }
     let (name, state) = (&manager.metadata.name, manager.state.as_str());
@@ -78,6 +76,10 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
     let message = format!("instance manager {name} on {node} {what}");
     let evidence = Evidence::new(object(manager), "status.currentState", state, "running");
     Some(Problem::block(Reason::LonghornInstanceManagerNotRunning, message, evidence))
+}
+
+fn replaces(new: &InstanceManager, old: &InstanceManager) -> bool {
+    is_running(new) && engine(new) == engine(old) && new.kind == old.kind
 }
 
 /// Every Ready node needs a running instance manager, unless data engine v1 is disabled and v2 is not used on the node.
@@ -112,17 +114,7 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
         false if input.target == crate::gates::NO_NODE => Status::Warn,
         false => return None,
     };
-    let foreign = |name: &str| match system.volume_of_engine(name) {
-        // Gate `longhorn-volumes` reports volumes that are migrating or in transition.
-        Some(volume) if !volume.migration_node.is_empty() => None,
-        Some(volume) if volume.state == AttachState::Attached && volume.current_node != manager.node => {
-            Some(format!("whose volume is attached to {}", volume.current_node))
-        }
-        Some(volume) if volume.state == AttachState::Detached => Some("whose volume is detached".to_owned()),
-        Some(_) => None,
-        None => system.engines_complete.then(|| "which does not exist".to_owned()),
-    };
-    let (name, why) = manager.engines.iter().find_map(|name| Some((name, foreign(name)?)))?;
+    let (name, why) = manager.engines.iter().find_map(|name| Some((name, why_foreign(system, manager, name)?)))?;
     let message = format!(
         "instance manager {} on {} still lists engine {name}, {why}; its PodDisruptionBudget would block the \
          drain indefinitely",
@@ -130,4 +122,18 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
     );
     let evidence = Evidence::new(object(manager), "status.instanceEngines", name, "engines of volumes attached here");
     Some(Problem::new(status, Reason::LonghornInstanceManagerOrphaned, message, evidence))
+}
+
+/// Why an engine that the instance manager lists does not belong there, if so.
+fn why_foreign(system: &System<'_>, manager: &InstanceManager, engine: &str) -> Option<String> {
+    match system.volume_of_engine(engine) {
+        // Gate `longhorn-volumes` reports volumes that are migrating or in transition.
+        Some(volume) if !volume.migration_node.is_empty() => None,
+        Some(volume) if volume.state == AttachState::Attached && volume.current_node != manager.node => {
+            Some(format!("whose volume is attached to {}", volume.current_node))
+        }
+        Some(volume) if volume.state == AttachState::Detached => Some("whose volume is detached".to_owned()),
+        None if system.engines_complete => Some("which does not exist".to_owned()),
+        _ => None,
+    }
 }

@@ -85,24 +85,17 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
     let (name, moment) = (&member.metadata.name, system.input.moment);
     let target = system.is_target(name);
     let label = format!("disk {} on {name}", disk.name);
-    let evidence = |condition: &str, value: &str| {
-        Evidence::new(
-            object(member),
-            format!("status.diskStatus[{}].conditions[{condition}]", disk.name),
-            value,
-            "True",
-        )
-    };
     if disk.conditions.is_none() {
         let message = format!("Longhorn reports no status for {label}");
-        let evidence = evidence("Ready", "missing");
+        let evidence = disk_evidence(member, disk, "Ready", "missing");
         return Some(Problem::unknown(Reason::LonghornDiskNotReady, message, evidence));
     }
     if let Some((value, since)) = not_true(disk.condition("Ready")) {
         // An unhealthy disk on the target must not block the maintenance that may fix it.
         let status = if target && moment == Moment::Start { Status::Warn } else { Status::Block };
         let message = format!("Longhorn {label} is not Ready: {value}");
-        let problem = Problem::new(status, Reason::LonghornDiskNotReady, message, evidence("Ready", &value));
+        let problem =
+            Problem::new(status, Reason::LonghornDiskNotReady, message, disk_evidence(member, disk, "Ready", &value));
         return Some(problem.since(since));
     }
     if !member.allow_scheduling || !disk.allow_scheduling || moment == Moment::Handover {
@@ -111,8 +104,17 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
     let (value, since) = not_true(disk.condition("Schedulable"))?;
     let status = if target && moment == Moment::Settle { Status::Block } else { Status::Warn };
     let message = format!("Longhorn {label} accepts no new replicas: Schedulable is {value}");
-    let problem = Problem::new(status, Reason::LonghornNotSchedulable, message, evidence("Schedulable", &value));
+    let problem = Problem::new(
+        status,
+        Reason::LonghornNotSchedulable,
+        message,
+        disk_evidence(member, disk, "Schedulable", &value),
+    );
     Some(problem.since(since))
+}
+
+fn disk_evidence(member: &Node, disk: &Disk, condition: &str, value: &str) -> Evidence {
+    Evidence::new(object(member), format!("status.diskStatus[{}].conditions[{condition}]", disk.name), value, "True")
 }
 
 /// Reports replicas that are being evicted from a node or a disk. An eviction request with no replicas left is
@@ -120,13 +122,13 @@ fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
 fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let here = || system.replicas_on(name).iter();
-    let from_disk = |disk: &&Disk| disk.eviction_requested && here().any(|replica| disk.may_hold(replica));
     let (field, from, replicas): (_, _, Vec<&Replica>) = if member.eviction_requested && here().next().is_some() {
         ("spec.evictionRequested".to_owned(), name.clone(), here().copied().collect())
     } else if member.auto_evicting {
         ("status.autoEvicting".to_owned(), name.clone(), here().copied().collect())
     } else {
-        let disk = member.disks.iter().find(from_disk)?;
+        let disk =
+            member.disks.iter().find(|disk| disk.eviction_requested && here().any(|replica| disk.may_hold(replica)))?;
         let on_disk = here().copied().filter(|replica| disk.may_hold(replica)).collect();
         (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} on {name}", disk.name), on_disk)
     };
@@ -135,7 +137,8 @@ fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let evidence = Evidence::new(object(member), field, "true", "false, or no replicas remaining");
     // The drain policy withdraws its own request at the uncordon.
     let is_requested = member.eviction_requested || !member.auto_evicting;
-    let Some(volume) = replicas.iter().filter(|_| is_requested).find_map(|replica| stranded(system, replica)) else {
+    let stuck = if is_requested { replicas.iter().find_map(|replica| stranded(system, replica)) } else { None };
+    let Some(volume) = stuck else {
         return Some(Problem::block(Reason::LonghornEvicting, message, evidence));
     };
     let message = format!("{message}, but no other node or disk can take that of volume {}", label(volume));

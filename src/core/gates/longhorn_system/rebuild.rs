@@ -10,9 +10,14 @@ pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &m
     let input = system.input;
     // Replicas keep running unless their instance manager is evicted or the node goes down.
     let replicas_fail = input.strategy == Strategy::Drain || input.scope.reboots;
+    if !replicas_fail {
+        return;
+    }
     // Other checks report a missing Longhorn node and a disk without a status.
-    let is_reported = |node: &&&Node| node.disks.iter().all(|disk| disk.conditions.is_some());
-    let Some(node) = system.members.get(input.target).filter(is_reported).filter(|_| replicas_fail) else { return };
+    let Some(node) = system.members.get(input.target) else { return };
+    if node.disks.iter().any(|disk| disk.conditions.is_none()) {
+        return;
+    }
     let mut scheduler = Scheduler::new(system);
     // The replicas of a detached volume are stopped, so they do not fail.
     let attached = selection
@@ -35,25 +40,19 @@ fn check_volume<'a>(
     volume: &Volume,
 ) -> Option<Problem> {
     let mut locations = locations_elsewhere(system, volume);
-    let lost =
-        || system.replicas_of(volume).iter().filter(|replica| replica.has_data() && system.is_target(&replica.node));
+    let replicas = system.replicas_of(volume).iter();
+    let lost = replicas.filter(|replica| replica.has_data() && system.is_target(&replica.node));
     let desired = usize::try_from(volume.number_of_replicas).unwrap_or_default();
-    let goal = desired.min(locations.len() + lost().count());
+    let goal = desired.min(locations.len() + lost.clone().count());
     // Gate `longhorn-volumes` covers a volume without another replica.
     if locations.is_empty() || locations.len() >= goal {
         return None;
     }
-    let problem = |cause: String, obstacles: Vec<LimitingField>| {
-        let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
-        let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
-        let evidence: Vec<_> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
-        Some(Problem::new(status, Reason::LonghornCannotRebuild, message, evidence))
-    };
     if let Err(why) = scheduler.check_enabled(volume) {
-        return problem(format!("Longhorn does not rebuild replicas ({why})"), vec![why]);
+        return Some(stays_degraded(volume, &format!("Longhorn does not rebuild replicas ({why})"), vec![why]));
     }
     let mut refused = Vec::new();
-    for replica in lost() {
+    for replica in lost {
         match scheduler.reuse(volume, replica, node, &locations) {
             Ok(location) => locations.push(location),
             Err(why) => refused.push(why),
@@ -69,9 +68,16 @@ fn check_volume<'a>(
                 let target = system.input.target;
                 let cause =
                     format!("Longhorn can neither reuse its replica on {target} ({why}) nor replace it ({detail})");
-                return problem(cause, [why].into_iter().chain(spare).collect());
+                return Some(stays_degraded(volume, &cause, [why].into_iter().chain(spare).collect()));
             }
         }
     }
     None
+}
+
+fn stays_degraded(volume: &Volume, cause: &str, obstacles: Vec<LimitingField>) -> Problem {
+    let message = format!("volume {} would stay degraded after the run: {cause}", label(volume));
+    let status = obstacles.iter().map(|obstacle| obstacle.status).min().unwrap_or(Status::Block);
+    let evidence: Vec<_> = obstacles.into_iter().map(|obstacle| obstacle.evidence).collect();
+    Problem::new(status, Reason::LonghornCannotRebuild, message, evidence)
 }

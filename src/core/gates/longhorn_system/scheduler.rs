@@ -254,8 +254,8 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             Setting::Unreadable(why) => return Err(unreadable(name, &why)),
         };
         let Some(node) = self.system.nodes.get(self.system.input.target) else { return Ok(()) };
-        let has = |(key, value): (&str, &str)| node.metadata.labels.get(key.trim()).is_some_and(|v| v == value.trim());
-        if selector.split(';').filter_map(|pair| pair.split_once(':')).all(has) {
+        let mut wanted = selector.split(';').filter_map(|pair| pair.split_once(':'));
+        if wanted.all(|(key, value)| node.metadata.labels.get(key.trim()).is_some_and(|found| found == value.trim())) {
             return Ok(());
         }
         Err(on_setting(name, selector, &format!("labels that {} has", node.metadata.name)))
@@ -270,8 +270,7 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Err(on_node(node, field("evictionRequested"), "true", "false"));
         }
         let kind = if volume.data_engine == "v2" { "block" } else { "filesystem" };
-        let in_use = || self.system.replicas_of(volume).iter().any(|replica| replica.disk == disk.uuid);
-        if !disk.kind.is_empty() && disk.kind != kind && !in_use() {
+        if !disk.kind.is_empty() && disk.kind != kind && !self.has_replica_on(volume, disk) {
             return Err(on_node(node, field("diskType"), &disk.kind, kind));
         }
         let of_image = self.system.backing_image(volume).map(|image| image.disk_selector.as_slice());
@@ -279,6 +278,10 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             return Err(on_node(node, field("tags"), format!("[{}]", disk.tags.join(", ")), &wanted));
         }
         check_condition(node, disk, "Ready")
+    }
+
+    fn has_replica_on(&self, volume: &Volume, disk: &Disk) -> bool {
+        self.system.replicas_of(volume).iter().any(|replica| replica.disk == disk.uuid)
     }
 
     /// Describes the expected tags if those of a node or disk do not satisfy the selectors of the volume and of its
@@ -334,11 +337,8 @@ impl<'s, 'a> Scheduler<'s, 'a> {
         others: &[Location<'_>],
     ) -> Result<(), LimitingField> {
         let name = node.metadata.name.as_str();
-        // Longhorn ignores the zones of nodes that it cannot schedule on.
-        let in_zone =
-            |other: &&Node| other.domain.zone == node.domain.zone && other.allow_scheduling && other.is("Schedulable");
         let shares_node = others.iter().any(|(other, _)| *other == name);
-        let shares_zone = others.iter().any(|(other, _)| self.system.members.get(*other).is_some_and(in_zone));
+        let shares_zone = others.iter().any(|(other, _)| self.occupies_zone_of(other, node));
         let shares_disk = others.iter().any(|(other, uuid)| *other == name && *uuid == disk.uuid);
         let rules = [
             (shares_node, &volume.soft_anti_affinity, "", "replica-soft-anti-affinity", false),
@@ -355,6 +355,12 @@ impl<'s, 'a> Scheduler<'s, 'a> {
             }
         }
         Ok(())
+    }
+
+    /// Longhorn ignores the zones of nodes that it cannot schedule on.
+    fn occupies_zone_of(&self, other: &str, node: &Node) -> bool {
+        let Some(other) = self.system.members.get(other) else { return false };
+        other.domain.zone == node.domain.zone && other.allow_scheduling && other.is("Schedulable")
     }
 
     fn number(&self, name: &str, volume: &Volume, default: i64) -> Result<i64, LimitingField> {

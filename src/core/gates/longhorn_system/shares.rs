@@ -2,7 +2,7 @@
 
 use super::system::{Selection, System, label};
 use crate::api::{Evidence, Moment, Reason};
-use crate::facts::longhorn::{AttachState, Volume};
+use crate::facts::longhorn::{AttachState, Ticket, Volume};
 use crate::gates::Problem;
 
 pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
@@ -26,20 +26,22 @@ fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence
 /// Without the share manager, clients hang or become read-only (longhorn#9022). A share manager without clients is
 /// stopped by design.
 fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
-    let wanted = || {
-        let of = system.attachments_of(volume).iter();
-        of.flat_map(|attachment| &attachment.tickets).any(crate::facts::longhorn::Ticket::is_for_pod)
-    };
     let state = match volume.share_state.as_str() {
         "running" => return None,
-        "" if volume.access_mode != "rwx" || !wanted() => return None,
-        "stopped" if matches!(volume.access_mode.as_str(), "rwo" | "rwop") || !wanted() => return None,
+        "" if volume.access_mode != "rwx" || !has_clients(system, volume) => return None,
+        "stopped" if matches!(volume.access_mode.as_str(), "rwo" | "rwop") || !has_clients(system, volume) => {
+            return None;
+        }
         "" => "not set",
         state => state,
     };
     let message = format!("shared volume {} is attached, but its share manager state is {state}", label(volume));
     let evidence = evidence(volume, "status.shareState", state, "running");
     Some(Problem::block(Reason::LonghornShareNotRunning, message, evidence))
+}
+
+fn has_clients(system: &System<'_>, volume: &Volume) -> bool {
+    system.attachments_of(volume).iter().flat_map(|attachment| &attachment.tickets).any(Ticket::is_for_pod)
 }
 
 /// The share manager moves during the drain, and its clients on other nodes stall until it is back.

@@ -291,11 +291,12 @@ fn incomplete_images<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Vec
     let Some(pods) = required(check, SourceId::DaemonPods, &facts.daemon_pods, "an engine image lacks pods") else {
         return Vec::new();
     };
-    let with_nodes = |set: &'a DaemonSet| {
+    let mut images = Vec::new();
+    for set in sets {
         let ready = set.pods_by_node(pods.items.iter().copied().filter(|pod| pod.is_ready()));
-        (set, ready.into_keys().collect())
-    };
-    sets.into_iter().map(with_nodes).collect()
+        images.push((set, ready.into_keys().collect()));
+    }
+    images
 }
 
 fn other_images<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> BTreeMap<&'a str, Option<&'a EngineImage>> {
@@ -304,8 +305,11 @@ fn other_images<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> BTreeMap
         return BTreeMap::new();
     }
     let objects = optional(check, SourceId::LonghornEngineImages, listed, "the states of older engine images");
+    let Some(objects) = objects else { return BTreeMap::new() };
     // A malformed object could be that of any image.
-    let Some(objects) = objects.filter(|_| unreadable(listed).is_empty()) else { return BTreeMap::new() };
+    if !unreadable(listed).is_empty() {
+        return BTreeMap::new();
+    }
     used.into_iter().map(|image| (image, objects.iter().copied().find(|object| object.image == image))).collect()
 }
 

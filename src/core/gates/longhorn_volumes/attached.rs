@@ -38,7 +38,10 @@ pub(super) fn check(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let reported = reported || gone.is_some();
     problems.extend(gone);
     let only_here = !replicas.is_empty() && replicas.iter().all(|state| state.on_target && state.healthy);
-    if let Some(excuse) = local::excuse(view).filter(|_| only_here && view.moment() != Moment::Settle) {
+    if only_here
+        && view.moment() != Moment::Settle
+        && let Some(excuse) = local::excuse(view)
+    {
         let what = format!("has its only replica on {} and goes offline with it; {excuse}", view.target());
         problems.extend(detached::only_on_target(view, Reason::LonghornLastReplicaOnTarget, &what));
         return;
@@ -102,15 +105,10 @@ fn unknown_modes(view: &VolumeState<'_, '_>) -> Option<Problem> {
 /// Checks the engine's state and any restore or expansion.
 fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
     let mut found = Vec::new();
-    let name = engine.metadata.full_name();
-    let unknown = |field: &str, what: &str| {
-        let evidence = vec![Evidence::new(Subject::new("Engine", &name), field, "not set", "a value")];
-        view.problem(Status::Unknown, Reason::ObservationMalformed, what, evidence)
-    };
     match &engine.current_state {
         Lenient::Known(ProcessState::Running) => {}
         state if state.is_empty() => {
-            found.push(unknown("status.currentState", "has an engine that has not reported yet"));
+            found.push(unreported(view, engine, "status.currentState", "has an engine that has not reported yet"));
         }
         state => {
             let evidence = view.evidence("engine status.currentState", state.as_str(), "running");
@@ -135,19 +133,31 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
         }
         (Some(false), Some(_)) => {}
         (None, _) => {
-            found.push(unknown("status.isExpanding", "has an engine that does not report whether it is expanding"));
+            found.push(unreported(
+                view,
+                engine,
+                "status.isExpanding",
+                "has an engine that does not report whether it is expanding",
+            ));
         }
-        (_, None) => found.push(unknown("status.currentSize", "has an engine that does not report its size")),
+        (_, None) => {
+            found.push(unreported(view, engine, "status.currentSize", "has an engine that does not report its size"))
+        }
     }
     found
+}
+
+/// The unknown for a field that the engine has not set.
+fn unreported(view: &VolumeState<'_, '_>, engine: &Engine, field: &str, what: &str) -> Problem {
+    let evidence = Evidence::new(Subject::new("Engine", &engine.metadata.full_name()), field, "not set", "a value");
+    view.problem(Status::Unknown, Reason::ObservationMalformed, what, vec![evidence])
 }
 
 /// Reports replicas that are being rebuilt: in mode WO, known to the engine by address but without a mode (Longhorn's
 /// own definition), scheduled but not yet used, or about to be evicted. Handover ignores replicas on the target.
 fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<Problem> {
     let at_handover = view.moment() == Moment::Handover;
-    let is_ignored =
-        |name: &str| at_handover && replicas.iter().any(|state| state.on_target && state.object.metadata.name == name);
+    let is_ignored = |name: &str| at_handover && is_on_target(replicas, name);
     let mut found = Vec::new();
     let mut seen: Vec<&str> = Vec::new();
     for engine in view.engines().map_or(&[][..], |(engines, _)| engines) {
@@ -191,6 +201,10 @@ fn rebuilding(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -> Vec<
     found
 }
 
+fn is_on_target(replicas: &[ReplicaState<'_>], name: &str) -> bool {
+    replicas.iter().any(|state| state.on_target && state.object.metadata.name == name)
+}
+
 /// Reports a replica whose eviction was requested, which is about to start a rebuild.
 pub(super) fn pending_eviction(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> Problem {
     let what = format!("has a replica that is marked for eviction: {}", format_locations(view, std::iter::once(state)));
@@ -209,9 +223,13 @@ fn rebuild_problem(view: &VolumeState<'_, '_>, engine: &Engine, name: &str, seen
         what = format!("{what}; {disabled}");
     }
     let evidence = view.evidence(format!("rebuild of {name}"), seen_as, "RW");
-    let since = view.volume.last_degraded_at.filter(|_| view.volume.robustness == Robustness::Degraded);
+    let since = degraded_since(view);
     let remediation = remediation_for(view, Reason::LonghornVolumeRebuilding);
     Problem { since, outlook: remediation, ..view.block(Reason::LonghornVolumeRebuilding, &what, evidence) }
+}
+
+fn degraded_since(view: &VolumeState<'_, '_>) -> Option<Timestamp> {
+    if view.volume.robustness == Robustness::Degraded { view.volume.last_degraded_at } else { None }
 }
 
 fn unknown_mode(view: &VolumeState<'_, '_>, name: &str, mode: &str) -> Problem {
@@ -332,8 +350,11 @@ pub(super) fn remediation_for(view: &VolumeState<'_, '_>, reason: Reason) -> Rem
         let needs = "concurrent-replica-rebuild-per-node-limit above 0".to_owned();
         return Remediation { needs, heals: SelfResolving::No, wait_ends: None };
     }
-    let waits = |end: &Timestamp| reason == Reason::LonghornVolumeDegraded && *end > view.cluster.input.now;
-    Remediation { wait_ends: replenishment_end(view).filter(waits), ..Remediation::default_for(reason) }
+    let wait_ends = match replenishment_end(view) {
+        Some(end) if reason == Reason::LonghornVolumeDegraded && end > view.cluster.input.now => Some(end),
+        _ => None,
+    };
+    Remediation { wait_ends, ..Remediation::default_for(reason) }
 }
 
 fn rebuild_disabled(view: &VolumeState<'_, '_>) -> Option<String> {
@@ -381,14 +402,15 @@ fn last_on_target(view: &VolumeState<'_, '_>, nodes: &NodeIndex<'_>, replicas: &
 fn second_replica(view: &VolumeState<'_, '_>) -> Option<Fix> {
     let (volume, facts) = (view.volume, view.cluster.input.facts);
     let can_grow = volume.number_of_replicas == 1 && !volume.is_strict_local() && !crate::drain::is_only_node(facts);
-    can_grow.then(|| {
-        let [namespace, name] = [&*volume.metadata.namespace, &*volume.metadata.name].map(crate::text::quoted);
-        let patch = r#"{"spec":{"numberOfReplicas":2}}"#;
-        Fix {
-            purpose: "to add a second replica, which needs as much space on another node",
-            command: command!("kubectl -n {namespace} patch volumes.longhorn.io {name} --type merge -p '{patch}'"),
-            at_source: Some("for new volumes, set parameters.numberOfReplicas in their StorageClass".to_owned()),
-        }
+    if !can_grow {
+        return None;
+    }
+    let [namespace, name] = [&*volume.metadata.namespace, &*volume.metadata.name].map(crate::text::quoted);
+    let patch = r#"{"spec":{"numberOfReplicas":2}}"#;
+    Some(Fix {
+        purpose: "to add a second replica, which needs as much space on another node",
+        command: command!("kubectl -n {namespace} patch volumes.longhorn.io {name} --type merge -p '{patch}'"),
+        at_source: Some("for new volumes, set parameters.numberOfReplicas in their StorageClass".to_owned()),
     })
 }
 
@@ -456,12 +478,10 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
         .collect();
     let least = wanted.saturating_sub(here).max(1);
     // The same holds for one that the target's single replica outlived, because the count then relied on that replica.
-    let own = replicas.iter().find(|state| state.on_target).filter(|_| here == 1);
-    let is_outlived = |state: &&ReplicaState<'_>| {
-        let (Some(own), Some(failed_at)) = (own, &state.object.failed_at) else { return false };
-        own.healthy || own.object.failed_at.as_ref().is_some_and(|at| at > failed_at)
-    };
-    if healthy >= wanted || (healthy >= least && failed.iter().all(is_outlived)) {
+    let own = if here == 1 { replicas.iter().find(|state| state.on_target) } else { None };
+    if healthy >= wanted
+        || (healthy >= least && failed.iter().all(|state| own.is_some_and(|own| has_outlived(own, state))))
+    {
         return None;
     }
     let outside = if at_handover { format!(" outside {}", view.target()) } else { String::new() };
@@ -475,8 +495,11 @@ fn too_few_replicas(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>]) -
     let what = format!("has {healthy} of {expected} healthy{outside}{names}");
     let evidence = view.evidence(format!("healthy copies{outside}"), healthy.to_string(), &wanted.to_string());
     let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
-    Some(Problem {
-        since: view.volume.last_degraded_at.filter(|_| view.volume.robustness == Robustness::Degraded),
-        ..block
-    })
+    Some(Problem { since: degraded_since(view), ..block })
+}
+
+/// Whether `other` has failed, and `own` is still healthy or failed later.
+fn has_outlived(own: &ReplicaState<'_>, other: &ReplicaState<'_>) -> bool {
+    let Some(failed_at) = &other.object.failed_at else { return false };
+    own.healthy || own.object.failed_at.as_ref().is_some_and(|at| at > failed_at)
 }

@@ -92,8 +92,8 @@ fn incomplete(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>], only_he
     let reason = Reason::LonghornDetachedIncomplete;
     let problem = view.problem(status, reason, &what, vec![evidence]);
     // A replica that has not failed is healthy again when its node returns. One is enough to lift a block.
-    let exists = |node: &str| view.cluster.nodes.as_ref().is_some_and(|nodes| !nodes.is_gone(node));
-    let intact = replicas.iter().filter(|state| state.object.has_data() && exists(&state.object.node)).count();
+    let intact =
+        replicas.iter().filter(|state| state.object.has_data() && node_exists(view, &state.object.node)).count();
     if i64::try_from(intact).is_ok_and(|intact| intact >= wanted) || (only_here && intact > count) {
         return problem;
     }
@@ -105,6 +105,10 @@ fn incomplete(view: &VolumeState<'_, '_>, replicas: &[ReplicaState<'_>], only_he
     };
     let since = replicas.iter().filter_map(|state| state.object.failed_at.as_deref().copied()).max();
     Problem { since, outlook, ..problem }
+}
+
+fn node_exists(view: &VolumeState<'_, '_>, node: &str) -> bool {
+    view.cluster.nodes.as_ref().is_some_and(|nodes| !nodes.is_gone(node))
 }
 
 /// The data returns with the node, so `single_replica` decides the result. Longhorn may still block the drain

@@ -10,8 +10,9 @@ use super::view::VolumeState;
 use crate::api::{GateId, Moment, SourceId, Strategy};
 use crate::config::Then;
 use crate::drain::{Treatment, has_no_other_node, is_small_cluster};
+use crate::facts::cnpg::Cluster;
 use crate::facts::longhorn::Volume;
-use crate::facts::{Constraints, Listed, Pod};
+use crate::facts::{Constraints, Listed, Metadata, Node, Pod, StatefulSet};
 use crate::gates::support::longhorn_settings::DrainPolicy;
 use crate::gates::support::storage::claims_of;
 use crate::gates::{Check, GateInput, Read};
@@ -35,8 +36,10 @@ pub(super) fn excuse(view: &VolumeState<'_, '_>) -> Option<String> {
     if crate::drain::is_only_node(input.facts) {
         return Some("the cluster has no other node".to_owned());
     }
-    let claim = volume.claim.as_ref().filter(|_| volume.is_strict_local())?;
-    let database = view.cluster.replicated_claims.get(claim)?;
+    if !volume.is_strict_local() {
+        return None;
+    }
+    let database = view.cluster.replicated_claims.get(volume.claim.as_ref()?)?;
     Some(format!("it is strict-local, and {database} has members on other nodes"))
 }
 
@@ -50,17 +53,8 @@ pub(super) fn waits_for_node(view: &VolumeState<'_, '_>) -> Option<String> {
     }
 
     let node = input.facts.nodes.named(target)?;
-    let waits = |pod: &&Pod| {
-        let leaves = pod.would_move()
-            && !pod.placement.tolerates_cordon()
-            && Treatment::for_pod(pod, &input.settings.drain).then != Then::Skip;
-        leaves
-            && pod.node_name.as_deref().is_none_or(|own| own == target)
-            && Constraints::for_pod(pod, input.facts).select(node)
-            && has_no_other_node(pod, target, input.facts)
-    };
     let pods = view.cluster.pods_of_single_replicas.get(volume.claim.as_deref()?)?;
-    if !pods.iter().all(waits) {
+    if !pods.iter().all(|pod| waits_for_target(input, pod, node)) {
         return None;
     }
 
@@ -69,6 +63,17 @@ pub(super) fn waits_for_node(view: &VolumeState<'_, '_>) -> Option<String> {
         _ => "and goes offline with it",
     };
     Some(format!("has its only replica on {target} {outcome}; its pods wait for the node"))
+}
+
+/// Whether the drain evicts the pod, and its replacement can start only on the target, after the uncordon.
+fn waits_for_target(input: &GateInput<'_>, pod: &Pod, target: &Node) -> bool {
+    let leaves = pod.would_move()
+        && !pod.placement.tolerates_cordon()
+        && Treatment::for_pod(pod, &input.settings.drain).then != Then::Skip;
+    leaves
+        && pod.node_name.as_deref().is_none_or(|own| own == input.target)
+        && Constraints::for_pod(pod, input.facts).select(target)
+        && has_no_other_node(pod, input.target, input.facts)
 }
 
 /// Maps the claim of each volume with one replica to its pods, before a drain. Empty if the pods are not all readable.
@@ -111,32 +116,14 @@ pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String
     let clusters = current(input, SourceId::CnpgClusters, &facts.cnpg_clusters);
     let sets = current(input, SourceId::StatefulSets, &facts.stateful_sets);
     for pod in current(input, SourceId::TargetPods, &facts.target_pods) {
-        let Some(node) = pod.node_name.as_deref().filter(|_| pod.is_ready() && !pod.placement.claims.is_empty()) else {
+        let Some(node) = pod.node_name.as_deref() else { continue };
+        if !pod.is_ready() || pod.placement.claims.is_empty() {
             continue;
-        };
-        let (namespace, labels) = (&pod.metadata.namespace, &pod.metadata.labels);
-        let owner = pod.controller.as_ref();
-        let is_owner = |kind: &str, name: &str| owner.is_some_and(|owner| owner.kind == kind && owner.name == name);
-        let cluster = || {
-            let mut all = clusters.iter().filter(|cluster| cluster.metadata.namespace == *namespace);
-            let other = all.find(|cluster| is_owner("Cluster", &cluster.metadata.name))?;
-            let name = format!("PostgreSQL cluster {}", other.metadata.full_name());
-            (other.ready_instances >= other.instances).then_some((name, other.instances))
-        };
-        let set = || {
-            let mut all = sets.iter().filter(|set| set.metadata.namespace == *namespace);
-            let other = all.find(|cluster| is_owner("StatefulSet", &cluster.metadata.name))?;
-            let name = format!("StatefulSet {}", other.metadata.full_name());
-            (other.ready_replicas >= other.replicas).then_some((name, other.replicas))
-        };
-        // Gate `databases` checks that the members of a configured database are Ready.
-        let configured = || {
-            let mut all = input.settings.databases.iter();
-            let other =
-                all.find(|cluster| cluster.namespace == *namespace && cluster.pods.selector().matches(labels))?;
-            Some((format!("database {} in {namespace}", other.pods), i64::try_from(other.instances).ok()?))
-        };
-        if let Some((name, count)) = configured().or_else(cluster).or_else(set) {
+        }
+        let database = configured_database(input, pod)
+            .or_else(|| ready_cluster(&clusters, pod))
+            .or_else(|| ready_stateful_set(&sets, pod));
+        if let Some((name, count)) = database {
             members.entry((name, count, node)).or_default().push(pod);
         }
     }
@@ -147,6 +134,37 @@ pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String
         }
     }
     claims
+}
+
+/// The name and size of the pod's entry under `[[databases]]`. Gate `databases` checks that its members are Ready.
+fn configured_database(input: &GateInput<'_>, pod: &Pod) -> Option<(String, i64)> {
+    let Metadata { namespace, labels, .. } = &pod.metadata;
+    let mut all = input.settings.databases.iter();
+    let database = all.find(|database| database.namespace == *namespace && database.pods.selector().matches(labels))?;
+    Some((format!("database {} in {namespace}", database.pods), i64::try_from(database.instances).ok()?))
+}
+
+/// The name and size of the pod's PostgreSQL cluster, if all its instances are Ready.
+fn ready_cluster(clusters: &[&Cluster], pod: &Pod) -> Option<(String, i64)> {
+    let cluster = clusters.iter().find(|cluster| is_owned_by(pod, "Cluster", &cluster.metadata))?;
+    if cluster.ready_instances < cluster.instances {
+        return None;
+    }
+    Some((format!("PostgreSQL cluster {}", cluster.metadata.full_name()), cluster.instances))
+}
+
+/// The name and size of the pod's StatefulSet, if all its replicas are Ready.
+fn ready_stateful_set(sets: &[&StatefulSet], pod: &Pod) -> Option<(String, i64)> {
+    let set = sets.iter().find(|set| is_owned_by(pod, "StatefulSet", &set.metadata))?;
+    if set.ready_replicas < set.replicas {
+        return None;
+    }
+    Some((format!("StatefulSet {}", set.metadata.full_name()), set.replicas))
+}
+
+fn is_owned_by(pod: &Pod, kind: &str, controller: &Metadata) -> bool {
+    controller.namespace == pod.metadata.namespace
+        && pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name)
 }
 
 /// The items of a source that is readable and not stale.

@@ -8,9 +8,9 @@ use crate::gates::Problem;
 /// Whether another run explains the problem, and the target holds no replica that the volume is about to lose.
 pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
     let (busy, volume) = (&view.cluster.busy_nodes, view.volume);
-    let is_away = |node: &str| node != view.target() && busy.contains(node);
     let is_excusable = problem.status == Status::Block || problem.reason == Reason::LonghornDetachedIncomplete;
-    if !is_excusable || !busy.iter().any(|node| is_away(node)) || volume.robustness == Robustness::Faulted {
+    if !is_excusable || !busy.iter().any(|node| is_of_other_run(view, node)) || volume.robustness == Robustness::Faulted
+    {
         return false;
     }
     let Some(replicas) = view.replica_states() else { return false };
@@ -19,14 +19,13 @@ pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
     }
     match problem.reason {
         Reason::LonghornVolumeDegraded | Reason::LonghornVolumeRebuilding | Reason::LonghornVolumeFaulted => {
-            let is_theirs = |state: &ReplicaState<'_>| is_away(&state.object.node);
+            let is_theirs = |state: &ReplicaState<'_>| is_of_other_run(view, &state.object.node);
             let accounted = replicas.iter().filter(|state| state.healthy || is_theirs(state)).count();
             replicas.iter().any(is_theirs) && i64::try_from(accounted).is_ok_and(|all| all >= volume.number_of_replicas)
         }
         // A failed replica of a detached volume does not return with its node.
         Reason::LonghornDetachedIncomplete if problem.status == Status::Warn => {
-            let returns = |state: &&ReplicaState<'_>| state.object.has_data() && is_away(&state.object.node);
-            let accounted = replicas.iter().filter(|state| state.healthy || returns(state)).count();
+            let accounted = replicas.iter().filter(|state| state.healthy || returns_with_node(view, state)).count();
             i64::try_from(accounted).is_ok_and(|all| all >= volume.number_of_replicas)
         }
         // The volume follows an evicted pod.
@@ -38,4 +37,13 @@ pub(super) fn explains(view: &VolumeState<'_, '_>, problem: &Problem) -> bool {
         }
         _ => false,
     }
+}
+
+fn is_of_other_run(view: &VolumeState<'_, '_>, node: &str) -> bool {
+    node != view.target() && view.cluster.busy_nodes.contains(node)
+}
+
+/// Whether the replica is healthy again once another run has brought its node back.
+fn returns_with_node(view: &VolumeState<'_, '_>, state: &ReplicaState<'_>) -> bool {
+    state.object.has_data() && is_of_other_run(view, &state.object.node)
 }

@@ -15,11 +15,11 @@ pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
     let requested_at = view.pending_attachment().and_then(|attachment| attachment.created);
     let deleted_at =
         view.attachments().filter_map(|attachment| attachment.metadata.deletion_timestamp.as_deref().copied()).min();
-    let awaited_on = view.requested_node().filter(|_| match state.known() {
-        Some(AttachState::Detached) => true,
-        Some(AttachState::Detaching) => deleted_at.is_none() && requested_at.is_some(),
-        _ => false,
-    });
+    let awaited_on = match state.known() {
+        Some(AttachState::Detached) => view.requested_node(),
+        Some(AttachState::Detaching) if deleted_at.is_none() && requested_at.is_some() => view.requested_node(),
+        _ => None,
+    };
     let since = match state.known() {
         Some(AttachState::Attaching | AttachState::Detached) => requested_at,
         Some(AttachState::Detaching) => deleted_at.or(requested_at),
@@ -37,9 +37,9 @@ pub(super) fn problem(view: &VolumeState<'_, '_>) -> Problem {
     };
     let stuck = if is_stuck { format!(" and is stuck (limit {})", duration(limit)) } else { String::new() };
     let cause = if has_engine_failed(view) { ": its engine failed" } else { "" };
-    let evidence = match awaited_on.filter(|_| *state == AttachState::Detached) {
-        Some(node) => view.evidence("requested on", node, "no node while detached"),
-        None => view.evidence("status.state", state.as_str(), "attached or detached"),
+    let evidence = match awaited_on {
+        Some(node) if *state == AttachState::Detached => view.evidence("requested on", node, "no node while detached"),
+        _ => view.evidence("status.state", state.as_str(), "attached or detached"),
     };
     let block = view.block(Reason::LonghornVolumeInTransition, &format!("{what}{stuck}{cause}"), evidence);
     block.since(since).lasting_if(is_stuck && view.has_all_nodes())

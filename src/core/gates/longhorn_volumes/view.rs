@@ -159,10 +159,9 @@ impl<'a, 'c> VolumeState<'a, 'c> {
 
     /// The oldest VolumeAttachment that waits for the volume.
     pub fn pending_attachment(&self) -> Option<&'a VolumeAttachment> {
-        let waits = |attachment: &&VolumeAttachment| {
-            attachment.attached != Some(true) && attachment.metadata.deletion_timestamp.is_none()
-        };
-        self.attachments().filter(waits).min_by_key(|attachment| attachment.created)
+        self.attachments()
+            .filter(|attachment| attachment.attached != Some(true) && attachment.metadata.deletion_timestamp.is_none())
+            .min_by_key(|attachment| attachment.created)
     }
 
     /// The node that a pending VolumeAttachment or one of Longhorn's tickets requests the volume for.
@@ -224,9 +223,10 @@ pub(super) fn format_locations<'a>(
     view: &VolumeState<'_, '_>,
     states: impl Iterator<Item = &'a ReplicaState<'a>>,
 ) -> String {
-    let describe = |state: &ReplicaState<'_>| {
+    let mut locations = Vec::new();
+    for state in states {
         let node = if state.object.node.is_empty() { "no node" } else { &state.object.node };
-        format!("{} on {node}", view.short_name(&state.object.metadata.name))
-    };
-    states.map(describe).collect::<Vec<_>>().join(", ")
+        locations.push(format!("{} on {node}", view.short_name(&state.object.metadata.name)));
+    }
+    locations.join(", ")
 }

@@ -114,11 +114,12 @@ fn data_engine_v2(view: &VolumeState<'_, '_>) -> Option<Problem> {
     let volume = view.volume;
     let target = view.target();
     let uses_target = volume.current_node == target || view.replica_states()?.iter().any(|state| state.on_target);
-    (volume.data_engine == "v2" && uses_target).then(|| {
-        let what = format!("uses data engine v2 on {target}; v2 rebuilds are known to fail after a reboot");
-        let evidence = view.evidence("spec.dataEngine", "v2", "v1, or not on the target");
-        view.problem(Status::Warn, Reason::LonghornDataEngineV2OnTarget, &what, vec![evidence])
-    })
+    if volume.data_engine != "v2" || !uses_target {
+        return None;
+    }
+    let what = format!("uses data engine v2 on {target}; v2 rebuilds are known to fail after a reboot");
+    let evidence = view.evidence("spec.dataEngine", "v2", "v1, or not on the target");
+    Some(view.problem(Status::Warn, Reason::LonghornDataEngineV2OnTarget, &what, vec![evidence]))
 }
 
 /// Reports replicas on nodes that no longer exist. They never recover and they block drains (longhorn#10833).

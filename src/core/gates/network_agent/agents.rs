@@ -56,14 +56,8 @@ impl<'a> AgentChecker<'a> {
         plugin: Plugin,
         daemon_set: &DaemonSet,
     ) -> Vec<NodeProblem<'a>> {
-        let is_agent_pod = |pod: &&&Pod| {
-            let owner = pod.controller.as_ref();
-            pod.metadata.namespace == daemon_set.metadata.namespace
-                && owner.is_some_and(|owner| owner.kind == "DaemonSet" && owner.name == daemon_set.metadata.name)
-                && !pod.is_finished()
-        };
         let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
-        for pod in self.pods.iter().filter(is_agent_pod) {
+        for pod in self.pods.iter().filter(|pod| is_agent_of(daemon_set, pod)) {
             if let Some(node) = pod.node_name.as_deref() {
                 by_node.entry(node).or_default().push(pod);
             }
@@ -93,14 +87,10 @@ impl<'a> AgentChecker<'a> {
 
     /// Checks that the node has a Ready agent. At verify, the target's agent must have been Ready for `READY_SECONDS`.
     fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<NodeProblem<'a>> {
-        let ready = |pod: &&Pod| pod.conditions.iter().find(|condition| condition.kind == "Ready").cloned();
-        let block = |reason, message, since, evidence| {
-            Some(NodeProblem { node, problem: Problem::block(reason, message, evidence).since(since) })
-        };
         let Some(pod) = pods.iter().find(|pod| pod.is_ready()) else {
             let pod = pods.first()?;
-            let (object, condition) = (pod.metadata.subject("Pod"), ready(pod));
-            let value = match &condition {
+            let (object, condition) = (pod.metadata.subject("Pod"), ready_condition(pod));
+            let value = match condition {
                 _ if pod.is_terminating() => "being deleted",
                 Some(condition) => condition.status.as_str(),
                 None => "missing",
@@ -108,21 +98,23 @@ impl<'a> AgentChecker<'a> {
             let message = format!("the {} agent on node {node} is not Ready ({object})", plugin.name);
             let since = condition.and_then(|condition| condition.last_transition);
             let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True");
-            return block(Reason::NetworkAgentNotReady, message, since, evidence);
+            let problem = Problem::block(Reason::NetworkAgentNotReady, message, evidence).since(since);
+            return Some(NodeProblem { node, problem });
         };
         if self.input.moment != Moment::Verify || node != self.input.target {
             return None;
         }
         let object = pod.metadata.subject("Pod");
         let returned = self.input.run.and_then(|run| run.returned_at);
-        let since = ready(pod).and_then(|condition: Condition| condition.last_transition);
-        // A Ready time before the node returned belongs to the previous boot, so count from the return.
-        let Some(since) = since.zip(returned).map(|(since, returned)| since.max(returned)) else {
+        let since = ready_condition(pod).and_then(|condition| condition.last_transition);
+        let (Some(since), Some(returned)) = (since, returned) else {
             let message = format!("cannot determine when the {} agent on {node} became Ready", plugin.name);
             let evidence = Evidence::new(object, "status.conditions[Ready].lastTransitionTime", "missing", "a time");
             let (status, reason) = (Status::Unknown, Reason::ObservationMalformed);
             return Some(NodeProblem { node, problem: Problem::new(status, reason, message, evidence) });
         };
+        // A Ready time before the node returned belongs to the previous boot, so count from the return.
+        let since = since.max(returned);
         let age = self.input.now.duration_since(since).as_secs();
         if age >= READY_SECONDS {
             return None;
@@ -135,7 +127,10 @@ impl<'a> AgentChecker<'a> {
         );
         let field = "status.conditions[Ready].lastTransitionTime";
         let evidence = Evidence::new(object, field, since.to_string(), format!(">= {READY_SECONDS}s ago"));
-        block(Reason::NetworkAgentJustReady, message, Some(since), evidence)
+        Some(NodeProblem {
+            node,
+            problem: Problem::block(Reason::NetworkAgentJustReady, message, evidence).since(since),
+        })
     }
 
     /// Warns about what the agents cannot do while the target is down, if they reach the API server only there.
@@ -218,35 +213,34 @@ impl<'a> AgentChecker<'a> {
     /// Like [`Self::pod_cidrs`], but only for agents that use a CIDR that their Node does not have. An agent may use
     /// one address family of a dual-stack Node, or take its CIDRs from annotations if the Node has none.
     pub(super) fn foreign_pod_cidrs(&self, of_agents: &[&CiliumNode]) -> Vec<NodeProblem<'a>> {
-        let is_foreign = |agent: &&&CiliumNode| {
-            self.checked.get(agent.metadata.name.as_str()).is_some_and(|node| {
-                !node.pod_cidrs.is_empty() && agent.pod_cidrs.iter().any(|cidr| !node.pod_cidrs.contains(cidr))
-            })
-        };
-        let foreign: BTreeSet<&str> =
-            of_agents.iter().filter(is_foreign).map(|node| node.metadata.name.as_str()).collect();
+        let foreign: BTreeSet<&str> = of_agents
+            .iter()
+            .filter(|agent| self.has_foreign_cidr(agent))
+            .map(|node| node.metadata.name.as_str())
+            .collect();
         let mut problems = self.pod_cidrs(of_agents);
         problems.retain(|problem| foreign.contains(problem.node));
         problems
     }
 
+    fn has_foreign_cidr(&self, agent: &CiliumNode) -> bool {
+        let Some(node) = self.checked.get(agent.metadata.name.as_str()) else { return false };
+        !node.pod_cidrs.is_empty() && agent.pod_cidrs.iter().any(|cidr| !node.pod_cidrs.contains(cidr))
+    }
+
     /// Adds the per-node problems to the check. Their severity depends on how many workers fail, for any reason.
     pub(super) fn report(&self, check: &mut Check<'_>, problems: Vec<NodeProblem<'_>>) {
-        let strict = |name: &str| {
-            name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_server(self.input.settings))
-        };
         let workers: BTreeSet<&str> =
-            problems.iter().map(|problem| problem.node).filter(|name| !strict(name)).collect();
+            problems.iter().map(|problem| problem.node).filter(|name| self.is_other_worker(name)).collect();
         let limit = tolerated_failures(self.input);
         let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);
         // The cordon does not help another node. A run that leaves its node cordoned does not settle.
         let settles = self.input.moment == Moment::Verify && self.input.run.is_some_and(|run| !run.was_unschedulable);
         for NodeProblem { node, problem } in problems {
-            let was_failing = || problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
-            check.push(if tolerated && !strict(node) {
+            check.push(if tolerated && self.is_other_worker(node) {
                 problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
-            } else if after && was_failing() {
+            } else if after && problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one)) {
                 problem.excused("already the case before the run")
             } else if settles && node != self.input.target {
                 problem.excused("no other run starts until it recovers")
@@ -255,6 +249,22 @@ impl<'a> AgentChecker<'a> {
             });
         }
     }
+
+    /// Only the failure of such a node can be tolerated.
+    fn is_other_worker(&self, name: &str) -> bool {
+        name != self.input.target && self.checked.get(name).is_some_and(|node| !node.is_server(self.input.settings))
+    }
+}
+
+fn is_agent_of(daemon_set: &DaemonSet, pod: &Pod) -> bool {
+    let owner = pod.controller.as_ref();
+    pod.metadata.namespace == daemon_set.metadata.namespace
+        && owner.is_some_and(|owner| owner.kind == "DaemonSet" && owner.name == daemon_set.metadata.name)
+        && !pod.is_finished()
+}
+
+fn ready_condition(pod: &Pod) -> Option<&Condition> {
+    pod.conditions.iter().find(|condition| condition.kind == "Ready")
 }
 
 fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> NodeProblem<'a> {

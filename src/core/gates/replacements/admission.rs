@@ -89,16 +89,17 @@ fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, 
         };
         Some((webhook, effect))
     });
-    let describe = |webhook: &Webhook| {
-        format!("webhook {} fails closed, and its {} has no ready endpoint", webhook.name, backend.object)
-    };
     let evidence = Evidence::new(&backend.object, "ready endpoints", "none", ">= 1");
     if let Some((webhook, effect)) = rejected {
-        let message = format!("{}: {effect}", describe(webhook));
+        let message = format!("{}: {effect}", describe_unavailable(webhook, backend));
         super::block(matcher.check, input, Reason::WebhookUnavailable, message, evidence);
     } else if let Some(&webhook) = backend.webhooks.first() {
-        matcher.check.warn(Reason::WebhookUnavailable, describe(webhook), evidence);
+        matcher.check.warn(Reason::WebhookUnavailable, describe_unavailable(webhook, backend), evidence);
     }
+}
+
+fn describe_unavailable(webhook: &Webhook, backend: &Backend<'_>) -> String {
+    format!("webhook {} fails closed, and its {} has no ready endpoint", webhook.name, backend.object)
 }
 
 /// Blocks for webhooks whose backends are all evicted and do not come back. A backend comes back if it can run on
@@ -106,10 +107,8 @@ fn report_unavailable<'a>(matcher: &mut Matcher<'_, 'a>, backend: &Backend<'a>, 
 fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'a>], evicted: &[&PodEntry<'a>]) {
     let input = matcher.input;
     let target = input.target;
-    let stays = |pod: &Pod| pod.placement.names_only(target) || is_pinned(pod, target, input.facts);
     // If no other node admits any of the pods, they all wait for the uncordon.
-    let is_alone = is_only_node(input.facts) || evicted.iter().all(|entry| stays(entry.pod));
-    let can_move = |pod: &Pod| is_alone || !stays(pod);
+    let is_alone = is_only_node(input.facts) || evicted.iter().all(|entry| is_bound_to_target(input, entry.pod));
     let mut lost: Vec<(&Backend<'a>, Vec<&Pod>)> =
         backends.iter().filter_map(|backend| Some((backend, evicted_together(backend, target, evicted)?))).collect();
     if is_alone {
@@ -120,14 +119,14 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
     for _ in 0..lost.len() {
         let down: Vec<&'a Webhook> = lost.iter().flat_map(|(backend, _)| backend.webhooks.iter().copied()).collect();
         lost.retain(|(_, pods)| {
-            !pods.iter().any(|pod| can_move(pod) && !down.iter().any(|&webhook| matcher.admits(webhook, pod)))
+            let mut movable = pods.iter().filter(|pod| is_alone || !is_bound_to_target(input, pod));
+            !movable.any(|pod| !down.iter().any(|&webhook| matcher.admits(webhook, pod)))
         });
     }
     for (backend, own) in lost {
-        let is_own = |pod: &Pod| own.iter().any(|member| std::ptr::eq(*member, pod));
         // Name the backend itself first, because that is a deadlock.
         let mut pods: Vec<&Pod> = evicted.iter().map(|entry| entry.pod).collect();
-        pods.sort_by_key(|pod| !is_own(pod));
+        pods.sort_by_key(|pod| !own.iter().any(|member| std::ptr::eq(*member, *pod)));
         let found = pods.into_iter().find_map(|pod| {
             backend.webhooks.iter().find(|&&webhook| matcher.admits(webhook, pod)).map(|webhook| (webhook, pod))
         });
@@ -141,6 +140,10 @@ fn report_lost_in_drain<'a>(matcher: &mut Matcher<'_, 'a>, backends: &[Backend<'
         let evidence = Evidence::new(&backend.object, format!("ready endpoints outside {target}"), "0", ">= 1");
         matcher.check.block(Reason::WebhookOnlyOnTarget, message, evidence);
     }
+}
+
+fn is_bound_to_target(input: &GateInput<'_>, pod: &Pod) -> bool {
+    pod.placement.names_only(input.target) || is_pinned(pod, input.target, input.facts)
 }
 
 /// If no pod can move, blocks for an evicted backend that the run itself needs before the uncordon.

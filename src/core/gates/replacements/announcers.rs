@@ -7,8 +7,11 @@ use crate::gates::{Check, GateInput};
 
 /// The announcing DaemonSets of which one pod is Ready, although there should be more.
 pub(super) fn down_to_one(facts: &Facts) -> impl Iterator<Item = &DaemonSet> {
-    let announces = |set: &&DaemonSet| set.containers.iter().any(|container| announces_addresses(&container.image));
-    facts.daemon_sets.valid().filter(|set| set.ready == 1 && set.lacks_pods()).filter(announces)
+    facts.daemon_sets.valid().filter(|set| set.ready == 1 && set.lacks_pods() && is_announcer(set))
+}
+
+fn is_announcer(set: &DaemonSet) -> bool {
+    set.containers.iter().any(|container| announces_addresses(&container.image))
 }
 
 pub(super) fn check(check: &mut Check<'_>, input: &GateInput<'_>) {

@@ -47,23 +47,16 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
 /// Blocks if the scheduler has left pods unexamined, and has placed none since. It can renew its Lease meanwhile. Only a small
 /// cluster lists these pods.
 pub(super) fn check_scheduling(check: &mut Check<'_>, input: &GateInput<'_>) {
-    let pods = || input.facts.other_pods.valid().chain(input.facts.target_pods.valid());
-    let has_condition = |pod: &Pod| pod.conditions.iter().any(|condition| condition.kind == "PodScheduled");
-    let is_old = |pod: &Pod| pod.metadata.created.is_some_and(|created| input.now >= after(created, UNSEEN_SECONDS));
-    let is_unseen = |pod: &&Pod| {
-        pod.is_unscheduled() && pod.is_live() && !pod.placement.has_own_scheduling && !has_condition(pod) && is_old(pod)
-    };
-
-    let unseen: Vec<&Pod> = input.facts.other_pods.valid().filter(is_unseen).collect();
+    let unseen: Vec<&Pod> = input.facts.other_pods.valid().filter(|pod| is_unseen(input, pod)).collect();
     let Some((newest, created)) =
         unseen.iter().filter_map(|pod| Some((pod, pod.metadata.created?))).max_by_key(|one| one.1)
     else {
         return;
     };
 
+    let mut pods = input.facts.other_pods.valid().chain(input.facts.target_pods.valid());
     // The kubelet sets the condition of a pod that names its node, as static pods and maint's own do.
-    let is_later = |pod: &Pod| pod.is_recreated() && has_condition(pod) && pod.metadata.created > Some(created);
-    if pods().any(is_later) {
+    if pods.any(|pod| pod.is_recreated() && has_scheduled_condition(pod) && pod.metadata.created > Some(created)) {
         return;
     }
 
@@ -74,6 +67,19 @@ pub(super) fn check_scheduling(check: &mut Check<'_>, input: &GateInput<'_>) {
     );
     let evidence = Evidence::new(Subject::new("Pod", &name), "status.conditions[PodScheduled]", "missing", "present");
     super::block(check, input, Reason::ControlLoopDown, message, evidence);
+}
+
+/// Whether the default scheduler should have examined the pod by now, and has not.
+fn is_unseen(input: &GateInput<'_>, pod: &Pod) -> bool {
+    pod.is_unscheduled()
+        && pod.is_live()
+        && !pod.placement.has_own_scheduling
+        && !has_scheduled_condition(pod)
+        && pod.metadata.created.is_some_and(|created| input.now >= after(created, UNSEEN_SECONDS))
+}
+
+fn has_scheduled_condition(pod: &Pod) -> bool {
+    pod.conditions.iter().any(|condition| condition.kind == "PodScheduled")
 }
 
 /// On SQLite, k3s passes `--leader-elect=false` and runs both loops in the API server's process, so a Lease is a

@@ -27,13 +27,10 @@ impl<'a> Failing<'a> {
         if facts.daemon_sets.valid().any(|set| set.metadata.namespace == *namespace) {
             require_readable(check, SourceId::OtherPods, &facts.other_pods);
         }
-        let is_attacher = |pod: &&Pod| {
-            pod.metadata.namespace == *namespace && pod.metadata.labels.get("app").is_some_and(|app| app == ATTACHER)
-        };
-        let attachers: Vec<&Pod> = facts.other_pods.valid().filter(is_attacher).collect();
+        let attachers: Vec<&Pod> = facts.other_pods.valid().filter(|pod| is_attacher(pod, namespace)).collect();
         Self {
             sets: facts.replica_sets.valid().filter(|set| set.failure.is_some()).collect(),
-            attacher: attachers.first().copied().filter(|_| !attachers.iter().any(|pod| pod.is_ready())),
+            attacher: if attachers.iter().any(|pod| pod.is_ready()) { None } else { attachers.first().copied() },
         }
     }
 
@@ -64,15 +61,13 @@ impl<'a> Failing<'a> {
     }
 }
 
+fn is_attacher(pod: &Pod, namespace: &str) -> bool {
+    pod.metadata.namespace == namespace && pod.metadata.labels.get("app").is_some_and(|app| app == ATTACHER)
+}
+
 fn check_replica_set(check: &mut Check<'_>, set: &ReplicaSet, evicted: &[&PodEntry<'_>]) {
-    let is_member = |entry: &&&PodEntry<'_>| {
-        let pod = entry.pod;
-        pod.is_ready()
-            && pod.is_controlled_by("ReplicaSet")
-            && pod.metadata.namespace == set.metadata.namespace
-            && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
-    };
-    let (Some(entry), Some(failure)) = (evicted.iter().find(is_member), &set.failure) else { return };
+    let member = evicted.iter().find(|entry| is_ready_member(entry.pod, set));
+    let (Some(entry), Some(failure)) = (member, &set.failure) else { return };
     // An eviction frees the quota that the replacement needs, but a drain does not evict the last Ready replica.
     let is_kept = entry.guarded && !entry.pinned && set.replicas > 1 && set.ready_replicas == 1;
     if set.exceeds_quota() && !is_kept {
@@ -86,4 +81,11 @@ fn check_replica_set(check: &mut Check<'_>, set: &ReplicaSet, evicted: &[&PodEnt
     );
     let evidence = Evidence::new(Subject::new("Pod", &name), "ReplicaFailure of its ReplicaSet", "True", "not set");
     check.block(Reason::PodCreationRejected, message, evidence);
+}
+
+fn is_ready_member(pod: &Pod, set: &ReplicaSet) -> bool {
+    pod.is_ready()
+        && pod.is_controlled_by("ReplicaSet")
+        && pod.metadata.namespace == set.metadata.namespace
+        && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
 }

@@ -88,9 +88,10 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, sets: &
         volumes = required(check, SourceId::PersistentVolumes, &input.facts.persistent_volumes).unwrap_or_default();
     }
     let (other_runs, limit) = (OtherRuns::from_input(input), tolerated_failures(input));
-    let is_checked =
-        |node: &&Node| !node.is_down() && !node.is_ignored(input.settings) && !other_runs.has(&node.metadata.name);
-    let checked: Vec<&Node> = all_nodes.into_iter().filter(is_checked).collect();
+    let checked: Vec<&Node> = all_nodes
+        .into_iter()
+        .filter(|node| !node.is_down() && !node.is_ignored(input.settings) && !other_runs.has(&node.metadata.name))
+        .collect();
     for set in sets {
         let served = served_volumes(input, set, &volumes);
         if !serves_all_pods(set) && served.is_empty() {
@@ -98,26 +99,20 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, sets: &
         }
         let broken = broken_nodes(set, &daemons, &checked);
         let is_tolerated = u32::try_from(broken.len()).unwrap_or(u32::MAX) < limit;
+        let alternatives = if is_tolerated { checked.as_slice() } else { &[] };
         for (node, why) in &broken {
             let (object, name) = (set.metadata.subject("DaemonSet"), &node.metadata.name);
             let message = format!("{object} is not Ready on node {name} ({why})");
             let evidence = Evidence::new(object, format!("Ready pods on {name}"), "none", "1");
-            let is_healthy =
-                |node: &&Node| broken.iter().all(|(unhealthy, _)| unhealthy.metadata.name != node.metadata.name);
             let effect = match pods {
-                Pods::Any => (!is_tolerated).then(|| "new pods cannot work there".to_owned()),
-                Pods::Evicted(evicted) => evicted.iter().map(|entry| entry.pod).find_map(|pod| {
-                    let needs_it = serves_all_pods(set) || served.iter().any(|volume| volume.is_used_by(pod));
-                    let constraints = Constraints::for_pod(pod, input.facts);
-                    let fits = |node: &Node| {
-                        node.metadata.name != input.target
-                            && !node.is_cordoned()
-                            && constraints.allow(node, Taints::All)
-                    };
-                    let has_alternative = || is_tolerated && checked.iter().copied().filter(is_healthy).any(fits);
-                    (needs_it && fits(node) && !has_alternative())
-                        .then(|| format!("the replacement of pod {} could not work there", pod.metadata.full_name()))
-                }),
+                Pods::Any if is_tolerated => None,
+                Pods::Any => Some("new pods cannot work there".to_owned()),
+                Pods::Evicted(evicted) => evicted
+                    .iter()
+                    .map(|entry| entry.pod)
+                    .filter(|pod| serves_all_pods(set) || served.iter().any(|volume| volume.is_used_by(pod)))
+                    .find(|pod| may_be_stranded_on(input, pod, node, healthy_nodes(alternatives, &broken)))
+                    .map(|pod| format!("the replacement of pod {} could not work there", pod.metadata.full_name())),
             };
             if let Some(effect) = effect {
                 super::block(check, input, Reason::NodeServiceNotReady, format!("{message}: {effect}"), evidence);
@@ -126,6 +121,26 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, sets: &
             }
         }
     }
+}
+
+fn healthy_nodes<'n>(nodes: &[&'n Node], broken: &[(&Node, String)]) -> impl Iterator<Item = &'n Node> {
+    nodes.iter().copied().filter(|node| broken.iter().all(|(other, _)| other.metadata.name != node.metadata.name))
+}
+
+/// Whether the pod's replacement fits on the broken node, and on none of the alternatives.
+fn may_be_stranded_on<'n>(
+    input: &GateInput<'_>,
+    pod: &Pod,
+    broken: &Node,
+    mut alternatives: impl Iterator<Item = &'n Node>,
+) -> bool {
+    let constraints = Constraints::for_pod(pod, input.facts);
+    let fits = |node: &Node| takes_evicted_pods(input, node) && constraints.allow(node, Taints::All);
+    fits(broken) && !alternatives.any(fits)
+}
+
+fn takes_evicted_pods(input: &GateInput<'_>, node: &Node) -> bool {
+    node.metadata.name != input.target && !node.is_cordoned()
 }
 
 /// The volumes that run this engine image, or whose driver matches this DaemonSet at least as well as any other.
@@ -146,9 +161,11 @@ fn served_volumes<'a>(
         let own = similarity(set, driver);
         own > 0 && plugins.iter().all(|other| similarity(other, driver) <= own)
     });
-    let is_served =
-        |volume: &&PersistentVolume| volume.csi_driver.as_deref().is_some_and(|driver| drivers.contains(driver));
-    volumes.iter().copied().filter(is_served).collect()
+    volumes
+        .iter()
+        .copied()
+        .filter(|volume| volume.csi_driver.as_deref().is_some_and(|driver| drivers.contains(driver)))
+        .collect()
 }
 
 /// The nodes that should have a Ready pod of the DaemonSet and do not, each with the cause.
@@ -156,9 +173,13 @@ fn broken_nodes<'a>(set: &DaemonSet, pods: &[&Pod], nodes: &[&'a Node]) -> Vec<(
     let by_node: BTreeMap<&str, &Pod> = set.pods_by_node(pods.iter().copied());
     // If all desired pods exist, a node without one is not selected by the DaemonSet.
     let is_missing_pods = usize::try_from(set.desired).unwrap_or(usize::MAX) > by_node.len();
-    let cause = |node: &Node| match by_node.get(node.metadata.name.as_str()) {
-        Some(pod) => (!pod.is_ready()).then(|| pod.not_ready_reason()),
-        None => is_missing_pods.then(|| "no pod".to_owned()),
-    };
-    nodes.iter().filter_map(|&node| Some((node, cause(node)?))).collect()
+    let mut broken = Vec::new();
+    for &node in nodes {
+        match by_node.get(node.metadata.name.as_str()) {
+            Some(pod) if !pod.is_ready() => broken.push((node, pod.not_ready_reason())),
+            None if is_missing_pods => broken.push((node, "no pod".to_owned())),
+            _ => {}
+        }
+    }
+    broken
 }

@@ -42,13 +42,15 @@ impl AcceptedFault {
 /// the user could read: a fault that began while no leader was running is not among them.
 pub(crate) fn named(check: &str, parts: &[Problem], shown: &[FindingStatus], node: &str) -> Vec<AcceptedFault> {
     let Some(shown) = shown.iter().find(|finding| finding.gate == check && finding.blocks()) else { return Vec::new() };
-    let was_shown = |fault: &AcceptedFault| {
-        shown.evidence_left_out.is_some() || shown.evidence.iter().any(|evidence| evidence.object == fault.object)
-    };
 
     let failing = parts.iter().filter(|part| part.status >= Status::Unknown);
     let faults = failing.filter_map(|part| Some(AcceptedFault::new(part.reason, part.subject()?, node)));
-    faults.filter(was_shown).collect()
+    faults.filter(|fault| may_show(shown, fault)).collect()
+}
+
+/// Whether the finding names the fault's object, or has left evidence out.
+fn may_show(finding: &FindingStatus, fault: &AcceptedFault) -> bool {
+    finding.evidence_left_out.is_some() || finding.evidence.iter().any(|evidence| evidence.object == fault.object)
 }
 
 /// Why a problem does not block, if an acceptance covers it. `node` is the node whose host is examined.
@@ -67,15 +69,15 @@ pub(super) fn excuse(input: &GateInput<'_>, problem: &Problem, node: &str) -> Op
         return None;
     }
 
-    let applies = |one: &&AcceptedFaults| {
-        let is_same_boot = || input.facts.nodes.named(node).is_some_and(|node| one.has_boot(node));
-        one.covers(&fault) && (fault.is_of_workload() || is_same_boot())
-    };
     Accepted::from_facts(input.facts, input.settings, input.now)
         .acceptances
         .iter()
-        .find(applies)
+        .find(|one| one.covers(&fault) && (fault.is_of_workload() || is_for_current_boot(one, facts, node)))
         .map(AcceptedFaults::describe)
+}
+
+fn is_for_current_boot(acceptance: &AcceptedFaults, facts: &Facts, node: &str) -> bool {
+    facts.nodes.named(node).is_some_and(|node| acceptance.has_boot(node))
 }
 
 /// The acceptance that covers a workload with this many working pods. If the number is unknown,
@@ -88,17 +90,20 @@ pub(crate) fn covering(
     now: Timestamp,
 ) -> Option<AcceptedFaults> {
     let accepted = Accepted::from_facts(facts, settings, now);
-    let is_it = |object: &str| {
-        WorkloadName::parse(object).is_some_and(|named| {
-            named.full_name() == workload.full_name() && [named.kind.as_str(), ""].contains(&workload.kind.as_str())
-        })
-    };
-    let covers = |(one, named): &(&AcceptedFaults, &AcceptedFault)| {
-        let mut fault = AcceptedFault { ready: working.unwrap_or(i64::MAX), ..(*named).clone() };
+    for (acceptance, named) in accepted.workloads().filter(|(_, named)| is_workload(&named.object, workload)) {
+        let mut fault = AcceptedFault { ready: working.unwrap_or(i64::MAX), ..named.clone() };
         relax_for_daemon_set(&mut fault, facts, settings, now);
-        one.covers(&fault)
-    };
-    accepted.workloads().filter(|(_, named)| is_it(&named.object)).find(covers).map(|(one, _)| one.clone())
+        if acceptance.covers(&fault) {
+            return Some(acceptance.clone());
+        }
+    }
+    None
+}
+
+/// Whether the object of a fault is this workload. A workload without a kind matches any kind.
+fn is_workload(object: &str, workload: &WorkloadName) -> bool {
+    let Some(named) = WorkloadName::parse(object) else { return false };
+    named.full_name() == workload.full_name() && [named.kind.as_str(), ""].contains(&workload.kind.as_str())
 }
 
 /// The pods of an application's DaemonSet fail one by one as their nodes reboot, which is the same fault until the last
@@ -106,13 +111,16 @@ pub(crate) fn covering(
 fn relax_for_daemon_set(fault: &mut AcceptedFault, facts: &Facts, settings: &Settings, now: Timestamp) -> bool {
     let Some(set) = fault.daemon_set(facts) else { return false };
     let pods = daemon_pods(set, facts);
-    let may_be_component = |pod: &&Pod| pod.has_system_priority_class() || is_infrastructure(pod, facts, settings);
-    if pods.is_empty() || pods.values().any(may_be_component) {
+    if pods.is_empty() || pods.values().any(|pod| may_be_component(pod, facts, settings)) {
         return false;
     }
 
     fault.ready = if working_daemon_pods(set, facts, now) > 0 { i64::MAX } else { 0 };
     true
+}
+
+fn may_be_component(pod: &Pod, facts: &Facts, settings: &Settings) -> bool {
+    pod.has_system_priority_class() || is_infrastructure(pod, facts, settings)
 }
 
 /// The pods of a DaemonSet that were read, by node.
@@ -123,7 +131,8 @@ pub(crate) fn daemon_pods<'a>(set: &DaemonSet, facts: &'a Facts) -> BTreeMap<&'a
 /// How many pods of a DaemonSet work. Its status counts one that keeps crashing whenever that has just started.
 pub(crate) fn working_daemon_pods(set: &DaemonSet, facts: &Facts, now: Timestamp) -> i64 {
     // The status does not count the pod of a node that is down.
-    let is_up = |node: &str| !facts.nodes.named(node).is_some_and(Node::is_down);
-    let failing = daemon_pods(set, facts).into_iter().map(|(node, pod)| i64::from(is_up(node) && !is_stable(pod, now)));
+    let on_running_nodes =
+        daemon_pods(set, facts).into_iter().filter(|(node, _)| !facts.nodes.named(node).is_some_and(Node::is_down));
+    let failing = on_running_nodes.map(|(_, pod)| i64::from(!is_stable(pod, now)));
     set.ready.min(set.desired - failing.sum::<i64>()).max(0)
 }

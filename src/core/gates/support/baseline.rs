@@ -20,13 +20,17 @@ pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Eviden
 
 /// Whether this is the settle moment and the baseline has identical evidence, or the same with more missing replicas.
 pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
-    let has_improved = |then: &Evidence| match (Observed::from_evidence(then), Observed::from_evidence(evidence)) {
+    input.moment == Moment::Settle
+        && evidence_of(input, gate).any(|then| then == evidence || misses_fewer_replicas(then, evidence))
+}
+
+fn misses_fewer_replicas(then: &Evidence, now: &Evidence) -> bool {
+    match (Observed::from_evidence(then), Observed::from_evidence(now)) {
         (Observed::State { text: old_text, missing: old_missing, .. }, Observed::State { text, missing, .. }) => {
-            is_same_field(then, evidence) && old_text == text && missing < old_missing
+            is_same_field(then, now) && old_text == text && missing < old_missing
         }
         _ => false,
-    };
-    input.moment == Moment::Settle && evidence_of(input, gate).any(|then| then == evidence || has_improved(then))
+    }
 }
 
 /// Whether both are about the same field of the same object.
@@ -36,15 +40,25 @@ pub(crate) fn is_same_field(then: &Evidence, now: &Evidence) -> bool {
 
 /// Whether the field has the same value, or a count that has not dropped.
 pub(crate) fn is_no_lower(then: &Evidence, now: &Evidence) -> bool {
-    let has_risen = || count::<i64>(then).zip(count::<i64>(now)).is_some_and(|(then, now)| now >= then);
-    is_same_field(then, now) && (then.value == now.value || has_risen())
+    if !is_same_field(then, now) {
+        return false;
+    }
+    match (count::<i64>(then), count::<i64>(now)) {
+        (Some(old), Some(new)) if new >= old => true,
+        _ => then.value == now.value,
+    }
 }
 
 /// Whether more replicas are missing, a count is further from the expected one, or a value shows another failure.
 pub(super) fn is_worse(then: &Evidence, now: &Evidence) -> bool {
     let (old, new) = (Observed::from_evidence(then), Observed::from_evidence(now));
-    new.missing() > old.missing()
-        || old.distance().zip(new.distance()).map_or(!is_same_failure(then, now), |(old, new)| new > old)
+    if new.missing() > old.missing() {
+        return true;
+    }
+    match (old.distance(), new.distance()) {
+        (Some(old), Some(new)) => new > old,
+        _ => !is_same_failure(then, now),
+    }
 }
 
 /// The value, if it is a count.

@@ -57,7 +57,9 @@ impl<'a> BatchEvaluation<'a> {
     pub fn add_failed_pull(&self, facts: &Facts, target: &str, findings: &mut [Finding]) {
         let mut requests = facts.maintenances.valid().filter(|run| !run.failed_pulls.is_empty());
         let request = requests.find(|run| run.node_name == target && run.phase == crate::api::Phase::Pending);
-        if let Some(request) = request.filter(|_| self.moment == Moment::Start) {
+        if self.moment == Moment::Start
+            && let Some(request) = request
+        {
             crate::gates::pulls::add_recorded(&self.input(facts, target), &request.metadata.name, findings);
         }
     }
@@ -80,17 +82,18 @@ impl<'a> BatchEvaluation<'a> {
         if !is_small && self.moment == Moment::Start {
             for gate in self.enabled_gates() {
                 let Some(findings) = self.evaluate_together(gate, facts, targets) else { continue };
-                results.iter_mut().zip(findings).for_each(|(result, finding)| result.push(finding));
+                for (result, finding) in results.iter_mut().zip(findings) {
+                    result.push(finding);
+                }
                 done.push(gate.id);
             }
         }
 
-        let is_for_drain = |source: SourceId| {
-            let mut readers =
-                self.enabled_gates().filter(|gate| !done.contains(&gate.id) && gate.reads.contains(&source));
-            self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
+        let focus = if is_small {
+            Focus::take_pods(facts)
+        } else {
+            Focus::take(facts, |source| self.is_for_drain(source, &done))
         };
-        let focus = if is_small { Focus::take_pods(facts) } else { Focus::take(facts, is_for_drain) };
 
         let mut converted = Vec::with_capacity(targets.len());
         for (position, (mut findings, target)) in results.into_iter().zip(targets).enumerate() {
@@ -104,11 +107,19 @@ impl<'a> BatchEvaluation<'a> {
         converted
     }
 
+    /// Whether only the drain gates read this source, among the gates that are not `done`.
+    fn is_for_drain(&self, source: SourceId, done: &[GateId]) -> bool {
+        let mut readers = self.enabled_gates().filter(|gate| !done.contains(&gate.id) && gate.reads.contains(&source));
+        self.moment == Moment::Start && readers.all(|gate| DRAIN_GATES.contains(&gate.id))
+    }
+
     /// Returns one gate's finding for each target at moment `start`, or nothing if the gate is off.
     pub(crate) fn findings_of(&self, gate: GateId, facts: &Facts, targets: &[String]) -> Vec<Finding> {
         let Some(gate) = self.enabled_gates().find(|other| other.id == gate) else { return Vec::new() };
-        let per_node = || targets.iter().filter_map(|target| gate.evaluate(&self.input(facts, target))).collect();
-        self.evaluate_together(gate, facts, targets).unwrap_or_else(per_node)
+        if let Some(findings) = self.evaluate_together(gate, facts, targets) {
+            return findings;
+        }
+        targets.iter().filter_map(|target| gate.evaluate(&self.input(facts, target))).collect()
     }
 
     fn enabled_gates(&self) -> impl Iterator<Item = &'static GateSpec> {
@@ -143,7 +154,7 @@ impl<'a> BatchEvaluation<'a> {
             Batch::UniformExcept(outliers) => uniform::check_each(gate, &no_target, &inputs, &outliers(&no_target)),
             Batch::Custom(check_each) => check_each(&no_target, &inputs),
         }?;
-        let finish = |finding| crate::gates::with_relayed_age(&no_target, gate.apply_policy(self.settings, finding));
-        Some(findings.into_iter().map(finish).collect())
+        let with_policy = findings.into_iter().map(|finding| gate.apply_policy(self.settings, finding));
+        Some(with_policy.map(|finding| crate::gates::with_relayed_age(&no_target, finding)).collect())
     }
 }

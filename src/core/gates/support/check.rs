@@ -154,8 +154,10 @@ impl<'a> Check<'a> {
 
     /// The age of a matrix is measured from its first probe, so its limit grows with the row length.
     fn max_age_seconds(&self, source: SourceId) -> i64 {
-        let matrix = self.input.facts.matrix.known().filter(|_| source == SourceId::Matrix);
-        let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.paths.len()));
+        let row = match self.input.facts.matrix.known() {
+            Some(matrix) if source == SourceId::Matrix => matrix.nodes.len().min(matrix.paths.len()),
+            _ => 0,
+        };
         let more = i64::try_from(time_allowance(row).as_secs()).unwrap_or(0);
         spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS + more, |spec| spec.max_age_seconds)
     }
@@ -323,11 +325,10 @@ fn others_suffix(summary: Reason, rest: &[Problem]) -> String {
             None => others.push((problem.reason, 1)),
         }
     }
-    let named = |(reason, count): &(Reason, usize)| match count {
-        1 => reason.to_string(),
-        _ => format!("{count} {reason}"),
-    };
-    let names: Vec<String> = others.iter().map(named).collect();
+    let mut names = Vec::new();
+    for (reason, count) in others {
+        names.push(if count == 1 { reason.to_string() } else { format!("{count} {reason}") });
+    }
     let names = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
     format!("; and {} more{names}", rest.len())
 }

@@ -18,16 +18,22 @@ const LEASE_SECONDS: i64 = 40;
 
 /// The Ready nodes whose Lease is not of the present by maint's clock. Either its clock is wrong, or it has stopped reporting.
 pub(crate) fn uncompared<'a>(input: &GateInput<'a>) -> Vec<&'a str> {
-    let is_current = |lease: &&Lease| {
-        let age = lease.renew_time.map(|renewed| input.now.duration_since(renewed).as_secs());
-        lease.metadata.namespace == Lease::NODE_NAMESPACE
-            && age.is_some_and(|age| (-MAX_SKEW_SECONDS..=MAX_SKEW_SECONDS + LEASE_SECONDS).contains(&age))
-    };
-    let current: BTreeSet<&str> =
-        input.facts.leases.valid().filter(is_current).map(|lease| lease.metadata.name.as_str()).collect();
+    let current: BTreeSet<&str> = input
+        .facts
+        .leases
+        .valid()
+        .filter(|lease| is_current_node_lease(input, lease))
+        .map(|lease| lease.metadata.name.as_str())
+        .collect();
 
     let ready = input.facts.nodes.valid().filter(|node| node.is_ready());
     ready.map(|node| node.metadata.name.as_str()).filter(|name| !current.contains(name)).collect()
+}
+
+fn is_current_node_lease(input: &GateInput<'_>, lease: &Lease) -> bool {
+    let age = lease.renew_time.map(|renewed| input.now.duration_since(renewed).as_secs());
+    lease.metadata.namespace == Lease::NODE_NAMESPACE
+        && age.is_some_and(|age| (-MAX_SKEW_SECONDS..=MAX_SKEW_SECONDS + LEASE_SECONDS).contains(&age))
 }
 
 /// Compares maint's clock with the clocks of the Ready nodes.

@@ -16,7 +16,7 @@ use super::nodes;
 use crate::api::meta::selector::Labels;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Subject};
-use crate::facts::{Deployment, EndpointSlice, Facts, Lease, Metadata, Node, Pod, Service, TriState};
+use crate::facts::{Deployment, Endpoint, EndpointSlice, Facts, Lease, Node, Pod, Service, TriState};
 use crate::gates::{Check, GateInput, Problem};
 use crate::mutant;
 
@@ -106,12 +106,13 @@ pub(crate) fn read<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Optio
 
 /// The finding at the hand-over of a single-node cluster, whose drain has stopped DNS. Returns `None` in any other case.
 pub(crate) fn single_node_handover<'a>(gate: GateId, input: &'a GateInput<'a>) -> Option<Finding> {
-    (input.moment == Moment::Handover && placement::is_outage_accepted(input)).then(|| {
-        let mut check = Check::new(gate, input);
-        // Reports a stale list.
-        read_built_in(&mut check, SourceId::Nodes, &input.facts.nodes);
-        check.not_applicable(Reason::Passed, format!("{} is the only node, so DNS is down with it", input.target))
-    })
+    if input.moment != Moment::Handover || !placement::is_outage_accepted(input) {
+        return None;
+    }
+    let mut check = Check::new(gate, input);
+    // Reports a stale list.
+    read_built_in(&mut check, SourceId::Nodes, &input.facts.nodes);
+    Some(check.not_applicable(Reason::Passed, format!("{} is the only node, so DNS is down with it", input.target)))
 }
 
 /// The sources that [`ready_dns_endpoints`] needs.
@@ -135,15 +136,20 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
 pub(crate) fn outdated_endpoint(facts: &Facts) -> Option<&Pod> {
     let mut pods = facts.dns_pods.valid().filter(|pod| is_dns(&pod.metadata.labels));
     pods.find(|pod| {
-        let services = || facts.services.valid().filter(|service| is_dns(&service.metadata.labels));
-        let slices = facts.endpoint_slices.valid().filter(|slice| services().any(|service| is_of(slice, service)));
+        let slices = facts.endpoint_slices.valid().filter(|slice| is_of_dns_service(slice, facts));
         let endpoints = slices.flat_map(|slice| &slice.endpoints);
         let mut own = endpoints.filter(|endpoint| endpoint.target_uid.as_ref() == Some(&pod.metadata.uid));
-        let is_old = |address: &String| !pod.ips.is_empty() && !pod.ips.contains(address);
-        own.any(|endpoint| {
-            endpoint.serving && endpoint.ready && (!pod.is_ready() || endpoint.addresses.iter().any(is_old))
-        })
+        own.any(|endpoint| is_outdated(endpoint, pod))
     })
+}
+
+fn is_of_dns_service(slice: &EndpointSlice, facts: &Facts) -> bool {
+    facts.services.valid().any(|service| is_dns(&service.metadata.labels) && is_of(slice, service))
+}
+
+fn is_outdated(endpoint: &Endpoint, pod: &Pod) -> bool {
+    let has_old_address = !pod.ips.is_empty() && endpoint.addresses.iter().any(|address| !pod.ips.contains(address));
+    endpoint.serving && endpoint.ready && (!pod.is_ready() || has_old_address)
 }
 
 /// The DNS Services. There are often several: NodeLocal DNSCache adds `kube-dns-upstream` for the same pods.
@@ -182,12 +188,13 @@ pub(crate) fn deployments<'a>(
             );
         }
     }
-    let behind = |deployment: &&&Deployment| {
-        let labels = &deployment.pod_labels;
-        is_dns(labels) || services.items.iter().any(|service| service.selects(labels))
-    };
-    let dns = all.items.iter().filter(behind).copied().collect();
+    let dns = all.items.iter().filter(|deployment| serves_dns(deployment, services)).copied().collect();
     Some((dns, all.items))
+}
+
+fn serves_dns(deployment: &Deployment, services: &Listing<'_, Service>) -> bool {
+    let labels = &deployment.pod_labels;
+    is_dns(labels) || services.items.iter().any(|service| service.selects(labels))
 }
 
 fn is_dns(labels: &Labels) -> bool {
@@ -216,12 +223,11 @@ fn is_of(slice: &EndpointSlice, service: &Service) -> bool {
 }
 
 fn pods<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
-    let metadata: fn(&Pod) -> &Metadata = |pod| &pod.metadata;
     let mut pods = read_built_in(check, SourceId::DnsPods, &input.facts.dns_pods)?.in_namespace(
         check,
         "Pod",
         &input.settings.coredns.namespace,
-        metadata,
+        |pod| &pod.metadata,
     );
     pods.items.retain(|pod| is_dns(&pod.metadata.labels));
     Some(pods)
@@ -235,7 +241,7 @@ fn pod_endpoint(pod: &Pod) -> RawEndpoint<'_> {
         other => Some(format!("not ready: {}", other.map_or("no Ready condition", TriState::as_str))),
     };
     RawEndpoint {
-        uid: Some(pod.metadata.uid.as_str()).filter(|uid| !uid.is_empty()),
+        uid: if pod.metadata.uid.is_empty() { None } else { Some(&pod.metadata.uid) },
         name: Some(&pod.metadata.name),
         addresses: &[],
         node: pod.node_name.as_deref(),
@@ -250,7 +256,7 @@ fn slice_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = RawEndpoint<'_
             (false, false) => Some("not ready".to_owned()),
             (false, true) => None,
         };
-        mutant!(CountsTerminating => let fault = fault.filter(|_| !endpoint.terminating));
+        mutant!(CountsTerminating => let fault = if endpoint.terminating { None } else { fault });
         RawEndpoint {
             uid: endpoint.target_uid.as_deref(),
             name: endpoint.target_name.as_deref(),
@@ -264,23 +270,24 @@ fn slice_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = RawEndpoint<'_
 /// Groups endpoints that are the same pod, by UID, name or shared address. A dual-stack Service has one slice per
 /// address family, and two Services can share pods.
 fn group_by_pod<'a, 'b>(found: &'b [RawEndpoint<'a>]) -> Vec<Vec<&'b RawEndpoint<'a>>> {
-    let same = |endpoint: &RawEndpoint<'_>, other: &RawEndpoint<'_>| {
-        (endpoint.uid.is_some() && endpoint.uid == other.uid)
-            || (endpoint.name.is_some() && endpoint.name == other.name)
-            || ((endpoint.uid.is_none() || other.uid.is_none())
-                && endpoint.addresses.iter().any(|address| other.addresses.contains(address)))
-    };
     let mut groups: Vec<Vec<&RawEndpoint<'_>>> = Vec::new();
     for next in found {
         // An entry can link groups that were separate, so merge all that match.
         let (matching, mut rest): (Vec<_>, Vec<_>) =
-            groups.into_iter().partition(|group| group.iter().any(|member| same(member, next)));
+            groups.into_iter().partition(|group| group.iter().any(|member| is_same_pod(member, next)));
         let mut joined: Vec<&RawEndpoint<'_>> = matching.into_iter().flatten().collect();
         joined.push(next);
         rest.push(joined);
         groups = rest;
     }
     groups
+}
+
+fn is_same_pod(endpoint: &RawEndpoint<'_>, other: &RawEndpoint<'_>) -> bool {
+    (endpoint.uid.is_some() && endpoint.uid == other.uid)
+        || (endpoint.name.is_some() && endpoint.name == other.name)
+        || ((endpoint.uid.is_none() || other.uid.is_none())
+            && endpoint.addresses.iter().any(|address| other.addresses.contains(address)))
 }
 
 fn endpoint(
@@ -342,6 +349,17 @@ fn state_on_node(
     }
 }
 
+impl DnsEndpoint {
+    fn describe(&self) -> String {
+        match &self.state {
+            EndpointState::ReadyOn(node) => format!("{} on {node}", self.name),
+            EndpointState::Excluded(why) | EndpointState::Undetermined(why) => {
+                format!("{} not counted ({why})", self.name)
+            }
+        }
+    }
+}
+
 impl Dns<'_> {
     /// The node of each endpoint that counts. A node appears once per endpoint.
     pub(crate) fn serving_nodes(&self) -> impl Iterator<Item = &str> {
@@ -358,15 +376,9 @@ impl Dns<'_> {
 
     /// Describes the endpoints: `coredns-a on worker1, coredns-b not counted (not ready)`.
     pub(crate) fn describe(&self) -> String {
-        let describe = |endpoint: &DnsEndpoint| match &endpoint.state {
-            EndpointState::ReadyOn(node) => format!("{} on {node}", endpoint.name),
-            EndpointState::Excluded(why) | EndpointState::Undetermined(why) => {
-                format!("{} not counted ({why})", endpoint.name)
-            }
-        };
         // Keep the message short. The evidence has the counts.
         let shown = 6;
-        let mut parts: Vec<String> = self.endpoints.iter().take(shown).map(describe).collect();
+        let mut parts: Vec<String> = self.endpoints.iter().take(shown).map(DnsEndpoint::describe).collect();
         if self.endpoints.len() > shown {
             parts.push(format!("{} more", self.endpoints.len() - shown));
         }
@@ -382,8 +394,10 @@ impl Dns<'_> {
             return Some(Problem::unknown(Reason::ObservationMalformed, message, evidence));
         }
         // For an incomplete list, the check already has an unknown.
-        self.complete
-            .then(|| Problem::block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence))
+        if !self.complete {
+            return None;
+        }
+        Some(Problem::block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence))
     }
 }
 

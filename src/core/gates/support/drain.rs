@@ -52,16 +52,12 @@ pub(crate) fn drain_input<'a>(input: &GateInput<'a>) -> DrainInput<'a, 'a> {
         decisions: run.and_then(|run| run.stays.as_ref()),
     };
 
-    // Without a run, as in `maint check --moment handover`, the drain is taken to have begun with the cordon.
-    let by_cordon = || cordon_cutoff(facts, target).filter(|_| input.moment == Moment::Handover);
-    DrainInput {
-        node: target,
-        settings,
-        action: expected_action(input),
-        cutoff: run.and_then(|run| run.drain_cutoff).or_else(by_cordon),
-        stay,
-        now,
-    }
+    let cutoff = match run.and_then(|run| run.drain_cutoff) {
+        // Without a run, as in `maint check --moment handover`, the drain is taken to have begun with the cordon.
+        None if input.moment == Moment::Handover => cordon_cutoff(facts, target),
+        recorded => recorded,
+    };
+    DrainInput { node: target, settings, action: expected_action(input), cutoff, stay, now }
 }
 
 /// The action of the run, or the one that it would get. Outside a run, that matters only beside kured, which counts as the action

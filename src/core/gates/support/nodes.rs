@@ -77,16 +77,25 @@ pub(crate) fn lease_problem(input: &GateInput<'_>, node: &Node, lease: Option<&L
 /// Whether a Lease with an old renewal time is being renewed. The API server's time of the last write shows that. On
 /// the node of that API server both times are wrong, but after a reboot they are earlier than a renewal seen before.
 fn is_clock_behind(input: &GateInput<'_>, node: &Node, lease: &Lease) -> bool {
-    let Some(renewed) = lease.renew_time.filter(|_| node.is_ready()) else { return false };
+    let Some(renewed) = lease.renew_time else { return false };
+    if !node.is_ready() {
+        return false;
+    }
     let limit = input.settings.limits.node_lease_max_age_seconds;
-    let precedes = |later: Timestamp| later.duration_since(renewed).as_secs() > limit;
-    let has_rebooted = |run: &&crate::gates::RunContext| {
-        node.metadata.name == input.target && run.boot_id_before.as_ref().is_some_and(|before| *before != node.boot_id)
-    };
-    let is_written = |written: Timestamp| input.now.duration_since(written).as_secs() <= limit;
-    let is_later = |written: Timestamp| written.duration_since(renewed).as_secs() > RENEWAL_SECONDS;
-    lease.written.is_some_and(|written| is_written(written) && is_later(written))
-        || input.run.filter(has_rebooted).and_then(|run| run.committed_at).is_some_and(precedes)
+    if let Some(written) = lease.written
+        && input.now.duration_since(written).as_secs() <= limit
+        && written.duration_since(renewed).as_secs() > RENEWAL_SECONDS
+    {
+        return true;
+    }
+    commit_before_reboot(input, node).is_some_and(|committed| committed.duration_since(renewed).as_secs() > limit)
+}
+
+/// When the run was committed, if the node is its target and has rebooted.
+fn commit_before_reboot(input: &GateInput<'_>, node: &Node) -> Option<Timestamp> {
+    let run = input.run?;
+    let has_rebooted = run.boot_id_before.as_ref().is_some_and(|before| *before != node.boot_id);
+    if node.metadata.name == input.target && has_rebooted { run.committed_at } else { None }
 }
 
 /// Like [`others`], without the nodes that another run is maintaining in parallel.

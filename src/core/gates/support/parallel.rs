@@ -14,8 +14,11 @@ fn worker_runs<'a>(input: &GateInput<'a>) -> Vec<&'a MaintenanceSummary> {
     if !input.settings.is_parallel() || !input.facts.maintenances.valid().any(fleet::is_active) {
         return Vec::new();
     }
-    let is_worker = |name: &str| input.facts.nodes.named(name).is_some_and(|node| !node.is_server(input.settings));
-    input.facts.maintenances.valid().filter(|run| fleet::is_active(run) && is_worker(&run.node_name)).collect()
+    input.facts.maintenances.valid().filter(|run| fleet::is_active(run) && is_worker(input, &run.node_name)).collect()
+}
+
+fn is_worker(input: &GateInput<'_>, name: &str) -> bool {
+    input.facts.nodes.named(name).is_some_and(|node| !node.is_server(input.settings))
 }
 
 /// The workers with an active run, which may include the target.
@@ -65,8 +68,11 @@ pub(crate) fn tolerated_failures(input: &GateInput<'_>) -> u32 {
     }
     let fleet = Fleet::from_facts(input.facts, settings);
     let topology = fleet.topology(input.target);
-    let pools = settings.pools.iter().filter(|_| topology.pool.is_some()).map(|pool| fleet.limit(Some(pool)));
-    let limit = pools.max().unwrap_or(settings.limits.max_unavailable);
+    let highest = match topology.pool {
+        Some(_) => settings.pools.iter().map(|pool| fleet.limit(Some(pool))).max(),
+        None => None,
+    };
+    let limit = highest.unwrap_or(settings.limits.max_unavailable);
     let others =
         OtherRuns::from_input(input).0.into_iter().filter(|run| topology.counts(&fleet.topology(&run.node_name)));
     limit.saturating_sub(u32::try_from(others.count()).unwrap_or(u32::MAX))

@@ -23,13 +23,17 @@ pub fn regressions<'a>(
     for finding in findings.iter().filter(|finding| !SKIPPED_GATES.contains(&finding.gate)) {
         let before = baseline.iter().find(|old| old.gate == finding.gate);
         let has_baseline = is_checked_at_start(finding.gate, settings);
-        let is_regression = |part: &&Problem| {
+        for part in &finding.problems {
+            if COMMON_REASONS.contains(&part.reason) || part.outlook.heals == SelfResolving::Yes {
+                continue;
+            }
             let is_recent = part.since.map(|since| Some(since) >= started_at);
-            !COMMON_REASONS.contains(&part.reason)
-                && part.outlook.heals != SelfResolving::Yes
-                && if has_baseline { is_new(before, finding, part, is_recent) } else { is_recent == Some(true) }
-        };
-        found.extend(finding.problems.iter().filter(is_regression).map(|part| (finding.gate, part)));
+            let is_regression =
+                if has_baseline { is_new(before, finding, part, is_recent) } else { is_recent == Some(true) };
+            if is_regression {
+                found.push((finding.gate, part));
+            }
+        }
     }
     found
 }

@@ -105,8 +105,10 @@ pub(crate) fn is_instance_manager(pod: &Pod) -> bool {
 /// volume, and the pod's facts do not say which volumes are ephemeral, so both names are returned.
 pub(crate) fn claims_of(pod: &Pod) -> impl Iterator<Item = String> {
     let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
-    let names = move |claim: &String| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")];
-    pod.placement.claims.iter().flat_map(names)
+    pod.placement
+        .claims
+        .iter()
+        .flat_map(move |claim| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")])
 }
 
 /// Whether a DaemonSet deploys one of Longhorn's engine images to the nodes.

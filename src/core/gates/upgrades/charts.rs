@@ -45,8 +45,10 @@ pub(crate) fn resembles_helm_job(job: &Job) -> bool {
 
 /// The chart of a Helm Job.
 pub(super) fn name_of(job: &Job) -> &str {
-    let by_name = || HELM_NAMES.iter().find_map(|prefix| job.metadata.name.strip_prefix(prefix));
-    job.metadata.labels.get(Job::LABEL_CHART).map(String::as_str).or_else(by_name).unwrap_or(&job.metadata.name)
+    if let Some(chart) = job.metadata.labels.get(Job::LABEL_CHART) {
+        return chart;
+    }
+    HELM_NAMES.iter().find_map(|prefix| job.metadata.name.strip_prefix(prefix)).unwrap_or(&job.metadata.name)
 }
 
 /// The evidence that a Job is in progress.

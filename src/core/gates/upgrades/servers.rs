@@ -23,11 +23,8 @@ pub(super) fn problem(input: &GateInput<'_>) -> Option<Problem> {
         input.target,
         list(running, MAX_NAMES)
     );
-    let evidence = |server: &&Node| {
-        let object = Subject::node(&server.metadata.name);
-        Evidence::new(object, "status.nodeInfo.kubeletVersion", server.kubelet_version.as_str(), version)
-    };
-    let problem = Problem::block(Reason::ServerNotUpgraded, message, servers.iter().map(evidence).collect::<Vec<_>>());
+    let evidence: Vec<Evidence> = servers.iter().map(|server| version_evidence(server, version)).collect();
+    let problem = Problem::block(Reason::ServerNotUpgraded, message, evidence);
 
     // A Plan labels one node after another, so it may not have reached a server yet.
     let is_installing =
@@ -42,4 +39,9 @@ pub(super) fn problem(input: &GateInput<'_>) -> Option<Problem> {
         "{version} to be installed and started on {}, where no label {label} requests it",
         list(unrequested, MAX_NAMES)
     )))
+}
+
+fn version_evidence(server: &Node, expected: &str) -> Evidence {
+    let object = Subject::node(&server.metadata.name);
+    Evidence::new(object, "status.nodeInfo.kubeletVersion", server.kubelet_version.as_str(), expected)
 }

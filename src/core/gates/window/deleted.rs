@@ -20,16 +20,21 @@ pub(super) fn add<'a>(input: &GateInput<'a>, check: &mut Check<'a>, runs: &mut V
 
 /// A Maintenance that exists keeps the next request from being created during its backoff. A deleted one cannot.
 pub(super) fn check_backoff(input: &GateInput<'_>, check: &mut Check<'_>) {
-    let is_own = |run: &&MaintenanceSummary| run.node_name == input.target && run.is_finished();
-    let has_deleted = input.facts.deleted_runs(input.settings).into_iter().flatten().any(|run| is_own(&run));
-    let Some(node) = input.facts.nodes.named(input.target).filter(|_| has_deleted) else { return };
-
-    let runs = input.facts.runs_with_deleted(input.settings).filter(is_own);
+    let mut deleted = input.facts.deleted_runs(input.settings).into_iter().flatten();
+    if !deleted.any(|run| has_finished_on(input.target, run)) {
+        return;
+    }
+    let Some(node) = input.facts.nodes.named(input.target) else { return };
+    let runs = input.facts.runs_with_deleted(input.settings).filter(|run| has_finished_on(input.target, run));
     if let Some(Backoff { until, last }) = Backoff::for_node(node, runs, input.now) {
         let message = format!("run {} did not reboot {}, so no other starts before {until}", last.name, input.target);
         let evidence = Evidence::new(Subject::node(input.target), "backoff", "active", "ended");
         check.push(Problem::block(Reason::WindowTried, message, evidence).until(Some(until)));
     }
+}
+
+fn has_finished_on(node: &str, run: &MaintenanceSummary) -> bool {
+    run.node_name == node && run.is_finished()
 }
 
 fn unreadable(input: &GateInput<'_>, key: &str) -> Problem {

@@ -28,9 +28,10 @@ pub(super) fn check(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<
 fn check_soak(input: &GateInput<'_>, check: &mut Check<'_>, fleet: &Fleet<'_>, pool: &Pool) {
     let mut soaking = fleet.soaking(pool, input.now);
     soaking.remove(input.target);
-    let Some(&until) = soaking.values().min().filter(|_| fleet.free_slots(input.target, input.now) == 0) else {
+    let Some(&until) = soaking.values().min() else { return };
+    if fleet.free_slots(input.target, input.now) > 0 {
         return;
-    };
+    }
     let message = format!(
         "pool {} has no free slot while it soaks {} ({}); the first soak ends at {until}",
         pool.name,

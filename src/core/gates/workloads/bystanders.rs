@@ -1,5 +1,7 @@
 //! Finds the failing workloads that a run has not moved, such as a client that does not reconnect to its database.
 
+use jiff::Timestamp;
+
 use super::recovery::{self, Key, Workload};
 use crate::api::GateId;
 use crate::facts::working::{has_worked, is_working};
@@ -46,8 +48,7 @@ fn failing(input: &GateInput<'_>, counts: impl Fn(&Pod) -> bool) -> Option<Vec<F
 
     let other_runs = OtherRuns::from_input(input);
     let works = |pod: &Pod| counts(pod) || recovery::is_of_other_run(input, &other_runs, pod);
-    let is_older = |pod: &Pod| pod.is_live() && pod.metadata.created < run.started_at;
-    Some(workloads.into_iter().filter_map(|(key, workload)| describe(key, &workload, works, is_older)).collect())
+    Some(workloads.into_iter().filter_map(|(key, workload)| describe(key, &workload, works, run.started_at)).collect())
 }
 
 /// `None` if the workload is not failing.
@@ -55,7 +56,7 @@ fn describe(
     (namespace, kind, name): Key<'_>,
     workload: &Workload<'_>,
     works: impl Fn(&Pod) -> bool + Copy,
-    is_older: impl Fn(&Pod) -> bool,
+    started_at: Option<Timestamp>,
 ) -> Option<Failing> {
     let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(Pod::is_live)));
     let lacks_primary = has_only_standbys(workload, works);
@@ -67,8 +68,13 @@ fn describe(
     Some(Failing {
         name: format!("{namespace}/{name}"),
         message: format!("{kind} {namespace}/{name} {problem}"),
-        has_older_pod: workload.count(|pod| is_older(pod) && (lacks_primary || !works(pod))) > 0,
+        has_older_pod: workload.count(|pod| is_live_since_before(pod, started_at) && (lacks_primary || !works(pod)))
+            > 0,
     })
+}
+
+fn is_live_since_before(pod: &Pod, time: Option<Timestamp>) -> bool {
+    pod.is_live() && pod.metadata.created < time
 }
 
 /// Whether a database has working instances, but none that accepts writes. Its primary's pod may be gone, and is not

@@ -25,7 +25,9 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     };
 
     for run in runs {
-        if let Some(node) = target.filter(|_| run.is_finished()) {
+        if run.is_finished()
+            && let Some(node) = target
+        {
             check_suspects(check, input, run, node);
             check.extend(suspected_kernel(input, run, node));
         }
@@ -46,7 +48,10 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
 /// Whether a failure that began then counts. The evictions of the run itself can cause a later one.
 fn counts(input: &GateInput<'_>, since: Option<Timestamp>) -> bool {
     let first_eviction = input.run.and_then(|run| run.first_eviction_at);
-    since.zip(first_eviction).is_none_or(|(since, evicted)| since < evicted)
+    match (since, first_eviction) {
+        (Some(since), Some(evicted)) => since < evicted,
+        _ => true,
+    }
 }
 
 fn down_since(run: &MaintenanceSummary, object: &str) -> Option<Timestamp> {
@@ -57,15 +62,13 @@ fn down_since(run: &MaintenanceSummary, object: &str) -> Option<Timestamp> {
 /// Blocks a node that lacks a kernel from which another has gone back, until any node is verified on that or a newer one.
 fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &Node) -> Option<Problem> {
     let SuspectedKernel { node, kernel, workload } = run.suspected_kernel.as_deref()?;
-    let lacks_it = |node: &Node| newer_kernel(&node.software().kernel, [kernel.as_str()]).is_some();
-    let has_it =
-        |node: &Node| node.software().kernel == *kernel || newer_kernel(kernel, [&*node.software().kernel]).is_some();
 
     // The user tries a repair on the node that has gone back.
-    let origin = input.facts.nodes.named(node).filter(|origin| lacks_it(origin) && *node != input.target)?;
+    let origin =
+        input.facts.nodes.named(node).filter(|origin| runs_older_kernel(origin, kernel) && *node != input.target)?;
     if !input.scope.reboots
-        || !lacks_it(target)
-        || input.facts.nodes.valid().any(|one| has_it(one) && one.is_verified())
+        || !runs_older_kernel(target, kernel)
+        || input.facts.nodes.valid().any(|one| runs_kernel_or_newer(one, kernel) && one.is_verified())
     {
         return None;
     }
@@ -81,6 +84,15 @@ fn suspected_kernel(input: &GateInput<'_>, run: &MaintenanceSummary, target: &No
     let accept = accept_command(&run.metadata.name).code();
     let needs = format!("{node} or another node to be verified on {kernel} or a newer kernel, or {accept}");
     Some(Problem::block(Reason::KernelSuspected, message, evidence).since(run.ended()).needs(needs))
+}
+
+fn runs_older_kernel(node: &Node, kernel: &str) -> bool {
+    newer_kernel(&node.software().kernel, [kernel]).is_some()
+}
+
+fn runs_kernel_or_newer(node: &Node, kernel: &str) -> bool {
+    let running = node.software().kernel;
+    running == kernel || newer_kernel(kernel, [running.as_str()]).is_some()
 }
 
 /// Blocks while the watch has yet to decide on a workload that is down. Otherwise the node would get the software in that time.

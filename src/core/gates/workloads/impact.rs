@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::capacity;
 use super::obstacles::pods_elsewhere;
+use crate::api::meta::selector::LabelSelector;
 use crate::api::{Evidence, GateId, Reason, SourceId, Subject};
 use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
-use crate::facts::{Listed, Node, Pod};
+use crate::facts::{Listed, Node, PersistentVolume, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Check, GateInput, Problem};
 
@@ -24,12 +25,11 @@ pub(super) fn report<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: 
     identity_providers(check, input, &target_pods);
     jobs(check, input, view);
     // The drain plan already reports pods that are pinned to this node.
-    let can_move = |pod: &&Pod| !pod.placement.names_only(input.target);
     let mut moving: Vec<&Pod> = view
         .to_evict()
         .filter(|entry| entry.returns != Some(ReturnCause::NodeName))
         .map(|entry| entry.pod)
-        .filter(can_move)
+        .filter(|pod| !pod.placement.names_only(input.target))
         .collect();
     stalled_shares(check, input, &moving);
     local_volumes(check, input, &mut moving);
@@ -95,15 +95,18 @@ fn webhooks<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: &DrainVie
 fn identity_providers<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
     let target = input.target;
     for labels in &input.settings.workloads.identity_providers {
-        let serves = |pod: &&&Pod| {
-            pod.is_ready() && !pod.is_controlled_by("Job") && labels.selector().matches(&pod.metadata.labels)
-        };
-        let by_namespace: BTreeMap<_, _> =
-            target_pods.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
+        let selector = labels.selector();
+        let by_namespace: BTreeMap<_, _> = target_pods
+            .iter()
+            .filter(|pod| is_serving(pod, selector))
+            .map(|pod| (&pod.metadata.namespace, pod))
+            .collect();
         for (namespace, pod) in by_namespace {
             let Some(all) = read_or_warn(check, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
-            let stays = |pod: &&Pod| pod.metadata.namespace == *namespace && pod.node_name.as_deref() != Some(target);
-            if !all.iter().filter(serves).any(stays) {
+            let mut elsewhere = all
+                .iter()
+                .filter(|pod| pod.metadata.namespace == *namespace && pod.node_name.as_deref() != Some(target));
+            if !elsewhere.any(|pod| is_serving(pod, selector)) {
                 let name = pod.metadata.full_name();
                 let message = format!(
                     "identity provider {name} has no Ready replica outside {target}; logins will fail \
@@ -115,6 +118,10 @@ fn identity_providers<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, targe
             }
         }
     }
+}
+
+fn is_serving(pod: &Pod, selector: &LabelSelector) -> bool {
+    pod.is_ready() && !pod.is_controlled_by("Job") && selector.matches(&pod.metadata.labels)
 }
 
 fn jobs(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
@@ -181,11 +188,12 @@ fn local_volumes<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, moving: &m
     let Some(nodes) = read_or_warn(check, input, SourceId::Nodes, &facts.nodes) else { return };
     for volume in volumes.into_iter().filter(|volume| !volume.nodes.is_empty()) {
         let Some((namespace, claim)) = &volume.claim else { continue };
-        let mounts = |node: &&Node| node.metadata.name != target && node.matches_any(&volume.nodes);
-        let is_pinned = |pod: &mut &Pod| {
-            pod.metadata.namespace == *namespace && pod.placement.claims.contains(claim) && !nodes.iter().any(mounts)
-        };
-        for pod in moving.extract_if(.., is_pinned) {
+        let pinned = moving.extract_if(.., |pod| {
+            pod.metadata.namespace == *namespace
+                && pod.placement.claims.contains(claim)
+                && !can_mount_elsewhere(volume, &nodes, target)
+        });
+        for pod in pinned {
             let name = pod.metadata.full_name();
             let message = format!("{name} uses local volume {claim} and will be unavailable until the node returns");
             let evidence = Evidence::new(
@@ -197,4 +205,8 @@ fn local_volumes<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, moving: &m
             check.warn(Reason::PodPinnedToNode, message, evidence);
         }
     }
+}
+
+fn can_mount_elsewhere(volume: &PersistentVolume, nodes: &[&Node], target: &str) -> bool {
+    nodes.iter().any(|node| node.metadata.name != target && node.matches_any(&volume.nodes))
 }

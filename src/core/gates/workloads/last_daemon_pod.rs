@@ -5,7 +5,7 @@
 use crate::api::{Evidence, Reason};
 use crate::facts::accepted::Accepted;
 use crate::facts::working::is_stable;
-use crate::facts::{DaemonSet, Pod};
+use crate::facts::{DaemonSet, Facts};
 use crate::gates::accepted::daemon_pods;
 use crate::gates::{Check, GateInput, Problem};
 use crate::text::quoted;
@@ -31,14 +31,21 @@ fn at_stake<'a>(input: &GateInput<'a>) -> Vec<&'a DaemonSet> {
     }
 
     let accepted = Accepted::from_facts(facts, settings, now);
-    let is_at_stake = |set: &&DaemonSet| {
-        let own = accepted.workloads().filter(|(_, fault)| fault.daemon_set(facts).is_some_and(|named| named == *set));
-        let mut pods = daemon_pods(set, facts);
-        let works = |pod: &Pod| is_stable(pod, now);
+    facts
+        .daemon_sets
+        .valid()
+        .filter(|set| must_keep_a_pod(set, &accepted, facts) && works_only_on_target(input, set))
+        .collect()
+}
 
-        own.map(|(_, fault)| fault.ready).min().is_some_and(|least| least > 0)
-            && pods.remove(input.target).is_some_and(works)
-            && !pods.into_values().any(works)
-    };
-    facts.daemon_sets.valid().filter(is_at_stake).collect()
+/// Whether the DaemonSet's fault is accepted, but only while some of its pods work.
+fn must_keep_a_pod(set: &DaemonSet, accepted: &Accepted, facts: &Facts) -> bool {
+    let own = accepted.workloads().filter(|(_, fault)| fault.daemon_set(facts).is_some_and(|named| named == set));
+    own.map(|(_, fault)| fault.ready).min().is_some_and(|least| least > 0)
+}
+
+fn works_only_on_target(input: &GateInput<'_>, set: &DaemonSet) -> bool {
+    let mut pods = daemon_pods(set, input.facts);
+    pods.remove(input.target).is_some_and(|pod| is_stable(pod, input.now))
+        && !pods.into_values().any(|pod| is_stable(pod, input.now))
 }

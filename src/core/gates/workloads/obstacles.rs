@@ -29,8 +29,10 @@ pub(super) fn is_evicted(input: &GateInput<'_>, entry: &PodEntry<'_>) -> bool {
 /// The pods that are not on the target. Only a small cluster lists them all.
 pub(super) fn pods_elsewhere<'a>(input: &GateInput<'a>) -> Vec<&'a Pod> {
     let facts = input.facts;
-    let others = is_small_cluster(facts, input.settings).then(|| facts.other_pods.valid()).into_iter().flatten();
-    others.filter(|pod| pod.node_name.as_deref() != Some(input.target)).collect()
+    if !is_small_cluster(facts, input.settings) {
+        return Vec::new();
+    }
+    facts.other_pods.valid().filter(|pod| pod.node_name.as_deref() != Some(input.target)).collect()
 }
 
 /// Blocks for each pod that cannot come back, and warns for each that may not. The hand-over checks only for a loss of

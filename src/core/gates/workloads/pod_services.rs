@@ -22,14 +22,16 @@ const PLUGIN_DIRECTORIES: [&str; 5] = ["cni", "cdi", "device-plugins", "plugins"
 /// Whether gate `workloads` still blocks at `verify` if only those DaemonSets count.
 pub(crate) fn keeps_pods_waiting(input: &GateInput<'_>) -> bool {
     let Some(run) = input.run else { return true };
-    let is_dispensable = |name: &String| {
-        let found = input.facts.daemon_sets.valid().find(|set| set.metadata.full_name() == *name);
-        found.is_some_and(|set| !serves_pods(set, input.settings))
-    };
-    let daemon_sets = run.daemon_sets.iter().filter(|name| !is_dispensable(name)).cloned().collect();
+    let daemon_sets = run.daemon_sets.iter().filter(|name| !is_dispensable(input, name)).cloned().collect();
 
     let run = RunContext { daemon_sets, ..run.clone() };
     GATE.evaluate(&GateInput { run: Some(&run), ..*input }).is_some_and(|finding| finding.blocks())
+}
+
+/// Whether the DaemonSet with this `namespace/name` is known not to serve other pods.
+fn is_dispensable(input: &GateInput<'_>, name: &str) -> bool {
+    let found = input.facts.daemon_sets.valid().find(|set| set.metadata.full_name() == name);
+    found.is_some_and(|set| !serves_pods(set, input.settings))
 }
 
 fn serves_pods(set: &DaemonSet, settings: &Settings) -> bool {

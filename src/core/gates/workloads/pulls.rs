@@ -58,8 +58,10 @@ pub(crate) fn recorded(input: &GateInput<'_>, request: &str) -> Option<Finding> 
     let mut needed = needed_pulls(&view, input.strategy == Strategy::Drain, input.scope.reboots);
 
     // A node that is being maintained gets no pods now, but will again before this request starts.
-    let is_away = |stored: &&PullStatus| input.facts.nodes.named(&stored.node).is_some_and(Node::is_unavailable);
-    for stored in failed.iter().filter(is_away) {
+    for stored in failed {
+        if !input.facts.nodes.named(&stored.node).is_some_and(Node::is_unavailable) {
+            continue;
+        }
         let pods = view.to_evict().map(|entry| entry.pod);
         let pods = pods.filter(|pod| pod.node_content.pulled_images.iter().any(|(image, _)| *image == stored.image));
         needed.push(NeededPull {
@@ -69,13 +71,16 @@ pub(crate) fn recorded(input: &GateInput<'_>, request: &str) -> Option<Finding> 
             pods: pods.collect(),
         });
     }
-    Some(check(input, &needed, failed)).filter(Finding::blocks)
+    let finding = check(input, &needed, failed);
+    if finding.blocks() { Some(finding) } else { None }
 }
 
 /// Replaces the gate's finding with the [`recorded`] one, unless it blocks already.
 pub(crate) fn add_recorded(input: &GateInput<'_>, request: &str, findings: &mut [Finding]) {
     let own = findings.iter_mut().find(|finding| finding.gate == GateId::Workloads && !finding.blocks());
-    if let Some((own, failed)) = own.zip(recorded(input, request)) {
+    if let Some(failed) = recorded(input, request)
+        && let Some(own) = own
+    {
         *own = failed;
     }
 }

@@ -167,7 +167,9 @@ pub(crate) fn group<'a>(pods: Vec<&'a Pod>, facts: &'a Facts) -> BTreeMap<Key<'a
             Some(desired::unless_deleted(&set.metadata, set.replicas));
     }
     for pod in pods {
-        if let Some(owner) = pod.controller.as_ref().filter(|_| is_replaced(pod)) {
+        if let Some(owner) = &pod.controller
+            && is_replaced(pod)
+        {
             let key: Key<'a> = (&pod.metadata.namespace, &owner.kind, &owner.name);
             workloads.entry(owners.get(&key).copied().unwrap_or(key)).or_default().pods.push(pod);
         }
@@ -178,43 +180,64 @@ pub(crate) fn group<'a>(pods: Vec<&'a Pod>, facts: &'a Facts) -> BTreeMap<Key<'a
 /// The workloads with a pod on the target, or why they could not be read.
 pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadStatus>, String> {
     let mut check = Check::new(GateId::Workloads, input);
-    let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_live() && pod.node_name.as_deref() == Some(input.target);
     let workloads = match read_built_in(&mut check, SourceId::TargetPods, &input.facts.target_pods) {
-        Some(pods) if pods.items.iter().any(is_affected) => read(&mut check, input),
+        Some(pods) if pods.items.iter().any(|pod| is_affected(input, pod)) => read(&mut check, input),
         _ => None,
     };
     if check.is_blocking() {
         return Err(check.finish_early().message);
     }
     let other_runs = OtherRuns::from_input(input);
-    let is_starting = |pod: &Pod| pod.is_live() && !pod.is_ready() && !is_failing(pod, input.now);
-    let started = input.run.and_then(|run| run.started_at);
-    let counts = |pod: &Pod| is_working(pod, input.now) || (is_affected(&pod) && has_worked(pod, started, input.now));
-    let to_status = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| {
-        // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
-        let returning = workload
-            .count(|pod| is_starting(pod) && !counts(pod))
-            .min(other_runs.members(&format!("{kind} {namespace}/{name}")));
-        let is_left_out = |pod: &&Pod| pod.is_live() && !counts(pod) && (returning == 0 || !is_starting(pod));
-        let (here, elsewhere): (Vec<&Pod>, Vec<&Pod>) =
-            workload.pods.iter().copied().filter(is_left_out).partition(is_affected);
-        let unready = here.iter().chain(elsewhere.iter().take(MAX_UNREADY_ELSEWHERE));
-        WorkloadStatus {
-            kind: kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            ready: workload.count(counts) + returning,
-            on_node: workload.count(|pod| is_affected(&pod)),
-            unready: unready.map(|pod| pod.metadata.uid.clone()).collect(),
-            ..WorkloadStatus::default()
+    let mut recorded = Vec::new();
+    for (key, workload) in workloads.into_iter().flatten() {
+        if workload.pods.iter().any(|pod| is_affected(input, pod)) {
+            recorded.push(record(input, &other_runs, key, &workload));
         }
-    };
-    Ok(workloads
-        .into_iter()
-        .flatten()
-        .filter(|(_, workload)| workload.pods.iter().any(is_affected))
-        .map(to_status)
-        .collect())
+    }
+    Ok(recorded)
+}
+
+fn is_affected(input: &GateInput<'_>, pod: &Pod) -> bool {
+    is_replaced(pod) && pod.is_live() && pod.node_name.as_deref() == Some(input.target)
+}
+
+fn is_starting(input: &GateInput<'_>, pod: &Pod) -> bool {
+    pod.is_live() && !pod.is_ready() && !is_failing(pod, input.now)
+}
+
+/// Whether the pod works, or is on the target and worked when the run started.
+fn counts_as_ready(input: &GateInput<'_>, pod: &Pod) -> bool {
+    let started = input.run.and_then(|run| run.started_at);
+    is_working(pod, input.now) || (is_affected(input, pod) && has_worked(pod, started, input.now))
+}
+
+/// The state to which a workload must recover.
+fn record(
+    input: &GateInput<'_>,
+    other_runs: &OtherRuns<'_>,
+    (namespace, kind, name): Key<'_>,
+    workload: &Workload<'_>,
+) -> WorkloadStatus {
+    // The replacements of other runs' pods count as Ready. Otherwise they would later stand in for this run's.
+    let returning = workload
+        .count(|pod| is_starting(input, pod) && !counts_as_ready(input, pod))
+        .min(other_runs.members(&format!("{kind} {namespace}/{name}")));
+    let (here, elsewhere): (Vec<&Pod>, Vec<&Pod>) = workload
+        .pods
+        .iter()
+        .copied()
+        .filter(|pod| pod.is_live() && !counts_as_ready(input, pod) && (returning == 0 || !is_starting(input, pod)))
+        .partition(|pod| is_affected(input, pod));
+    let unready = here.iter().chain(elsewhere.iter().take(MAX_UNREADY_ELSEWHERE));
+    WorkloadStatus {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        ready: workload.count(|pod| counts_as_ready(input, pod)) + returning,
+        on_node: workload.count(|pod| is_affected(input, pod)),
+        unready: unready.map(|pod| pod.metadata.uid.clone()).collect(),
+        ..WorkloadStatus::default()
+    }
 }
 
 /// Whether a pod is not Ready because of another run: it is on that run's node, or was created after this run's drain.
@@ -223,7 +246,7 @@ pub(super) fn is_of_other_run(input: &GateInput<'_>, other_runs: &OtherRuns<'_>,
     // A ReplicaSet replaces a pod as soon as it terminates.
     let is_replaced = pod.is_finished() || (pod.is_terminating() && !pod.is_controlled_by("StatefulSet"));
     let committed = input.run.and_then(|run| run.committed_at);
-    let is_new = pod.metadata.created.zip(committed).is_some_and(|(created, committed)| created > committed);
+    let is_new = committed.is_some() && pod.metadata.created > committed;
     !pod.is_ready() && !is_replaced && node != input.target && (is_new || other_runs.has(node))
 }
 
@@ -252,7 +275,9 @@ pub(crate) fn device_evidence(node: &Node, device: &str, expected: i64) -> Evide
 /// only warns.
 pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     // Gate `nodes-ready` reports a failure to read the nodes.
-    if let Some((run, node)) = input.run.zip(input.facts.nodes.named(input.target)) {
+    if let Some(run) = input.run
+        && let Some(node) = input.facts.nodes.named(input.target)
+    {
         check_devices(check, node, &run.devices_before);
     }
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
@@ -276,8 +301,9 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
 /// Whether a pod counts toward the recovery of its workload. An exit on the node before its return is no crash.
 pub(crate) fn has_recovered(input: &GateInput<'_>, pod: &Pod) -> bool {
     crate::mutant!(TrustsOneReady => return pod.is_ready());
-    let returned = input.run.and_then(|run| run.returned_at).filter(|_| pod.node_name.as_deref() == Some(input.target));
-    let was_stopped = Crash::latest_in(pod).is_some_and(|crash| Some(crash.at) <= returned);
+    let is_on_target = pod.node_name.as_deref() == Some(input.target);
+    let returned = input.run.and_then(|run| run.returned_at);
+    let was_stopped = is_on_target && Crash::latest_in(pod).is_some_and(|crash| Some(crash.at) <= returned);
     is_stable(pod, input.now) || (was_stopped && pod.is_ready())
 }
 
@@ -371,8 +397,7 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
     let expected = run.workloads.iter().filter(|recorded| recorded.ready > 0);
     let Some(mut workloads) = read(&mut Check::new(GateId::Workloads, input), input) else {
-        let message = |recorded| format!("{recorded} may not have recovered: its pods or controllers cannot be read");
-        return expected.map(|recorded| Shortfall::new(input, recorded, message(recorded), false)).collect();
+        return expected.map(|recorded| unreadable(input, recorded)).collect();
     };
     let other_runs = OtherRuns::from_input(input);
     let found = expected.filter_map(|recorded| {
@@ -395,6 +420,11 @@ pub(crate) fn left_down(input: &GateInput<'_>) -> Vec<Shortfall> {
     found.collect()
 }
 
+fn unreadable(input: &GateInput<'_>, recorded: &WorkloadStatus) -> Shortfall {
+    let message = format!("{recorded} may not have recovered: its pods or controllers cannot be read");
+    Shortfall::new(input, recorded, message, false)
+}
+
 /// What keeps a pod from starting. The states that alternate during the kubelet's retries count as one.
 fn obstacle(pod: &Pod) -> String {
     let diagnosis = pod.diagnosis.as_deref();
@@ -412,15 +442,20 @@ pub(crate) fn just_replaced(input: &GateInput<'_>) -> Vec<String> {
     let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return Vec::new() };
     let workloads = read(&mut Check::new(GateId::Workloads, input), input).unwrap_or_default();
     let since = after(input.now, -STABLE_SECONDS.min(input.settings.run.settle_for_seconds));
-    let is_new =
-        |pod: &Pod| pod.is_ready() && pod.metadata.created >= run.started_at && readiness_changed(pod) > Some(since);
-    let has_new = |recorded: &&WorkloadStatus| workloads.get(&recorded.key()).is_some_and(|it| it.count(is_new) > 0);
-    run.workloads.iter().filter(has_new).map(ToString::to_string).collect()
+    let mut replaced = Vec::new();
+    for recorded in &run.workloads {
+        let Some(workload) = workloads.get(&recorded.key()) else { continue };
+        let mut new_pods = workload.pods.iter().filter(|pod| pod.metadata.created >= run.started_at);
+        if new_pods.any(|pod| pod.is_ready() && readiness_changed(pod) > Some(since)) {
+            replaced.push(recorded.to_string());
+        }
+    }
+    replaced
 }
 
 /// Whether the node has not gone down, and still has all the pods of the workload that it had.
 fn is_untouched(node: &str, run: &RunContext, recorded: &WorkloadStatus, workload: &Workload<'_>) -> bool {
-    let has_stayed =
-        |pod: &Pod| pod.is_live() && pod.node_name.as_deref() == Some(node) && pod.metadata.created < run.started_at;
-    run.committed_at.or(run.returned_at).is_none() && (1..=workload.count(has_stayed)).contains(&recorded.on_node)
+    let stayed = workload
+        .count(|pod| pod.is_live() && pod.node_name.as_deref() == Some(node) && pod.metadata.created < run.started_at);
+    run.committed_at.or(run.returned_at).is_none() && (1..=stayed).contains(&recorded.on_node)
 }

@@ -56,11 +56,7 @@ pub(super) fn report<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>, view: 
 
 /// Warns about the clients of the node's own shares that run elsewhere during the reboot.
 fn report_exports(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
-    let runs_elsewhere = |pod: &&Pod| {
-        let here = view.entries.iter().find(|entry| std::ptr::eq(entry.pod, *pod));
-        here.is_none_or(|entry| is_evicted(input, entry) && pod.would_move() && !entry.pinned)
-    };
-    let clients = clients_of_node(view).into_iter().filter(runs_elsewhere);
+    let clients = clients_of_node(view).into_iter().filter(|pod| runs_elsewhere(input, view, pod));
     let clients = list(clients.map(|pod| pod.metadata.full_name()), MAX_CLIENTS);
     if clients.is_empty() {
         return;
@@ -72,6 +68,12 @@ fn report_exports(check: &mut Check<'_>, input: &GateInput<'_>, view: &DrainView
     check.push(
         Problem::warn(Reason::VolumeServerOnTarget, message, evidence).needs("a server outside the cluster's nodes"),
     );
+}
+
+/// Whether the pod is on another node, or the drain moves it to one.
+fn runs_elsewhere(input: &GateInput<'_>, view: &DrainView<'_>, pod: &Pod) -> bool {
+    let here = view.entries.iter().find(|entry| std::ptr::eq(entry.pod, pod));
+    here.is_none_or(|entry| is_evicted(input, entry) && pod.would_move() && !entry.pinned)
 }
 
 /// A dump may have only a part of the list, or none of it.

@@ -45,26 +45,38 @@ pub(super) fn find<'a>(
             .items;
         pods.retain(|pod| pod.is_component("etcd"));
     }
-    let pod_on = |node: &Node| pods.iter().copied().find(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
     // A member whose manifest was lost has no pod but still counts toward quorum.
-    let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node).is_some());
-    let signal = |node: &Node| match pod_on(node) {
+    let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node, &pods).is_some());
+    let mut members = Vec::new();
+    for &node in &nodes.items {
+        if let Some(signal) = signal_of(node, &pods, declared, is_stacked) {
+            members.push(Member { node, signal });
+        }
+    }
+    Some(members)
+}
+
+fn pod_on<'a>(node: &Node, pods: &[&'a Pod]) -> Option<&'a Pod> {
+    pods.iter().copied().find(|pod| pod.node_name.as_ref() == Some(&node.metadata.name))
+}
+
+/// The indicator of the node's member, or `None` if it has no member. `is_stacked` says whether any control-plane node
+/// has one of etcd's `pods`.
+fn signal_of<'a>(node: &Node, pods: &[&'a Pod], declared: &[String], is_stacked: bool) -> Option<Signal<'a>> {
+    let is_declared = declared.contains(&node.metadata.name);
+    match pod_on(node, pods) {
         _ if node.has_voter_condition() => Some(Signal::Condition),
         // A former member that is still declared must not pass as a healthy one.
-        _ if declared.contains(&node.metadata.name) && node.condition(Node::VOTER_CONDITION).is_some() => {
-            Some(Signal::Condition)
-        }
+        _ if is_declared && node.condition(Node::VOTER_CONDITION).is_some() => Some(Signal::Condition),
         Some(pod) => Some(Signal::StaticPod(Some(pod))),
-        None if !declared.is_empty() => declared.contains(&node.metadata.name).then_some(if pods.is_empty() {
-            Signal::NodeOnly
-        } else {
-            Signal::StaticPod(None)
-        }),
+        None if is_declared && pods.is_empty() => Some(Signal::NodeOnly),
+        None if is_declared => Some(Signal::StaticPod(None)),
+        None if !declared.is_empty() => None,
         None if node.is_control_plane() && is_stacked => Some(Signal::StaticPod(None)),
         None if node.is_control_plane() && node.distribution == Distribution::Talos => Some(Signal::NodeOnly),
-        None => node.is_etcd().then_some(Signal::Condition),
-    };
-    Some(nodes.items.iter().filter_map(|node| Some(Member { node, signal: signal(node)? })).collect())
+        None if node.is_etcd() => Some(Signal::Condition),
+        None => None,
+    }
 }
 
 /// Explains why no member was found, and warns if the nodes may still run etcd. Returns `None` for a managed control
@@ -74,11 +86,8 @@ pub(super) fn explain_absence(
     input: &GateInput<'_>,
     nodes: &Listing<'_, Node>,
 ) -> Option<String> {
-    let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
-    let is_server = |node: &&Node| {
-        node.is_server(input.settings) || servers.iter().any(|server| control_plane::serves(server, node))
-    };
-    match nodes.items.iter().copied().filter(is_server).collect::<Vec<_>>().as_slice() {
+    let servers: Vec<&Node> = nodes.items.iter().copied().filter(|node| is_server(input, node)).collect();
+    match servers.as_slice() {
         [] => None,
         _ if input.settings.control_plane.external_datastore => Some("the datastore is declared external".to_owned()),
         [only] if only.distribution == Distribution::K3s => {
@@ -95,4 +104,10 @@ pub(super) fn explain_absence(
             Some(String::new())
         }
     }
+}
+
+/// Whether the node is a server by its role, or because an API server runs on it.
+fn is_server(input: &GateInput<'_>, node: &Node) -> bool {
+    let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
+    node.is_server(input.settings) || servers.iter().any(|server| control_plane::serves(server, node))
 }

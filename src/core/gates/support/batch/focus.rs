@@ -11,6 +11,7 @@ use crate::facts::{
     Adoption, Facts, Item, Listed, Metadata, Observation, PersistentVolume, Pod, PodDisruptionBudget, ReplicaSet,
     Service,
 };
+use crate::gates::support::storage::claims_of;
 
 /// The label that the budget of a Longhorn instance manager uses to select its pod.
 const LONGHORN_NODE: &str = "longhorn.io/node";
@@ -38,18 +39,17 @@ impl Focus {
             |pod| {
                 let template = (pod.metadata.namespace.clone(), pod.daemon_set.clone(), pod.revision.clone());
                 let is_first = templates.insert((template, pod.is_finished()));
-                pod.node_name.iter().filter(|_| !is_first).cloned().collect()
+                if is_first { Vec::new() } else { pod.node_name.iter().cloned().collect() }
             },
             |_| Vec::new(),
         );
         let by_namespace = is_for_drain(SourceId::PodDisruptionBudgets);
-        let budget_keys = |budget: &PodDisruptionBudget| {
-            let node = budget.selector.as_ref().and_then(|selector| selector.match_labels.get(LONGHORN_NODE));
-            let namespace = Some(&budget.metadata.namespace).filter(|name| by_namespace && !name.is_empty());
-            node.or(namespace).cloned().into_iter().collect()
-        };
-        let namespace = |pod: &Pod| vec![pod.metadata.namespace.clone()];
-        focus.add(facts, |facts| &mut facts.pod_disruption_budgets, budget_keys, namespace);
+        focus.add(
+            facts,
+            |facts| &mut facts.pod_disruption_budgets,
+            |budget| budget_keys(budget, by_namespace),
+            namespace,
+        );
         focus.add(facts, |facts| &mut facts.surge_deployments, |one| vec![one.metadata.namespace.clone()], namespace);
         focus.add(facts, |facts| &mut facts.surge_services, |one| vec![one.metadata.namespace.clone()], namespace);
         if is_for_drain(SourceId::ReplicaSets) {
@@ -67,30 +67,22 @@ impl Focus {
             );
         }
         if is_for_drain(SourceId::VolumeServices) {
-            // A pod that a Service selects has every label of the selector, so any of them serves as the key.
-            let first = |service: &Service| label_keys(&service.metadata.namespace, service.selector.iter().take(1));
-            let labels = |pod: &Pod| label_keys(&pod.metadata.namespace, pod.metadata.labels.entries());
-            focus.add(facts, |facts| &mut facts.volume_services, first, labels);
+            focus.add(facts, |facts| &mut facts.volume_services, service_keys, pod_label_keys);
         }
         if is_for_drain(SourceId::PersistentVolumes) {
-            let claim = |volume: &PersistentVolume| {
-                let claim = volume.claim.as_ref().map(|(namespace, name)| format!("{namespace}/{name}"));
-                vec![claim.unwrap_or_default()]
-            };
-            focus.add(facts, |facts| &mut facts.persistent_volumes, claim, claims);
+            focus.add(facts, |facts| &mut facts.persistent_volumes, persistent_volume_keys, claims);
         }
         if is_for_drain(SourceId::PersistentVolumeClaims) {
             focus.add(facts, |facts| &mut facts.persistent_volume_claims, |claim| vec![claim.full_name()], claims);
         }
         if is_for_drain(SourceId::LonghornVolumes) {
             let deciding = volumes_that_decide_sidecar_budgets(facts);
-            let claim = |volume: &Volume| {
-                if deciding.contains(&volume.metadata.full_name()) {
-                    return Vec::new();
-                }
-                vec![volume.claim.clone().unwrap_or_default()]
-            };
-            focus.add(facts, |facts| &mut facts.longhorn_volumes, claim, claims);
+            focus.add(
+                facts,
+                |facts| &mut facts.longhorn_volumes,
+                |volume| longhorn_volume_keys(volume, &deciding),
+                claims,
+            );
         }
         focus
     }
@@ -133,6 +125,43 @@ impl Focus {
     }
 }
 
+fn namespace(pod: &Pod) -> Vec<String> {
+    vec![pod.metadata.namespace.clone()]
+}
+
+fn budget_keys(budget: &PodDisruptionBudget, by_namespace: bool) -> Vec<String> {
+    if let Some(selector) = &budget.selector
+        && let Some(node) = selector.match_labels.get(LONGHORN_NODE)
+    {
+        vec![node.clone()]
+    } else if by_namespace && !budget.metadata.namespace.is_empty() {
+        vec![budget.metadata.namespace.clone()]
+    } else {
+        Vec::new()
+    }
+}
+
+/// A pod that a Service selects has every label of the selector, so any of them serves as the key.
+fn service_keys(service: &Service) -> Vec<String> {
+    label_keys(&service.metadata.namespace, service.selector.iter().take(1))
+}
+
+fn pod_label_keys(pod: &Pod) -> Vec<String> {
+    label_keys(&pod.metadata.namespace, pod.metadata.labels.entries())
+}
+
+fn persistent_volume_keys(volume: &PersistentVolume) -> Vec<String> {
+    vec![volume.claim.as_ref().map_or_default(|(namespace, name)| format!("{namespace}/{name}"))]
+}
+
+/// All nodes see the `deciding` volumes.
+fn longhorn_volume_keys(volume: &Volume, deciding: &BTreeSet<String>) -> Vec<String> {
+    if deciding.contains(&volume.metadata.full_name()) {
+        return Vec::new();
+    }
+    vec![volume.claim.clone().unwrap_or_default()]
+}
+
 fn identity(metadata: &Metadata) -> Vec<String> {
     vec![metadata.name.clone(), metadata.uid.clone()]
 }
@@ -159,7 +188,9 @@ fn replica_set_keys(set: &ReplicaSet) -> Vec<String> {
 
 fn possible_controllers(pod: &Pod) -> Vec<String> {
     let mut keys = controller(pod);
-    keys.extend(pod.deployment().map(|_| format!("{}/adopters", pod.metadata.namespace)));
+    if pod.deployment().is_some() {
+        keys.push(format!("{}/adopters", pod.metadata.namespace));
+    }
     if pod.is_released() {
         keys.push(format!("{}/all", pod.metadata.namespace));
     }
@@ -171,10 +202,7 @@ fn label_keys(namespace: &str, labels: impl Iterator<Item = (impl Display, impl 
 }
 
 fn claims(pod: &Pod) -> Vec<String> {
-    let Metadata { namespace, name, .. } = &pod.metadata;
-    // The claim of an ephemeral volume is named after the pod.
-    let names = |claim: &String| [format!("{namespace}/{claim}"), format!("{namespace}/{name}-{claim}")];
-    pod.placement.claims.iter().flat_map(names).collect()
+    claims_of(pod).collect()
 }
 
 /// An [`IndexedList`] of any item type.

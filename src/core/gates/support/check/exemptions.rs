@@ -30,8 +30,7 @@ impl<'a> Exemptions<'a> {
     /// Whether a blocking problem concerns only exempt objects. Records the result for [`Self::suffix`].
     pub(super) fn cover(&mut self, input: &GateInput<'a>, gate: GateId, reason: Reason, evidence: &[Evidence]) -> bool {
         let objects = evidence.iter().map(|evidence| evidence.object.as_str());
-        let is_part = |object: ObjectName| VOLUME_PARTS.contains(&object.kind.as_str());
-        let objects: Vec<&str> = objects.filter(|object| !ObjectName::parse(object).is_some_and(is_part)).collect();
+        let objects: Vec<&str> = objects.filter(|object| !is_volume_part(object)).collect();
         let found: Vec<(&str, &'a str)> =
             objects.iter().filter_map(|object| Some((*object, self.reason_of(input, object)?))).collect();
         let is_protected = gate.protection() != Protection::None || !reason.is_exemptible();
@@ -66,6 +65,10 @@ impl<'a> Exemptions<'a> {
         let annotations = self.annotations.entry(kind).or_insert_with(|| annotations(input.facts, kind));
         annotations.get(name).copied()
     }
+}
+
+fn is_volume_part(object: &str) -> bool {
+    ObjectName::parse(object).is_some_and(|object| VOLUME_PARTS.contains(&object.kind.as_str()))
 }
 
 /// The annotated objects of a kind, among those that were read.

@@ -15,9 +15,12 @@ pub(crate) fn live_pods<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> 
 /// The other uncordoned nodes that accept one of these pods. Without pods, every such node counts.
 pub(crate) fn hosts<'a>(input: &GateInput<'_>, dns: &Dns<'a>, pods: &[&Pod]) -> Vec<&'a Node> {
     let mut others = nodes::others(input, &dns.nodes.items);
-    let accepts = |node: &Node| pods.iter().any(|pod| Constraints::for_pod(pod, input.facts).allow(node, Taints::All));
-    others.retain(|node| !node.is_cordoned() && (pods.is_empty() || accepts(node)));
+    others.retain(|node| !node.is_cordoned() && (pods.is_empty() || accepts_any(input, node, pods)));
     others
+}
+
+fn accepts_any(input: &GateInput<'_>, node: &Node, pods: &[&Pod]) -> bool {
+    pods.iter().any(|pod| Constraints::for_pod(pod, input.facts).allow(node, Taints::All))
 }
 
 /// Whether the target is the cluster's only node.

@@ -42,9 +42,11 @@ impl DnsSnapshot {
         let nodes = read_built_in(check, SourceId::Nodes, &facts.nodes)?;
         let leases = read_built_in(check, SourceId::Leases, &facts.leases)?;
         let serving = slices.iter().flat_map(|slice| slice_endpoints(slice)).filter(|found| found.fault.is_none());
-        let is_down = |node: &&str| !matches!(state_on_node(input, node, &nodes, &leases), EndpointState::ReadyOn(_));
+        let down = serving
+            .filter_map(|found| found.node)
+            .filter(|node| !matches!(state_on_node(input, node, &nodes, &leases), EndpointState::ReadyOn(_)));
         Some(Self {
-            down: serving.filter_map(|found| found.node).filter(is_down).map(str::to_owned).collect(),
+            down: down.map(str::to_owned).collect(),
             services: services.items.iter().map(|service| service.metadata.name.clone()).collect(),
             slices: slices.into_iter().cloned().collect(),
             ready,
@@ -67,9 +69,10 @@ impl DnsSnapshot {
             return self.ready;
         }
         let found: Vec<RawEndpoint<'_>> = slices.filter(|slice| self.covers(slice)).flat_map(slice_endpoints).collect();
-        let serves = |endpoint: &&RawEndpoint<'_>| {
-            endpoint.fault.is_none() && endpoint.node.is_some_and(|node| !self.down.contains(node))
-        };
-        group_by_pod(&found).iter().filter(|same| same.iter().all(serves)).count()
+        group_by_pod(&found).iter().filter(|same| same.iter().all(|endpoint| self.serves(endpoint))).count()
+    }
+
+    fn serves(&self, endpoint: &RawEndpoint<'_>) -> bool {
+        endpoint.fault.is_none() && endpoint.node.is_some_and(|node| !self.down.contains(node))
     }
 }

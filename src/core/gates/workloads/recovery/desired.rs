@@ -5,7 +5,7 @@
 //! rollback does not update the annotation, so only then is the Deployment itself read.
 
 use super::{key_of, replica_sets_by_owner};
-use crate::facts::{Deployment, Facts, Metadata, ReplicaSet};
+use crate::facts::{Facts, Metadata, ReplicaSet};
 
 /// A controller that is being deleted creates no pods.
 pub(super) const fn unless_deleted(controller: &Metadata, replicas: i64) -> i64 {
@@ -21,8 +21,8 @@ pub(crate) fn desired_by(sets: &[&ReplicaSet], facts: &Facts) -> i64 {
     }
 
     let (namespace, _, name) = key_of(last);
-    let is_owner = |found: &&Deployment| found.metadata.namespace == namespace && found.metadata.name == name;
-    match facts.rolled_back_deployments.valid().find(is_owner) {
+    let mut deployments = facts.rolled_back_deployments.valid();
+    match deployments.find(|found| found.metadata.namespace == namespace && found.metadata.name == name) {
         Some(deployment) => unless_deleted(&deployment.metadata, deployment.replicas),
         None if facts.rolled_back_deployments.is_complete() => 0,
         // Nothing shows that it was scaled to zero, so it wants the most that it is known to have had.
