@@ -141,7 +141,7 @@ fn check_engine(view: &VolumeState<'_, '_>, engine: &Engine) -> Vec<Problem> {
             ));
         }
         (_, None) => {
-            found.push(unreported(view, engine, "status.currentSize", "has an engine that does not report its size"))
+            found.push(unreported(view, engine, "status.currentSize", "has an engine that does not report its size"));
         }
     }
     found
