@@ -116,7 +116,8 @@ impl Notification {
 
     /// Adds how long workloads had no Ready pod, as a field and as a line, if there is anything to say.
     pub(crate) fn downtime(mut self, downtime: Option<&DowntimeStatus>) -> Self {
-        let Some((downtime, summary)) = downtime.zip(downtime.and_then(DowntimeStatus::summary)) else { return self };
+        let Some(downtime) = downtime else { return self };
+        let Some(summary) = downtime.summary() else { return self };
         self.content.downtime = DowntimeStatus::total([Some(downtime)]).map(|total| total.truncated(MAX_WORKLOADS));
         self.line(summary)
     }
@@ -155,9 +156,14 @@ impl Notification {
     pub(crate) fn into_entry(self, id: String, now: Timestamp) -> OutboxEntry {
         let mut content = self.content;
         let is_alert = content.needs_action || self.severity == Severity::Critical;
-        let short = content.short.take().filter(|_| is_alert);
-        content.short = is_alert
-            .then(|| Box::new(short.map_or_else(|| ShortForm::from_content(&content), |short| *short).bounded()));
+        let short = content.short.take();
+        if is_alert {
+            let short = match short {
+                Some(short) => *short,
+                None => ShortForm::from_content(&content),
+            };
+            content.short = Some(Box::new(short.bounded()));
+        }
 
         if content.lines.len() > MAX_LINES {
             // The last line can lead to the command.
@@ -180,7 +186,9 @@ impl Notification {
             text.push(ACTION_NEEDED.to_owned());
         }
         text.extend(content.lines.iter().map(|line| format!("- {line}")));
-        text.extend(Some(content.command.clone()).filter(|command| !command.is_empty()));
+        if !content.command.is_empty() {
+            text.push(content.command.clone());
+        }
         OutboxEntry {
             id,
             kind: self.kind.to_string(),
@@ -196,8 +204,7 @@ impl Notification {
     /// else its oldest.
     pub(crate) fn queue(self, outbox: &mut Vec<OutboxEntry>, owner: &str, now: Timestamp) {
         // Continue from the highest number even if entries were dropped, because receivers deduplicate by ID.
-        let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
-        let next = outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
+        let next = outbox.iter().filter_map(sequence_number).max().map_or(0, |last| last.saturating_add(1));
         mutant!(ReusesNotificationIds => let next = 0);
         while outbox.len() >= MAX_OUTBOX {
             let oldest = outbox.iter().position(|entry| is_resolved(outbox, entry));
@@ -213,6 +220,11 @@ impl Notification {
         let id = format!("{owner}/{next}/{}", self.kind);
         outbox.push(self.into_entry(id, now));
     }
+}
+
+/// The number in an ID of the form `OWNER/NUMBER/KIND`.
+fn sequence_number(entry: &OutboxEntry) -> Option<u64> {
+    entry.id.split('/').nth(1)?.parse().ok()
 }
 
 /// Whether the entry repeats an earlier one.

@@ -402,8 +402,11 @@ impl<'a> Input<'a> {
     /// Whether a run is progressing toward its own deadline. Such a run may be causing the failures, and reports them
     /// itself.
     fn is_run_active(&self) -> bool {
-        let halted = || self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
-        self.facts.maintenances.valid().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
+        self.facts.maintenances.valid().any(|run| run.in_flight() && run.phase != Phase::Held) && !self.is_halted()
+    }
+
+    fn is_halted(&self) -> bool {
+        self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted)
     }
 
     /// Evaluates gate `control` for a halt and for a hold on the node.

@@ -180,17 +180,15 @@ impl PostCheck {
     /// The faults of disks and of the pod network that repeated tests have confirmed. No wait ends them.
     pub(crate) fn confirmed_faults(&self) -> Vec<(&CheckEntry, &Problem)> {
         // A node that is down or starting takes its DNS pod and its routes with it.
-        let is_cause = |line: &CheckEntry| self.lines.first().is_some_and(|first| first.id == line.id);
-        let lines = self.lines.iter().filter(|line| line.id == HOSTS || (line.id == POD_NETWORK && is_cause(line)));
+        let is_network_the_cause = self.lines.first().is_some_and(|first| first.id == POD_NETWORK);
+        let lines =
+            self.lines.iter().filter(|line| line.id == HOSTS || (line.id == POD_NETWORK && is_network_the_cause));
 
-        let is_confirmed = |part: &Problem| {
-            let is_tested = [Reason::HostMountMissing, Reason::HostMountReadOnly, Reason::CanaryFailed];
-            part.status == Status::Block && part.outlook.heals == SelfResolving::No && is_tested.contains(&part.reason)
-        };
-        let parts = lines
-            .filter(|line| line.status == Status::Block)
-            .flat_map(|line| line.problems.iter().map(move |part| (line, part)));
-        parts.filter(|(_, part)| is_confirmed(part)).collect()
+        let mut faults = Vec::new();
+        for line in lines.filter(|line| line.status == Status::Block) {
+            faults.extend(line.problems.iter().filter(|part| is_confirmed(part)).map(|part| (line, part)));
+        }
+        faults
     }
 
     /// Summarizes the blocking results, as in `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. `None` if there
@@ -207,6 +205,12 @@ impl PostCheck {
         let cause = first.explanation.as_ref().map_or(&first.message, |parts| &parts.cause);
         Some(format!("{}: {} ({}): {cause}", counts.join(", "), first.id, first.reason))
     }
+}
+
+/// Whether a test of a disk or of the pod network has found the problem, and it will not resolve by itself.
+fn is_confirmed(part: &Problem) -> bool {
+    let tested = [Reason::HostMountMissing, Reason::HostMountReadOnly, Reason::CanaryFailed];
+    part.status == Status::Block && part.outlook.heals == SelfResolving::No && tested.contains(&part.reason)
 }
 
 /// An additional check that is not a gate.
@@ -410,9 +414,13 @@ pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
 
     let verdict = worst(&lines);
     // The sort is stable, so equal results stay in table order.
-    let depth = |line: &CheckEntry| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
-    lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
+    lines.sort_by_key(|line| (std::cmp::Reverse(line.status), causal_order(line)));
     PostCheck { verdict, lines, skipped: skipped_sources(request), damage: Damage::assess(&input) }
+}
+
+/// The position of a failed check in [`CAUSES`]. All other results follow those.
+fn causal_order(line: &CheckEntry) -> usize {
+    CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown).unwrap_or(CAUSES.len())
 }
 
 /// The workloads at one time, for a later post-check.
@@ -480,7 +488,10 @@ fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
 /// Turns the pass of a cluster with one DNS replica into a warning, if the settings require more for a reboot.
 fn warn_of_single_dns_replica(lines: &mut [CheckEntry], request: &PostCheckInput<'_>) {
     let wanted = request.settings.coredns.min_replicas;
-    let Some(dns) = dns_replicas::single_by_design(request.facts).filter(|_| wanted > 1) else { return };
+    let Some(dns) = dns_replicas::single_by_design(request.facts) else { return };
+    if wanted <= 1 {
+        return;
+    }
     let id = GateId::CorednsReplicas.as_str();
     let Some(passed) = lines.iter_mut().find(|line| line.id == id && line.status == Status::Pass) else { return };
 
@@ -518,11 +529,11 @@ fn skipped_sources(request: &PostCheckInput<'_>) -> Vec<SourceId> {
 /// Evaluates one gate, or returns `None` if it is off. For a dump it uses moment `start`, where missing live data is
 /// not an error.
 fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> Option<CheckEntry> {
-    let live_only = |source: &SourceId| matches!(source, SourceId::ApiServers | SourceId::Matrix);
-    let as_before_a_run = request.is_dump && gate.reads.iter().any(live_only) && gate.moments.contains(&Moment::Start);
+    let needs_live_data = gate.reads.iter().any(|source| matches!(source, SourceId::ApiServers | SourceId::Matrix));
+    let as_before_a_run = request.is_dump && needs_live_data && gate.moments.contains(&Moment::Start);
     let moment = if as_before_a_run { Moment::Start } else { Moment::Settle };
     let finding = gate.evaluate(&GateInput { moment, ..*input })?;
-    let until = (gate.id == GateId::LonghornVolumes && finding.blocks()).then(|| replenishment_ends(input)).flatten();
+    let until = if gate.id == GateId::LonghornVolumes && finding.blocks() { replenishment_ends(input) } else { None };
     Some(CheckEntry { until, ..line(gate.id.as_str(), finding) })
 }
 

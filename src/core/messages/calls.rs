@@ -47,12 +47,18 @@ impl ProblemKey {
 
     /// One for each problem that blocks, from the parts of each blocking finding. Empty unless all name their object.
     pub(crate) fn of_parts<'a>(findings: impl Iterator<Item = &'a [Problem]>) -> Vec<Self> {
-        let of_finding = |parts: &[Problem]| {
-            let blocking = parts.iter().filter(|part| part.status >= Status::Unknown);
-            let keys = blocking.map(|part| Some(Self::new(part.reason.as_str(), &part.subject()?.object)));
-            keys.collect::<Option<Vec<_>>>().filter(|keys| !keys.is_empty())
-        };
-        findings.map(of_finding).collect::<Option<Vec<_>>>().unwrap_or_default().concat()
+        let mut keys = Vec::new();
+        for parts in findings {
+            let known = keys.len();
+            for part in parts.iter().filter(|part| part.status >= Status::Unknown) {
+                let Some(subject) = part.subject() else { return Vec::new() };
+                keys.push(Self::new(part.reason.as_str(), &subject.object));
+            }
+            if keys.len() == known {
+                return Vec::new();
+            }
+        }
+        keys
     }
 }
 
@@ -90,22 +96,22 @@ impl<'a> EarlierNotifications<'a> {
 
     /// The delivered calls for a problem that had at least this severity.
     fn about(&self, problem: &String, severity: Severity) -> Vec<&'a OutboxEntry> {
-        let is_about = |entry: &&OutboxEntry| {
-            entry.call().is_some_and(|content| {
-                let names_it = content.short.as_ref().is_some_and(|short| short.failures.contains(problem));
-                entry.id == *problem || content.problems.contains(problem) || names_it
-            })
-        };
-        let is_as_severe = |entry: &&OutboxEntry| severity != Severity::Critical || entry.severity == severity.as_str();
-
-        let all = self.open.iter().copied().filter(is_about).chain(self.windows.iter().copied().take_while(is_about));
+        let open = self.open.iter().copied().filter(|entry| is_call_about(entry, problem));
+        let of_windows = self.windows.iter().copied().take_while(|entry| is_call_about(entry, problem));
         let ends =
             self.ends.iter().filter(|end| end.content.as_ref().is_some_and(|end| end.problems.contains(problem)));
         let ended = ends.filter_map(|end| end.created_at.instant()).max();
-        all.filter(is_as_severe)
+        open.chain(of_windows)
+            .filter(|entry| severity != Severity::Critical || entry.severity == severity.as_str())
             .filter(|entry| !entry.delivered_to.is_empty() && entry.created_at.instant() > ended)
             .collect()
     }
+}
+
+fn is_call_about(entry: &OutboxEntry, problem: &String) -> bool {
+    let Some(content) = entry.call() else { return false };
+    let names_it = content.short.as_ref().is_some_and(|short| short.failures.contains(problem));
+    entry.id == *problem || content.problems.contains(problem) || names_it
 }
 
 /// A window report that only repeated a call does not count, or nightly reports would put off the reminder for ever.
@@ -137,8 +143,10 @@ impl Notification {
         let mut notified: BTreeSet<&String> = earlier.iter().flatten().flat_map(|entry| &entry.delivered_to).collect();
         notified
             .retain(|name| earlier.iter().all(|entries| entries.iter().any(|entry| entry.delivered_to.contains(name))));
-        let is_recent = |name: &String| earlier.iter().all(|entries| was_recently_called(name, entries, now));
-        let (recent, due): (Vec<String>, Vec<String>) = notified.into_iter().cloned().partition(is_recent);
+        let (recent, due): (Vec<String>, Vec<String>) = notified
+            .into_iter()
+            .cloned()
+            .partition(|name| earlier.iter().all(|entries| was_recently_called(name, entries, now)));
 
         self.content.already_notified = recent;
         match earlier.iter().flatten().filter_map(|entry| entry.created_at.instant()).min() {

@@ -57,9 +57,17 @@ impl Failure {
 
     /// The clauses that follow the subject.
     fn clauses(&self) -> Vec<String> {
-        let since = self.event.as_ref().map(|event| format!(" since {event}"));
-        let action = (self.state == State::NotReturned).then(|| " from its maintenance".to_owned());
-        since.into_iter().chain(action).chain(self.stops_reboots.then(|| ", so reboots wait".to_owned())).collect()
+        let mut clauses = Vec::new();
+        if let Some(event) = &self.event {
+            clauses.push(format!(" since {event}"));
+        }
+        if self.state == State::NotReturned {
+            clauses.push(" from its maintenance".to_owned());
+        }
+        if self.stops_reboots {
+            clauses.push(", so reboots wait".to_owned());
+        }
+        clauses
     }
 
     /// The subject with its clauses.
@@ -132,9 +140,12 @@ impl Failure {
             short = short.step(&format!("{} ({})", second.next.advice, second.name()), &second.next.command);
         }
 
-        let is_new = |command: &String| short.steps.iter().all(|step| step.command != *command);
-        let last = replaced.steps.last().filter(|step| short.steps.len() < 2 && is_new(&step.command)).cloned();
-        short.steps.extend(last);
+        if short.steps.len() < 2
+            && let Some(last) = replaced.steps.last()
+            && short.steps.iter().all(|step| step.command != last.command)
+        {
+            short.steps.push(last.clone());
+        }
         short
     }
 }
@@ -166,8 +177,15 @@ impl Failures {
         let Some(subject) = subject else { return (machines.next(), None) };
 
         let lead = self.open().find(|machine| machine.may_explain(subject)).unwrap_or(subject);
-        let own = Some(subject).filter(|subject| *subject != lead && !subject.is_effect);
-        (Some(lead), machines.find(|machine| *machine != lead).or(own))
+        let second = match machines.find(|machine| *machine != lead) {
+            None if subject != lead && !subject.is_effect => Some(subject),
+            machine => machine,
+        };
+        (Some(lead), second)
+    }
+
+    fn is_listed(&self, other: &OtherProblem) -> bool {
+        self.iter().any(|failure| failure.has_object_of(&other.object))
     }
 
     /// Adds the list to a notification. The first failure that `is_subject` replaces its short form, because the
@@ -179,20 +197,27 @@ impl Failures {
         let leads_with_application = lead.is_some_and(Failure::is_down);
         let down: Vec<&Failure> = self.open().filter(|one| one.is_down() && !leads_with_application).collect();
 
-        let both = lead.zip(second).map(|(lead, second)| format!("{}, and {}", lead.subject(), second.subject()));
-        let both = both.filter(|both| down.is_empty() && fits(both));
-        let is_told =
-            |one: &Failure| Some(one) == lead || (both.is_some() && Some(one) == second) || down.contains(&one);
+        let both = match (lead, second) {
+            (Some(lead), Some(second)) if down.is_empty() => joint_subject(lead, second),
+            _ => None,
+        };
+        let mut told = down.clone();
+        told.extend(lead);
+        if both.is_some() {
+            told.extend(second);
+        }
 
         // A report is complete, while an alert has only what needs the user.
         let is_report = matches!(notification.kind, MessageKind::Report | MessageKind::Night);
         let shown: Vec<&Failure> = self.iter().filter(|one| is_report || !one.is_accepted_by_user()).collect();
 
         // Many checks fail for a node that is down, and would leave no room for the applications.
-        let is_listed = |other: &OtherProblem| self.iter().any(|failure| failure.has_object_of(&other.object));
-        let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !is_listed(other));
-        let (also_down, listed): (Vec<&Failure>, Vec<&Failure>) =
-            shown.iter().copied().filter(|one| !is_told(one)).partition(|one| one.is_down() && one.accepted.is_none());
+        let unlisted = std::mem::take(&mut notification.others).into_iter().filter(|other| !self.is_listed(other));
+        let (also_down, listed): (Vec<&Failure>, Vec<&Failure>) = shown
+            .iter()
+            .copied()
+            .filter(|one| !told.contains(one))
+            .partition(|one| one.is_down() && one.accepted.is_none());
         let mut others: Vec<String> = also_down.into_iter().map(Failure::subject).collect();
         if lead.is_some() && subject.is_none() {
             others.push(own.subject.clone());
@@ -209,14 +234,15 @@ impl Failures {
             (short.subject, short.clauses) = (both.clone(), Vec::new());
         }
 
-        let mut said: BTreeSet<String> = self.iter().filter(|one| is_told(one)).map(Failure::subject).collect();
+        let mut said: BTreeSet<String> = self.iter().filter(|one| told.contains(one)).map(Failure::subject).collect();
         said.insert(short.subject.clone());
         others.retain(|other| said.insert(other.clone()));
 
         // What else is wrong matters more than the details of the cause.
-        let also = (!others.is_empty()).then(|| format!("Also: {}.", list(&others, MAX_OTHERS)));
-        let position = short.lines.len().min(1);
-        short.lines.splice(position..position, also);
+        if !others.is_empty() {
+            let position = short.lines.len().min(1);
+            short.lines.insert(position, format!("Also: {}.", list(&others, MAX_OTHERS)));
+        }
         short.failures = self.open().map(Failure::key).collect();
         begin_with_applications(&mut short, &down);
 
@@ -231,6 +257,12 @@ impl Failures {
         notification.content.lines.splice(at..at, described);
         notification.short(short)
     }
+}
+
+/// One subject for both failures, if it fits the first line.
+fn joint_subject(lead: &Failure, second: &Failure) -> Option<String> {
+    let subject = format!("{}, and {}", lead.subject(), second.subject());
+    fits(&subject).then_some(subject)
 }
 
 fn fits(subject: &str) -> bool {

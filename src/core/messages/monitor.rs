@@ -42,18 +42,25 @@ impl Notification {
         };
         self.others.extend(others.iter().map(|finding| blockers::other_problem(finding, node)));
 
-        let line = |finding: &FindingStatus| format!("also {}: {}", finding.reason, finding.cause());
-        self.short(blockers::of_finding(worst, node).step("Details", &details))
-            .explained(worst.explain())
-            .lines(others.iter().take(MAX_LINES - 1).map(line))
-            .lines((findings.len() > MAX_LINES).then(|| format!("and {} more", findings.len() - MAX_LINES)))
+        let mut alert =
+            self.short(blockers::of_finding(worst, node).step("Details", &details)).explained(worst.explain());
+        for finding in others.iter().take(MAX_LINES - 1) {
+            alert = alert.line(format!("also {}: {}", finding.reason, finding.cause()));
+        }
+        if findings.len() > MAX_LINES {
+            alert = alert.line(format!("and {} more", findings.len() - MAX_LINES));
+        }
+        alert
             .reason(worst.reason.as_str())
             .next_step(NextStep::optional(format!("Details ({})", worst.reason), details))
     }
 
     /// Changes the short form, which begins as the headline alone.
     pub(super) fn in_short(mut self, change: impl FnOnce(ShortForm) -> ShortForm) -> Self {
-        let short = self.content.short.take().map_or_else(|| ShortForm::new(&self.content.headline), |short| *short);
+        let short = match self.content.short.take() {
+            Some(short) => *short,
+            None => ShortForm::new(&self.content.headline),
+        };
         self.short(change(short))
     }
 
@@ -94,10 +101,12 @@ pub(crate) fn recovered_paths(paths: &[String], broken: &[&String]) -> Notificat
         headline.push_str(" broken");
     }
 
-    Notification::new(MessageKind::Matrix, Severity::Info, headline)
-        .line(format!("resolved: {state}"))
-        .lines((!broken.is_empty()).then(|| format!("broken now: {}", list(broken, MAX_PATHS))))
-        .summary(&state)
+    let mut recovered =
+        Notification::new(MessageKind::Matrix, Severity::Info, headline).line(format!("resolved: {state}"));
+    if !broken.is_empty() {
+        recovered = recovered.line(format!("broken now: {}", list(broken, MAX_PATHS)));
+    }
+    recovered.summary(&state)
 }
 
 /// `is_down` is whether no replica is ready.
@@ -218,13 +227,16 @@ pub(crate) fn closed_breaker(by: EndedBy) -> Notification {
 
 /// An object that no longer counts as failing can also be gone or accepted, unless it `works`.
 pub(crate) fn ended_incidents(objects: impl Iterator<Item = Object>, works: impl Fn(&Object) -> bool) -> Notification {
-    let describe = |object: Object| match (works(&object), object) {
-        (true, Object::Node(name)) => format!("{name} is Ready again"),
-        (false, Object::Node(name)) => format!("maint no longer waits for {name}"),
-        (_, Object::Volume(name)) => format!("volume {name} is no longer faulted"),
-        (true, Object::Workload(workload)) => format!("{} works again", workload.name),
-        (false, Object::Workload(workload)) => format!("maint no longer waits for {}", workload.full_name()),
-    };
-    let ends: BTreeSet<String> = objects.map(describe).collect();
+    let ends: BTreeSet<String> = objects.map(|object| describe_end(&object, works(&object))).collect();
     Notification::resolved(MessageKind::Incident, &Vec::from_iter(ends).join("; "))
+}
+
+fn describe_end(object: &Object, works: bool) -> String {
+    match object {
+        Object::Node(name) if works => format!("{name} is Ready again"),
+        Object::Node(name) => format!("maint no longer waits for {name}"),
+        Object::Volume(name) => format!("volume {name} is no longer faulted"),
+        Object::Workload(workload) if works => format!("{} works again", workload.name),
+        Object::Workload(workload) => format!("maint no longer waits for {}", workload.full_name()),
+    }
 }

@@ -83,9 +83,14 @@ impl Fail<'_> {
 impl Report<'_> {
     /// Begins with the result, followed by what an unclean stop has done and by the cause of the boots.
     fn notification(&self, severity: Severity, result: String) -> Notification {
-        let started = self.check.after_shutdown.then(|| "applications were started after the shutdown".to_owned());
-        let loss = self.loss.as_ref().map(|loss| loss.description.clone());
-        let parts: Vec<String> = [Some(result), loss, started, reboots(self.check)].into_iter().flatten().collect();
+        let mut parts = vec![result];
+        if let Some(loss) = &self.loss {
+            parts.push(loss.description.clone());
+        }
+        if self.check.after_shutdown {
+            parts.push("applications were started after the shutdown".to_owned());
+        }
+        parts.extend(reboots(self.check));
         Notification::new(MessageKind::PostCheck, severity, parts.join("; ")).line(trigger(self.check))
     }
 
@@ -157,9 +162,11 @@ impl Report<'_> {
 
         let mut failed = self
             .notification(severity, format!("post-check {}: {cause}", fail.result()))
-            .line(format!("maint restarted nothing{}", fail.effect()))
-            .lines(fail.blocks_runs.then(|| format!("to let runs start despite this: {}", accept.code())))
-            .findings(self.name, fail.findings, node);
+            .line(format!("maint restarted nothing{}", fail.effect()));
+        if fail.blocks_runs {
+            failed = failed.line(format!("to let runs start despite this: {}", accept.code()));
+        }
+        failed = failed.findings(self.name, fail.findings, node);
         // A pod that is away from its data has its own command. No alert may seem to be only about a crash meanwhile.
         if let Some(first) = fail.away.first() {
             failed = failed.short(first.short(facts, settings, now));

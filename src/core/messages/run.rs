@@ -115,10 +115,14 @@ impl RunMessages<'_> {
         // A node that is switched off on purpose may stay off for longer.
         let late = if spec.scope == POWER_OFF_SCOPE { "the node is still up" } else { "you have not finished" };
         let mut go = Notification::new(MessageKind::Go, Severity::Info, format!("{node} is ready: {action} now"))
-            .line(format!("{node} is {state}, and all gates passed"))
-            .lines((!spec.reason.is_empty()).then(|| format!("requested for: {}", spec.reason)))
-            .lines(until.map(|until| format!("valid until {until}; the run is held if {late} by then")))
-            .next_step(step);
+            .line(format!("{node} is {state}, and all gates passed"));
+        if !spec.reason.is_empty() {
+            go = go.line(format!("requested for: {}", spec.reason));
+        }
+        if let Some(until) = until {
+            go = go.line(format!("valid until {until}; the run is held if {late} by then"));
+        }
+        go = go.next_step(step);
         go.content.expires_at = deadline;
         go
     }

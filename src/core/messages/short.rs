@@ -88,7 +88,6 @@ impl ShortForm {
 
     /// Sanitizes every part, and leaves out what does not fit.
     pub(super) fn bounded(mut self) -> Self {
-        let clean = |text: &str| plain(&redact_urls(&sanitize(text))).into_owned();
         self.subject = shorten(&clean(&self.subject), super::MAX_LINE_CHARS);
         self.clauses = self.clauses.iter().map(|clause| shorten(&clean(clause), super::MAX_LINE_CHARS)).collect();
         self.failures.truncate(MAX_FAILURES);
@@ -124,8 +123,16 @@ impl Notification {
 
     /// Takes the short form in order to change it.
     pub(crate) fn take_short(&mut self) -> ShortForm {
-        self.content.short.take().map_or_else(|| ShortForm::from_content(&self.content), |short| *short)
+        match self.content.short.take() {
+            Some(short) => *short,
+            None => ShortForm::from_content(&self.content),
+        }
     }
+}
+
+/// The text sanitized, with its URLs redacted, and without the marks of commands.
+fn clean(text: &str) -> String {
+    plain(&redact_urls(&sanitize(text))).into_owned()
 }
 
 /// The characters outside backticks.

@@ -55,25 +55,34 @@ pub(super) fn start_step() -> NextStep {
 }
 
 pub(crate) fn stopped(why: Stopped<'_>) -> Notification {
-    let still = |shutdown: &Shutdown, mut cause: String| {
-        cause.extend(shutdown.result().warning().map(|warning| format!("; {warning}")));
-        ("the cluster is still shut down", cause)
-    };
-    let cannot_start = |cause: &str| ("applications cannot start", format!("the service cannot {cause}"));
     let (headline, cause) = match why {
         Stopped::NoBoot(shutdown, seconds) => {
             let (author, age) = (shutdown.author(), duration(seconds));
-            still(shutdown, format!("{author} began a shutdown {age} ago, and no node has reported a new boot"))
+            still_shut_down(
+                shutdown,
+                format!("{author} began a shutdown {age} ago, and no node has reported a new boot"),
+            )
         }
         Stopped::StillRunning(shutdown, nodes) => {
             let rule = "applications start when all nodes were switched off and on";
-            still(shutdown, format!("{rule}, and {nodes} never went off after the latest shutdown"))
+            still_shut_down(shutdown, format!("{rule}, and {nodes} never went off after the latest shutdown"))
         }
         Stopped::UnreadableRecord(error) => ("the cluster may be shut down", error.to_owned()),
         Stopped::Unreadable(source) => cannot_start(&format!("read {source}")),
         Stopped::PolicyRemains => cannot_start("remove the policy; check its permissions"),
     };
     alert(headline, Reason::ClusterShutDown).line(cause).next_step(start_step())
+}
+
+/// The headline, and the cause followed by the warning about the shutdown's result.
+fn still_shut_down(shutdown: &Shutdown, mut cause: String) -> (&'static str, String) {
+    cause.extend(shutdown.result().warning().map(|warning| format!("; {warning}")));
+    ("the cluster is still shut down", cause)
+}
+
+/// The headline and the cause if the service cannot do `what`.
+fn cannot_start(what: &str) -> (&'static str, String) {
+    ("applications cannot start", format!("the service cannot {what}"))
 }
 
 /// Says that the command has failed or vanished. Without its policy, it has stopped nothing.
@@ -85,11 +94,14 @@ pub(crate) fn failed(failure: &ShutdownFailure, may_have_policy: bool) -> Notifi
     };
     let mut remaining = failure.remaining.iter().map(|one| format!("not stopped: {one}"));
     let again = command!("maint shutdown");
-    alert(headline, Reason::ClusterShutDown)
+    let mut failed = alert(headline, Reason::ClusterShutDown)
         .leading([format!("a power-off now may lose data: {}", failure.cause)])
         .leading(remaining.next())
-        .lines(remaining)
-        .lines((failure.omitted > 0).then(|| format!("and {} more", failure.omitted)))
+        .lines(remaining);
+    if failure.omitted > 0 {
+        failed = failed.line(format!("and {} more", failure.omitted));
+    }
+    failed
         .line(format!("to try again: {again}"))
         .in_short(|short| short.step("To try again", &again))
         .remedy(start_step())
@@ -154,11 +166,14 @@ pub(crate) fn waited_for(awaited: &str, seconds: i64) -> String {
 
 /// Says that pods start without what maint has `awaited`. The primaries of the `databases` are on nodes that are off.
 pub(crate) fn incomplete(awaited: &str, seconds: i64, databases: &[&String]) -> Notification {
-    let names = list(databases, MAX_NAMES);
-    let stranded = format!("a database cannot start while the node of its primary's volume is off: {names}");
-    Notification::new(MessageKind::Shutdown, Severity::Warning, "applications start, but the cluster is incomplete")
+    let headline = "applications start, but the cluster is incomplete";
+    let mut warning = Notification::new(MessageKind::Shutdown, Severity::Warning, headline)
         .line(waited_for(awaited, seconds))
-        .line(NO_LONGER_SAFE)
-        .lines((!databases.is_empty()).then_some(stranded))
-        .next_step(NextStep::required("To see what is missing", command!("maint post-check --timeout 0s")))
+        .line(NO_LONGER_SAFE);
+    if !databases.is_empty() {
+        let names = list(databases, MAX_NAMES);
+        warning =
+            warning.line(format!("a database cannot start while the node of its primary's volume is off: {names}"));
+    }
+    warning.next_step(NextStep::required("To see what is missing", command!("maint post-check --timeout 0s")))
 }

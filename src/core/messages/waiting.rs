@@ -34,13 +34,14 @@ pub(crate) fn blocked(first: Blocked<'_>, all: &[Blocked<'_>], outlook: &str) ->
         .clause(format!(", so {} cannot reboot", few(&alike)));
 
     let headline = format!("{} cannot reboot in the next window", list(all.iter().map(|one| one.node), MAX_LISTED));
-    Notification::new(MessageKind::Forecast, Severity::Warning, headline)
+    let mut alert = Notification::new(MessageKind::Forecast, Severity::Warning, headline)
         .short(blockers::with_way_out(short, first.request.and(Some(reason)), first.request.unwrap_or_default()))
         .attention(Attention::BeforeWindow)
-        .explained(Explanation { effect: outlook.to_owned(), ..first.finding.explain() }.bounded())
-        .lines((!others.is_empty()).then(|| format!("also blocked: {others}")))
-        .reason(reason.as_str())
-        .remedy(NextStep::required("Details", plan))
+        .explained(Explanation { effect: outlook.to_owned(), ..first.finding.explain() }.bounded());
+    if !others.is_empty() {
+        alert = alert.line(format!("also blocked: {others}"));
+    }
+    alert.reason(reason.as_str()).remedy(NextStep::required("Details", plan))
 }
 
 impl Blocked<'_> {
@@ -142,8 +143,11 @@ pub(crate) fn overdue(oldest: &Late<'_>, all: &[Late<'_>], mode: Mode, now: Time
     let blocker = reason.parse().ok().filter(|reason| *reason != Reason::Halted);
 
     let mut alert = Notification::new(MessageKind::Overdue, Severity::Warning, overdue_subject(&nodes))
-        .leading([oldest.describe(now)])
-        .leading((names != few(&nodes)).then(|| format!("overdue: {names}")))
+        .leading([oldest.describe(now)]);
+    if names != few(&nodes) {
+        alert = alert.leading([format!("overdue: {names}")]);
+    }
+    alert = alert
         .lines(all.iter().take(MAX_LISTED).skip(1).map(|one| one.describe(now)))
         .in_short(|short| blockers::with_way_out(short, blocker, &oldest.wait.request.metadata.name));
     for skip in all.iter().take(MAX_LISTED).filter_map(|one| one.skip) {

@@ -71,11 +71,11 @@ fn regressions<'a>(results: &'a Results<'_>) -> impl Iterator<Item = (&'a str, &
 
 /// The verdict line of the status.
 pub(crate) fn verdict_line(input: &WindowInput<'_>, results: &Results<'_>, verdict: WindowVerdict) -> String {
-    let part = |(result, nodes): (NodeResult, Vec<&str>)| {
+    let mut parts = Vec::new();
+    for (result, nodes) in nodes_by_result(results) {
         let label = if result == NodeResult::Verified { "maintained and verified" } else { result.label() };
-        format!("{} {label} ({})", count(nodes.len(), "node"), list(&nodes, MAX_NOTIFIED))
-    };
-    let mut parts: Vec<String> = nodes_by_result(results).into_iter().map(part).collect();
+        parts.push(format!("{} {label} ({})", count(nodes.len(), "node"), list(&nodes, MAX_NOTIFIED)));
+    }
     if parts.is_empty() {
         parts.push("no maintenance was requested".to_owned());
     }
@@ -108,19 +108,21 @@ fn unread(results: &Results<'_>) -> Option<String> {
 
 fn headline(results: &Results<'_>) -> String {
     let groups = nodes_by_result(results);
-    let with = |subject: fn(&[&str]) -> String| {
-        let parts = groups.iter().map(|(result, nodes)| format!("{} {}", subject(nodes), result.label()));
-        format!("window report: {}", parts.collect::<Vec<_>>().join("; "))
-    };
-    match with(|nodes| list(nodes, MAX_NOTIFIED)) {
+    match headline_with(&groups, |nodes| list(nodes, MAX_NOTIFIED)) {
         _ if results.is_shut_down => format!("window report: {SHUT_DOWN}"),
         _ if results.is_starting => format!("window report: {STARTING}"),
         _ if groups.is_empty() => {
             format!("window report: {}", unread(results).as_deref().unwrap_or("nothing to do"))
         }
         named if named.chars().count() <= MAX_HEADLINE_CHARS => named,
-        _ => with(|nodes| nodes.len().to_string()),
+        _ => headline_with(&groups, |nodes| nodes.len().to_string()),
     }
+}
+
+/// The headline in which `subject` stands for the nodes of each result.
+fn headline_with(groups: &BTreeMap<NodeResult, Vec<&str>>, subject: fn(&[&str]) -> String) -> String {
+    let parts = groups.iter().map(|(result, nodes)| format!("{} {}", subject(nodes), result.label()));
+    format!("window report: {}", parts.collect::<Vec<_>>().join("; "))
 }
 
 /// The notification of a window's report.
@@ -180,31 +182,25 @@ fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &st
     let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
         runs.iter().copied().partition(|run| NodeResult::from_run(&run.reported) == NodeResult::Verified);
     let mut lines: Vec<String> = others.iter().copied().map(run_line).collect();
-    let new_problem = |(node, regression): (&str, &Regression)| format!("new since the run of {node}: {regression}");
-    lines.extend(regressions(results).take(MAX_NOTIFIED / 2).map(new_problem));
-    let not_read = |(node, why): &(String, String)| format!("{REBOOT_REQUIRED} cannot be read on {node}: {why}");
-    lines.extend(results.unread.iter().take(MAX_NOTIFIED / 2).map(not_read));
+    for (node, regression) in regressions(results).take(MAX_NOTIFIED / 2) {
+        lines.push(format!("new since the run of {node}: {regression}"));
+    }
+    for (node, why) in results.unread.iter().take(MAX_NOTIFIED / 2) {
+        lines.push(format!("{REBOOT_REQUIRED} cannot be read on {node}: {why}"));
+    }
     // The line of a run that did not succeed also explains why its node is waiting again.
-    let has_line = |skipped: &&Skipped| others.iter().any(|run| run.reported.node == skipped.reported.node);
-    lines.extend(cause_lines(results.skipped.iter().filter(|request| !has_line(request))));
+    let unexplained =
+        results.skipped.iter().filter(|request| others.iter().all(|run| run.reported.node != request.reported.node));
+    lines.extend(cause_lines(unexplained));
     lines.extend(verified.into_iter().map(run_line));
     if lines.len() > MAX_NOTIFIED {
         let more = lines.split_off(MAX_NOTIFIED).len();
         lines.push(format!("and {more} more"));
     }
-    let backlog = results.skipped.first().map(|oldest| {
-        let age = oldest.reported.requested_at.instant().map(|at| input.now.duration_since(at).as_secs());
-        let age = age.map_or_else(String::new, |age| format!(", oldest request {} ago", duration(age)));
-        format!("backlog: {}{age}", count(results.skipped.len(), "node"))
-    });
     let stuck = results.skipped.iter().find(|request| request.reported.needs_action);
     let step = others.iter().find_map(|run| run.maintenance.next_steps().into_iter().next());
     let of_stuck = stuck.map(|request| way_out(input, request));
-    let unapproved =
-        results.skipped.iter().filter(|request| request.reported.reason == Reason::ApprovalRequired.as_str());
-    let unapproved: Vec<String> = unapproved.map(|request| request.reported.node.clone()).collect();
-    let approve =
-        (!unapproved.is_empty()).then(|| NextStep::optional("For the next window", approve_command(&unapproved)));
+    let approve = approval_step(results);
     let repair = regressions(results).next().map(|(_, regression)| regression.next_step());
     let repair = repair
         .or_else(|| results.unread.first().map(|_| NextStep::required("To find the cause", command!("maint doctor"))));
@@ -212,18 +208,15 @@ fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &st
     let step = step.into_iter().chain(repair).chain(of_stuck).chain(approve).min_by_key(|step| !step.required);
     let severity = if is_problem { Severity::Warning } else { Severity::Info };
     let away = regressions(results).filter(|(_, one)| one.is_away_from_data()).map(|(_, one)| one.object.clone());
-    let away = host_data::headline(away).map_or_else(String::new, |away| format!("; {away}"));
+    let away = host_data::headline(away).map_or_default(|away| format!("; {away}"));
     let report = Notification::new(MessageKind::Report, severity, headline(results) + &away)
         .lines(lines)
         .downtime(results.downtime().as_ref())
         .lines(results.notes.iter().take(MAX_NOTIFIED / 2).cloned())
-        .lines(backlog)
+        .lines(backlog(input, results))
         .lines(overdue(results))
         .lines(input.next_window().map(|next| next_window(input, &next)));
-    let is_stranded = |run: &&WindowRun<'_>| {
-        NodeResult::from_run(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
-    };
-    let report = if others.iter().any(is_stranded) { report.attention(Attention::Now) } else { report };
+    let report = if others.iter().copied().any(is_stranded) { report.attention(Attention::Now) } else { report };
     match step {
         _ if results.is_shut_down => report.reason(Reason::ClusterShutDown.as_str()).next_step(shutdown::start_step()),
         _ if results.is_starting => {
@@ -235,6 +228,29 @@ fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &st
     }
 }
 
+/// Whether the run is held for another reason than a hold on its node.
+fn is_stranded(run: &WindowRun<'_>) -> bool {
+    NodeResult::from_run(&run.reported) == NodeResult::Held && run.reported.outcome != Outcome::NodeOnHold.as_str()
+}
+
+/// The step that approves the requests which wait for an approval, if any do.
+fn approval_step(results: &Results<'_>) -> Option<NextStep> {
+    let unapproved =
+        results.skipped.iter().filter(|request| request.reported.reason == Reason::ApprovalRequired.as_str());
+    let nodes: Vec<String> = unapproved.map(|request| request.reported.node.clone()).collect();
+    if nodes.is_empty() {
+        return None;
+    }
+    Some(NextStep::optional("For the next window", approve_command(&nodes)))
+}
+
+fn backlog(input: &WindowInput<'_>, results: &Results<'_>) -> Option<String> {
+    let oldest = results.skipped.first()?;
+    let age = oldest.reported.requested_at.instant().map(|at| input.now.duration_since(at).as_secs());
+    let age = age.map_or_default(|age| format!(", oldest request {} ago", duration(age)));
+    Some(format!("backlog: {}{age}", count(results.skipped.len(), "node")))
+}
+
 fn overdue(results: &Results<'_>) -> Option<String> {
     let late = results.skipped.iter().filter(|request| request.is_overdue);
     let nodes = list(late.map(|request| &request.reported.node), MAX_NOTIFIED);
@@ -243,8 +259,8 @@ fn overdue(results: &Results<'_>) -> Option<String> {
 
 /// The step for a request that needs the user.
 fn way_out(input: &WindowInput<'_>, request: &Skipped) -> NextStep {
-    let is_cause = |workload: &Regression| workload.object == request.object && !workload.is_away_from_data();
-    if let Some(run) = input.maintenances.iter().find(|run| run.unrecovered().iter().any(is_cause)) {
+    if let Some(run) = input.maintenances.iter().find(|run| run.unrecovered().iter().any(|one| is_cause(one, request)))
+    {
         return NextStep::for_unrecovered(run.name(), run.unrecovered());
     }
 
@@ -258,6 +274,10 @@ fn way_out(input: &WindowInput<'_>, request: &Skipped) -> NextStep {
     }
 }
 
+fn is_cause(workload: &Regression, request: &Skipped) -> bool {
+    workload.object == request.object && !workload.is_away_from_data()
+}
+
 fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String {
     let status = maintenance.status.clone().unwrap_or_default();
     let result = NodeResult::from_run(run);
@@ -268,7 +288,11 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
         NodeResult::Unverified => format!("{node} {label}: a user accepted it without verification"),
         _ => format!("{node} {label} ({}): {}", run.outcome, run.message),
     }];
-    parts.extend(status.earlier_hold().filter(|_| run.was_held).map(|held| format!("was {held}")));
+    if run.was_held
+        && let Some(held) = status.earlier_hold()
+    {
+        parts.push(format!("was {held}"));
+    }
     if result == NodeResult::Verified {
         parts.extend(status.kernel_change());
         parts.extend(status.kubelet_change());
@@ -283,7 +307,11 @@ fn run_line(WindowRun { reported: run, maintenance }: &WindowRun<'_>) -> String 
     if erased > 0 {
         parts.push(format!("erased {}", count(erased, "emptyDir volume")));
     }
-    parts.extend(maintenance.spec.own_cause().and(maintenance.spec.requester()).map(|by| format!("requested by {by}")));
+    if maintenance.spec.own_cause().is_some()
+        && let Some(by) = maintenance.spec.requester()
+    {
+        parts.push(format!("requested by {by}"));
+    }
     parts.extend(run.dns.as_ref().filter(|dns| dns.had_outage()).map(ToString::to_string));
     parts.join(", ")
 }
@@ -295,20 +323,21 @@ fn cause_lines<'a>(skipped: impl Iterator<Item = &'a Skipped>) -> Vec<String> {
         let key = (!request.reported.needs_action, request.reported.reason.as_str(), request.object.as_str());
         causes.entry(key).or_default().push(request);
     }
-    let line = |group: Vec<&Skipped>| {
-        let first = &group.first()?.reported;
-        let nodes = list(group.iter().map(|skipped| &skipped.reported.node).collect::<BTreeSet<_>>(), MAX_NOTIFIED);
-        Some(match first.reason.as_str() {
-            _ if first.would_have_started => format!("{nodes} passed all gates, but the mode is observe"),
-            "" => format!("{nodes} skipped: {}", first.message),
-            reason => format!("{nodes} skipped ({reason}): {}", first.message),
-        })
-    };
-    causes.into_values().filter_map(line).collect()
+    causes.values().filter_map(|group| cause_line(group)).collect()
+}
+
+fn cause_line(group: &[&Skipped]) -> Option<String> {
+    let first = &group.first()?.reported;
+    let nodes = list(group.iter().map(|skipped| &skipped.reported.node).collect::<BTreeSet<_>>(), MAX_NOTIFIED);
+    Some(match first.reason.as_str() {
+        _ if first.would_have_started => format!("{nodes} passed all gates, but the mode is observe"),
+        "" => format!("{nodes} skipped: {}", first.message),
+        reason => format!("{nodes} skipped ({reason}): {}", first.message),
+    })
 }
 
 fn next_window(input: &WindowInput<'_>, next: &Occurrence) -> String {
     let blackout = input.settings.schedule().delaying_blackout(input.now, next);
-    let after = blackout.map_or_else(String::new, |blackout| format!(", after blackout {}", blackout.name));
+    let after = blackout.map_or_default(|blackout| format!(", after blackout {}", blackout.name));
     format!("next window: {}{after}", windows::local(next.starts_at, &next.zone))
 }

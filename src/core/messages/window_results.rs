@@ -126,11 +126,11 @@ impl<'a> Results<'a> {
 
     /// The downtime of all runs. One that did not get past the cordon stopped no pod.
     pub(crate) fn downtime(&self) -> Option<DowntimeStatus> {
-        let is_early = |phase| matches!(phase, Phase::Pending | Phase::Cordoning | Phase::BackingOut);
-        let statuses = self.runs.iter().filter_map(|run| run.maintenance.status.as_ref()).filter(|status| {
-            let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
-            status.downtime.is_some() || phases.any(|phase| phase.is_in_flight() && !is_early(phase))
-        });
+        let statuses = self
+            .runs
+            .iter()
+            .filter_map(|run| run.maintenance.status.as_ref())
+            .filter(|status| status.downtime.is_some() || got_past_cordon(status));
         DowntimeStatus::total(statuses.map(MaintenanceStatus::reported_downtime))
             .map(|all| all.truncated(MAX_WORKLOADS))
     }
@@ -152,4 +152,9 @@ impl<'a> Results<'a> {
         let has_nodes = !self.runs.is_empty() || !self.skipped.is_empty() || !self.unread.is_empty();
         !has_nodes && !self.is_shut_down && !self.is_starting
     }
+}
+
+fn got_past_cordon(status: &MaintenanceStatus) -> bool {
+    let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
+    phases.any(|phase| phase.is_in_flight() && !matches!(phase, Phase::Pending | Phase::Cordoning | Phase::BackingOut))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::boots::Boots;
 use super::{Input, reports};
 use crate::api::v1alpha1::{AcceptedFault, AcceptedFaults, MaintenanceReport};
-use crate::api::{Reason, ReportKind, Status, Time};
+use crate::api::{CheckStatus, Reason, ReportKind, Status, Time};
 use crate::facts::accepted::Accepted;
 use crate::facts::working::is_proven;
 use crate::facts::{Node, Pod};
@@ -29,8 +29,7 @@ pub(super) fn add(accepted: &mut Accepted, report: &MaintenanceReport, found: &P
         return;
     };
     // A failed read hides the faults that the user has seen.
-    let is_hidden = |id: &str| check.findings.iter().any(|shown| shown.gate == id && shown.status == Status::Block);
-    let is_unread = found.lines.iter().any(|line| line.status == Status::Unknown && is_hidden(&line.id));
+    let is_unread = found.lines.iter().any(|line| line.status == Status::Unknown && has_blocked(check, &line.id));
     if is_unread || accepted.acceptances.iter().any(|known| known.source == source) {
         return;
     }
@@ -46,6 +45,11 @@ pub(super) fn add(accepted: &mut Accepted, report: &MaintenanceReport, found: &P
         boots: nodes.map(|node| (node.metadata.name.clone(), node.boot_id.clone())).collect(),
         faults: faults.take(MAX_NAMED).collect(),
     });
+}
+
+/// Whether the report shows a block of the check with this ID.
+fn has_blocked(check: &CheckStatus, id: &str) -> bool {
+    check.findings.iter().any(|shown| shown.gate == id && shown.status == Status::Block)
 }
 
 /// Whether an accepted post-check fails only for what its acceptance does not name. That is false until the acceptance is
@@ -92,7 +96,10 @@ pub(super) fn update(accepted: &mut Accepted, input: &Input<'_>) -> Option<Strin
     accepted.acceptances.sort_by(|one, other| other.at.cmp(&one.at));
     accepted.acceptances.truncate(MAX_ACCEPTANCES);
 
-    (*accepted != Accepted::stored(facts, settings)).then(|| serde_json::json!(accepted).to_string())
+    if *accepted == Accepted::stored(facts, settings) {
+        return None;
+    }
+    Some(serde_json::json!(accepted).to_string())
 }
 
 fn read_workloads<'a>(input: &Input<'a>) -> Option<BTreeMap<String, Workload<'a>>> {

@@ -84,26 +84,31 @@ pub(super) fn to_annotate(input: &Input<'_>) -> Vec<VerifiedBoot> {
             verified.extend(check.boots.iter().map(|boot| (boot.as_str(), at)));
         }
     }
-    let is_free = |node: &str| input.control(node).is_some_and(|finding| !finding.blocks());
-    if verified.is_empty() || input.facts.maintenances.known().is_none() || !is_free(NO_NODE) {
+    if verified.is_empty() || input.facts.maintenances.known().is_none() || !is_free(NO_NODE, input) {
         return Vec::new();
     }
     let in_flight = input.in_flight();
-    let verified_boot = |node: &Node| {
-        let (name, at) = (&node.metadata.name, *verified.get(digest(node).as_str())?);
-        (!in_flight.contains(name.as_str()) && is_free(name)).then(|| VerifiedBoot {
+    let mut boots = Vec::new();
+    for node in input.facts.nodes.valid().filter(|node| !node.is_verified()) {
+        let name = &node.metadata.name;
+        let Some(&at) = verified.get(digest(node).as_str()) else { continue };
+        if in_flight.contains(name.as_str()) || !is_free(name, input) {
+            continue;
+        }
+        boots.push(VerifiedBoot {
             node: name.clone(),
             resource_version: node.metadata.resource_version.clone(),
             boot_id: node.boot_id.clone(),
             at,
-        })
-    };
-    input
-        .facts
-        .nodes
-        .valid()
-        .filter(|node| !node.is_verified())
-        .filter_map(verified_boot)
-        .take(MAX_ANNOTATIONS)
-        .collect()
+        });
+        if boots.len() == MAX_ANNOTATIONS {
+            break;
+        }
+    }
+    boots
+}
+
+/// Whether gate `control` finds neither a halt nor a hold on the node.
+fn is_free(node: &str, input: &Input<'_>) -> bool {
+    input.control(node).is_some_and(|finding| !finding.blocks())
 }

@@ -40,7 +40,12 @@ pub(super) struct Canaries {
 
 impl Canaries {
     pub(super) fn sources(&self) -> impl Iterator<Item = SourceId> {
-        DNS_READS.iter().copied().chain([SourceId::CanaryPods]).filter(|_| self.is_busy)
+        let mut sources = Vec::new();
+        if self.is_busy {
+            sources.extend(DNS_READS.iter().copied());
+            sources.push(SourceId::CanaryPods);
+        }
+        sources.into_iter()
     }
 
     pub(super) const fn is_busy(&self) -> bool {
@@ -154,8 +159,11 @@ impl Canaries {
     /// How the running attempt has ended, if it has.
     fn outcome(&self, node: &Node, record: &CanaryRecord, input: &Input<'_>) -> Option<Outcome> {
         let Input { facts, settings, now, .. } = *input;
+        let started = record.started_at?;
         // The result may be in a pod that this poll has not listed.
-        let started = record.started_at.filter(|_| facts.canary_pods.is_complete())?;
+        if !facts.canary_pods.is_complete() {
+            return None;
+        }
         let is_late = age(Some(started), now) >= settings.canary.timeout_seconds;
 
         let name = pod_name(node, record);
@@ -203,12 +211,14 @@ fn renew_contradicting_peers(records: &mut CanaryRecords, node: &Node, input: &I
     let Some(own) = records.of(node).and_then(CanaryRecord::result).cloned() else { return };
     for peer in records.peers(node, input.facts) {
         let Some(record) = records.0.get_mut(&peer.metadata.name) else { continue };
-        let may_have = |protocol: Protocol| {
-            record.outcome.is_none() || record.result().is_some_and(|result| protocol.is_answered(result))
-        };
-        let contradicts = Protocol::ALL.into_iter().any(|protocol| !protocol.is_answered(&own) && may_have(protocol));
+        let contradicts =
+            Protocol::ALL.into_iter().any(|protocol| !protocol.is_answered(&own) && may_have_answers(record, protocol));
         record.is_due |= contradicts;
     }
+}
+
+fn may_have_answers(record: &CanaryRecord, protocol: Protocol) -> bool {
+    record.outcome.is_none() || record.result().is_some_and(|result| protocol.is_answered(result))
 }
 
 /// The seconds until the next attempt on the node, if one is needed soon.
@@ -248,9 +258,11 @@ fn pod_name(node: &Node, record: &CanaryRecord) -> String {
 /// Whether the pod is missing, and would not join earlier ones that the kubelet has failed to remove.
 fn can_create(wanted: &NodePod, node: &Node, input: &Input<'_>) -> bool {
     let prefix = node_prefix(node);
-    let is_in_the_way = |pod: &CanaryPod| {
-        let has_ended = pod.exit_code.is_some() || pod.phase.is_finished();
-        pod.metadata.name == wanted.name || (pod.metadata.name.starts_with(&prefix) && !has_ended)
-    };
-    input.facts.canary_pods.is_complete() && !own_pods(input).any(is_in_the_way)
+    input.facts.canary_pods.is_complete() && !own_pods(input).any(|pod| is_in_the_way(pod, wanted, &prefix))
+}
+
+/// `prefix` begins the names of all pods for the node of the `wanted` one.
+fn is_in_the_way(pod: &CanaryPod, wanted: &NodePod, prefix: &str) -> bool {
+    let has_ended = pod.exit_code.is_some() || pod.phase.is_finished();
+    pod.metadata.name == wanted.name || (pod.metadata.name.starts_with(prefix) && !has_ended)
 }

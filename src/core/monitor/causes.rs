@@ -9,7 +9,7 @@ use super::outages::Outages;
 use super::reboots::{self, KuredLocks, Reboot};
 use super::{Input, reports, shutdown};
 use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{CheckStatus, Phase, ReportKind, VerifiedBoot, after};
+use crate::api::{CheckStatus, Phase, ReportKind, Shutdown, after};
 use crate::facts::{MaintenanceSummary, Node};
 use crate::matrix::Readiness;
 use crate::post_check::SHOWN;
@@ -51,11 +51,7 @@ impl Causes<'_> {
     /// Whether maint was just installed in a cluster whose nodes have all been Ready for longer than a post-check of
     /// their boots could have taken.
     pub(super) fn is_only_installation(&self, input: &Input<'_>) -> bool {
-        let is_long_up = |node: &&Node| {
-            let since = node.condition("Ready").and_then(|ready| ready.last_transition).filter(|_| node.is_ready());
-            since.is_some_and(|since| input.now >= after(since, input.settings.monitor.post_check_timeout_seconds))
-        };
-        self.every_node && !self.has_restart() && self.new.iter().all(is_long_up)
+        self.every_node && !self.has_restart() && self.new.iter().all(|node| is_long_up(node, input))
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = &Node> {
@@ -89,6 +85,12 @@ impl Causes<'_> {
     }
 }
 
+/// Whether the node has been Ready for as long as a post-check may take.
+fn is_long_up(node: &Node, input: &Input<'_>) -> bool {
+    let Some(since) = node.condition("Ready").and_then(|ready| ready.last_transition) else { return false };
+    node.is_ready() && input.now >= after(since, input.settings.monitor.post_check_timeout_seconds)
+}
+
 /// Finds the causes for a post-check. If Maintenances are unreadable, this is deferred to a later poll, because a run
 /// may be responsible.
 pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLocks) -> Causes<'a> {
@@ -110,8 +112,9 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
         .filter(|node| !node.boot_id.is_empty() && !node.is_verified() && !known.has_boot(node))
         .filter(|node| {
             let name = node.metadata.name.as_str();
-            let just_now = |at: &Timestamp| (*at..after(*at, SKEW_SECONDS)).contains(&input.now);
-            !in_flight.contains(name) && !succeeded.get(name).is_some_and(just_now)
+            let has_just_succeeded =
+                succeeded.get(name).is_some_and(|at| (*at..after(*at, SKEW_SECONDS)).contains(&input.now));
+            !in_flight.contains(name) && !has_just_succeeded
         })
         .partition(|node| node.metadata.annotations.contains_key(ANNOTATION_PROVEN) || known.has_node(node));
     let mut servers = Vec::new();
@@ -131,21 +134,25 @@ pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages, locks: &KuredLo
     for run in input.facts.maintenances.valid() {
         runs.entry(&run.node_name).or_default().push(run);
     }
-    let runs_of = |node: &Node| runs.get(node.metadata.name.as_str()).map_or(&[][..], Vec::as_slice);
-    let unplanned = booted.iter().copied().filter(|node| !follows_shutdown(node, input));
-    let outside = unplanned.filter_map(|node| reboots::outside_maint(node, runs_of(node), locks)).collect();
+    let mut outside = Vec::new();
+    for node in booted.iter().copied().filter(|node| !follows_shutdown(node, input)) {
+        let runs = runs.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
+        outside.extend(reboots::outside_maint(node, runs, locks));
+    }
     let due = booted.len() + new.len();
     Causes { booted, outside, new, servers, after_shutdown, every_node: due > 0 && due == counted().count() }
 }
 
 /// Whether no boot of the node has been verified since the last shutdown.
 fn follows_shutdown(node: &Node, input: &Input<'_>) -> bool {
-    input.facts.shutdown(input.settings).document().is_some_and(|shutdown| {
-        let is_before = |verified: VerifiedBoot| {
-            shutdown.boots.get(&node.metadata.name) == Some(&verified.boot_id) || verified.at < shutdown.since
-        };
-        release::has_booted(shutdown, node) && node.verified_boot().is_none_or(is_before)
-    })
+    let stored = input.facts.shutdown(input.settings);
+    let Some(shutdown) = stored.document() else { return false };
+    release::has_booted(shutdown, node) && !is_verified_since(shutdown, node)
+}
+
+fn is_verified_since(shutdown: &Shutdown, node: &Node) -> bool {
+    let Some(verified) = node.verified_boot() else { return false };
+    shutdown.boots.get(&node.metadata.name) != Some(&verified.boot_id) && verified.at >= shutdown.since
 }
 
 /// When a run last succeeded, by node.

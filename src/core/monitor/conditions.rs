@@ -48,32 +48,40 @@ pub(super) fn changes(input: &Input<'_>) -> Vec<ConditionChange> {
         return Vec::new();
     }
     let permission = Permission::from_facts(input.facts, input.settings, input.now);
-    let is_expected = |run: &&MaintenanceSummary| {
-        input.settings.monitor.node_conditions
-            && input.settings.monitor.is_enabled()
-            && (run.in_flight() || (run.phase == Phase::Pending && permission.allows(run)))
-    };
-    let runs: Vec<&MaintenanceSummary> = input.facts.maintenances.valid().filter(is_expected).collect();
-    let change = |node: &Node| {
-        let (mut set, mut remove) = (Vec::new(), Vec::new());
-        for kind in NodeCondition::ALL.iter().copied() {
-            let is_wanted = runs.iter().any(|run| run.node_name == node.metadata.name && applies(kind, run, node));
-            let present = node.condition(kind.as_str());
-            if is_wanted && present.is_none_or(|condition| condition.status != TriState::True) {
-                set.push(kind);
-            } else if !is_wanted && present.is_some_and(|condition| condition.reason == CONDITION_REASON) {
-                remove.push(kind);
-            }
+    let runs: Vec<&MaintenanceSummary> =
+        input.facts.maintenances.valid().filter(|run| has_conditions(run, permission, input)).collect();
+    input.facts.nodes.valid().filter_map(|node| change(node, &runs, input.now)).collect()
+}
+
+/// Whether the run shows in the conditions of its node.
+fn has_conditions(run: &MaintenanceSummary, permission: Permission, input: &Input<'_>) -> bool {
+    input.settings.monitor.node_conditions
+        && input.settings.monitor.is_enabled()
+        && (run.in_flight() || (run.phase == Phase::Pending && permission.allows(run)))
+}
+
+/// `None` if the node's conditions already agree with the runs.
+fn change(node: &Node, runs: &[&MaintenanceSummary], now: Timestamp) -> Option<ConditionChange> {
+    let (mut set, mut remove) = (Vec::new(), Vec::new());
+    for kind in NodeCondition::ALL.iter().copied() {
+        let is_wanted = runs.iter().any(|run| run.node_name == node.metadata.name && applies(kind, run, node));
+        let present = node.condition(kind.as_str());
+        if is_wanted && present.is_none_or(|condition| condition.status != TriState::True) {
+            set.push(kind);
+        } else if !is_wanted && present.is_some_and(|condition| condition.reason == CONDITION_REASON) {
+            remove.push(kind);
         }
-        (!set.is_empty() || !remove.is_empty()).then(|| ConditionChange {
-            node: node.metadata.name.clone(),
-            resource_version: node.metadata.resource_version.clone(),
-            set,
-            remove,
-            at: input.now,
-        })
-    };
-    input.facts.nodes.valid().filter_map(change).collect()
+    }
+    if set.is_empty() && remove.is_empty() {
+        return None;
+    }
+    Some(ConditionChange {
+        node: node.metadata.name.clone(),
+        resource_version: node.metadata.resource_version.clone(),
+        set,
+        remove,
+        at: now,
+    })
 }
 
 fn applies(kind: NodeCondition, run: &MaintenanceSummary, node: &Node) -> bool {

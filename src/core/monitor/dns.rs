@@ -54,7 +54,9 @@ impl DnsHealth {
                 continue;
             }
             health.evaluated.push(gate);
-            health.faults.extend(Some(finding).filter(|finding| reasons.contains(&finding.reason)));
+            if reasons.contains(&finding.reason) {
+                health.faults.push(finding);
+            }
         }
         health
     }
@@ -77,11 +79,11 @@ impl DnsChecks {
     pub(super) fn sources(&self, settings: &Settings, now: Timestamp) -> BTreeSet<SourceId> {
         let interval = settings.monitor.dns_seconds;
         let is_due = interval > 0 && self.checked_at.is_none_or(|at| now >= after(at, interval));
+        if !is_due || !settings.monitor.is_enabled() {
+            return BTreeSet::new();
+        }
         let gates = CHECKS.iter().filter_map(|(gate, _)| spec_of(*gate));
-        gates
-            .flat_map(|gate| gate.reads_at(Moment::Settle))
-            .filter(|_| is_due && settings.monitor.is_enabled())
-            .collect()
+        gates.flat_map(|gate| gate.reads_at(Moment::Settle)).collect()
     }
 
     /// Checks DNS if that is due. Also returns the result for the metrics.
@@ -94,7 +96,7 @@ impl DnsChecks {
         self.checked_at = Some(input.now);
         let health = DnsHealth::assess(input);
         let is_busy = !input.in_flight().is_empty() || reports::open(input.reports, ReportKind::PostCheck).is_some();
-        let found = health.faults.iter().map(|fault| fault.reason).filter(|_| !is_busy).collect();
+        let found = if is_busy { Vec::new() } else { health.faults.iter().map(|fault| fault.reason).collect() };
         let before = std::mem::replace(&mut self.suspected, found);
         let condition = if health.faults.is_empty() && health.is_complete {
             Condition::Fine(healthy_dns(&input.stored(ReportKind::Dns).findings))

@@ -70,7 +70,12 @@ pub(super) struct Examinations {
 
 impl Examinations {
     pub(super) fn sources(&self) -> impl Iterator<Item = SourceId> {
-        MOUNT_READS.into_iter().chain([SourceId::ActionPods]).filter(|_| self.has_pods)
+        let mut sources = Vec::new();
+        if self.has_pods {
+            sources.extend(MOUNT_READS);
+            sources.push(SourceId::ActionPods);
+        }
+        sources.into_iter()
     }
 
     pub(super) const fn is_busy(&self) -> bool {
@@ -105,8 +110,10 @@ impl Examinations {
 
         // A pod goes only when its result is stored.
         let is_stored = records == stored;
-        let ended = own_pods(input).filter(|pod| !current.contains(&pod.metadata.name) && !pod.is_terminating());
-        effects.delete = ended.filter(|_| is_stored).map(|pod| pod.metadata.clone()).collect();
+        if is_stored {
+            let ended = own_pods(input).filter(|pod| !current.contains(&pod.metadata.name) && !pod.is_terminating());
+            effects.delete = ended.map(|pod| pod.metadata.clone()).collect();
+        }
 
         if !matches!(facts.action_pods, Observation::NotQueried) {
             self.has_listed = facts.action_pods.is_complete_or_absent();
@@ -125,8 +132,12 @@ pub(super) fn age(time: Option<Timestamp>, now: Timestamp) -> i64 {
 }
 
 fn own_pods<'a>(input: &Input<'a>) -> impl Iterator<Item = &'a Pod> {
-    let is_own = |name: &str| name.strip_prefix(POD_PREFIX).is_some_and(|rest| rest.ends_with("-check"));
-    input.facts.action_pods.valid().filter(move |pod| is_own(&pod.metadata.name))
+    input.facts.action_pods.valid().filter(|pod| is_own(pod))
+}
+
+/// Whether the pod has a name from [`pod_name`].
+fn is_own(pod: &Pod) -> bool {
+    pod.metadata.name.strip_prefix(POD_PREFIX).is_some_and(|rest| rest.ends_with("-check"))
 }
 
 /// Each attempt has its own name, so no result counts twice.
@@ -141,10 +152,13 @@ fn host_pod(name: &str, node: &Node) -> NodePod {
 
 /// Whether the pod is missing, and would not join earlier ones that the kubelet has failed to remove.
 fn can_create(name: &str, node: &Node, input: &Input<'_>) -> bool {
-    let is_in_the_way = |pod: &Pod| {
-        pod.metadata.name == name || (pod.node_name.as_ref() == Some(&node.metadata.name) && !pod.is_finished())
-    };
-    node.is_ready() && input.facts.action_pods.is_complete() && !own_pods(input).any(is_in_the_way)
+    node.is_ready()
+        && input.facts.action_pods.is_complete()
+        && !own_pods(input).any(|pod| is_in_the_way(pod, name, node))
+}
+
+fn is_in_the_way(pod: &Pod, name: &str, node: &Node) -> bool {
+    pod.metadata.name == name || (pod.node_name.as_ref() == Some(&node.metadata.name) && !pod.is_finished())
 }
 
 /// Whether a report of the node's boot is compared with an earlier one.
@@ -208,7 +222,8 @@ impl<'a> Context<'a> {
         }
 
         let Input { settings, now, .. } = *self.input;
-        let window = settings.requests.reboot_required.then(|| reboot_file::near_window(node, settings, now)).flatten();
+        let window =
+            if settings.requests.reboot_required { reboot_file::near_window(node, settings, now) } else { None };
         if node.is_ready() && self.is_due(record, node, window.as_deref(), is_settled) {
             if let Some(window) = window {
                 record.window = window;
@@ -239,9 +254,9 @@ impl<'a> Context<'a> {
         }
         let may_repeat = has_paused && (1..HostStatus::MAX_FAILURES).contains(&status.failures);
         // The pause bounds the examinations if a clock was set back.
-        let is_refuted = || age >= MAX_PAUSE_SECONDS && reboot_file::is_refuted(self.input.facts, node, record);
-        let needs_file =
-            self.input.settings.requests.reboot_required && (reboot_file::is_due(record, window, age) || is_refuted());
+        let needs_file = self.input.settings.requests.reboot_required
+            && (reboot_file::is_due(record, window, age)
+                || (age >= MAX_PAUSE_SECONDS && reboot_file::is_refuted(self.input.facts, node, record)));
         match &self.shutdown {
             Some(shutdown) => record.shutdown != Some(shutdown.since) || may_repeat,
             None => self.is_idle && (needs_file || (self.is_free && (age >= RENEW_SECONDS || may_repeat))),
@@ -257,14 +272,18 @@ impl<'a> Context<'a> {
 
         let name = pod_name(node, status);
         let pod = pods.valid().find(|pod| pod.metadata.name == name);
-        let late = || match pod {
-            None if node.is_ready() => {
-                Examined::Failed("its pod could not be created; the service's log has the cause".to_owned())
-            }
-            _ => Examined::late(node),
-        };
-        let is_late = self.age(status.started_at.as_ref()) >= Examined::TIMEOUT_SECONDS;
-        pod.and_then(|pod| Examined::of_pod(pod, node, self.input.now)).or_else(|| is_late.then(late))
+        if let Some(pod) = pod
+            && let Some(examined) = Examined::of_pod(pod, node, self.input.now)
+        {
+            return Some(examined);
+        }
+        if self.age(status.started_at.as_ref()) < Examined::TIMEOUT_SECONDS {
+            return None;
+        }
+        if pod.is_none() && node.is_ready() {
+            return Some(Examined::Failed("its pod could not be created; the service's log has the cause".to_owned()));
+        }
+        Some(Examined::late(node))
     }
 
     fn store(&self, status: &mut HostStatus, examined: Examined, node: &Node, is_settled: bool) {
@@ -283,7 +302,10 @@ impl<'a> Context<'a> {
     }
 
     fn store_report(&self, status: &mut HostStatus, report: HostReport, node: &Node, is_settled: bool) {
-        if let Some(before) = status.before.as_ref().filter(|before| before.boot_id != report.boot_id && !is_settled) {
+        if !is_settled
+            && let Some(before) = &status.before
+            && before.boot_id != report.boot_id
+        {
             status.retries = if has_lost_storage(before, &report) { status.retries.saturating_add(1) } else { 0 };
             status.needed = self.needed(&before.manual, &status.needed, node);
             status.unused = self.unused(&status.unused, node);
@@ -308,13 +330,17 @@ impl<'a> Context<'a> {
     fn needed(&self, mounts: &[String], known: &[String], node: &Node) -> Vec<String> {
         let Input { facts, settings, .. } = *self.input;
         let stopped = facts.stopped_pods(settings).map_or_default(|record| record.pods);
-        let paths = || stopped.iter().filter(|pod| pod.node == node.metadata.name).flat_map(|pod| &pod.host_paths);
+        let paths: Vec<_> =
+            stopped.iter().filter(|pod| pod.node == node.metadata.name).flat_map(|pod| &pod.host_paths).collect();
 
         let used = needed_mounts(mounts, facts, node);
-        let is_needed = |mount: &&String| {
-            known.contains(mount) || used.contains(mount) || paths().any(|path| overlaps(mount, path))
-        };
-        mounts.iter().filter(is_needed).cloned().collect()
+        let mut needed = Vec::new();
+        for mount in mounts {
+            if known.contains(mount) || used.contains(mount) || paths.iter().any(|path| overlaps(mount, path)) {
+                needed.push(mount.clone());
+            }
+        }
+        needed
     }
 }
 

@@ -12,7 +12,7 @@ use crate::api::{Phase, ReportKind, SourceId, after};
 use crate::config::Severity;
 use crate::facts::working::is_stable;
 use crate::facts::{HarmKind, Node, Observation};
-use crate::failures::{Failure, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
+use crate::failures::{Failure, Failures, MACHINE_SOURCES, Object, Record, State, WORKLOAD_SOURCES};
 use crate::gates::other_pods::is_small_cluster;
 use crate::messages::alerts::Repeat;
 use crate::messages::monitor::ended_incidents;
@@ -52,8 +52,14 @@ impl Incidents {
     /// The sources of the list of failures, while a call is open.
     pub(super) fn sources(&self, reports: &[MaintenanceReport]) -> BTreeSet<SourceId> {
         let is_needed = self.is_watching || calls_of(reports).any(|calls| calls.is_open);
-        let workloads = WORKLOAD_SOURCES.into_iter().filter(|_| self.reads_workloads);
-        MACHINE_SOURCES.into_iter().chain(workloads).filter(|_| is_needed).collect()
+        if !is_needed {
+            return BTreeSet::new();
+        }
+        let mut sources = BTreeSet::from(MACHINE_SOURCES);
+        if self.reads_workloads {
+            sources.extend(WORKLOAD_SOURCES);
+        }
+        sources
     }
 
     /// `input` has the reports as this poll leaves them.
@@ -79,8 +85,7 @@ impl Incidents {
         }
 
         let failures = input.failures();
-        let since = |failure: &Failure| self.seen.get(&failure.object).map_or(now, |at| now.min(*at));
-        self.seen = failures.open().map(|failure| (failure.object.clone(), since(failure))).collect();
+        self.seen = failures.open().map(|failure| (failure.object.clone(), self.first_seen(failure, now))).collect();
 
         let earlier = &input.stored(ReportKind::Incident).notified;
         let mut named: Vec<String> = calls.into_iter().flat_map(|calls| calls.failures).collect();
@@ -89,12 +94,7 @@ impl Incidents {
         named.extend(earlier.clone());
         let new: Vec<&Failure> = failures.open().filter(|one| self.is_news(one, &named, input)).collect();
 
-        let lasts = |key: &&String| {
-            let is_unknown = matches!(Object::of_key(key), Some(Object::Volume(_)))
-                && !facts.longhorn_volumes.is_complete_or_absent();
-            is_unknown || failures.open().any(|failure| failure.has_object_of(key))
-        };
-        let mut keys: Vec<String> = earlier.iter().filter(lasts).cloned().collect();
+        let mut keys: Vec<String> = earlier.iter().filter(|key| may_last(key, &failures, input)).cloned().collect();
         keys.extend(new.iter().map(|failure| failure.key()));
         keys.truncate(MAX_TOLD);
         if keys.is_empty() {
@@ -102,8 +102,11 @@ impl Incidents {
             return Condition::Fine(ended_incidents(objects, |object| works(object, input)));
         }
 
-        let is_told = |failure: &&Failure| keys.iter().any(|key| failure.has_object_of(key));
-        let first = new.iter().copied().chain(failures.open()).find(is_told);
+        let first = new
+            .iter()
+            .copied()
+            .chain(failures.open())
+            .find(|failure| keys.iter().any(|key| failure.has_object_of(key)));
         let Some(alert) = failures.alert(Severity::Critical, |failure| Some(failure) == first) else {
             return Condition::Unsettled(keys);
         };
@@ -112,13 +115,22 @@ impl Incidents {
     }
 
     fn follow_recoveries(&mut self, named: &[String], input: &Input<'_>) {
-        let has_recovered = |object: &Object| match object {
+        let objects = named.iter().filter_map(|key| Object::of_key(key));
+        self.recovered =
+            objects.filter(|object| self.recovered.contains(object) || self.has_recovered(object, input)).collect();
+    }
+
+    fn has_recovered(&self, object: &Object, input: &Input<'_>) -> bool {
+        match object {
             Object::Node(_) => !self.seen.contains_key(object),
             Object::Volume(_) => !self.seen.contains_key(object) && input.facts.longhorn_volumes.is_complete(),
             Object::Workload(_) => false,
-        };
-        let objects = named.iter().filter_map(|key| Object::of_key(key));
-        self.recovered = objects.filter(|object| self.recovered.contains(object) || has_recovered(object)).collect();
+        }
+    }
+
+    /// When this leader first saw the failure, but never later than `now`.
+    fn first_seen(&self, failure: &Failure, now: Timestamp) -> Timestamp {
+        self.seen.get(&failure.object).map_or(now, |at| now.min(*at))
     }
 
     /// Whether the failure has lasted, and no open alert has it among the `named` keys.
@@ -142,6 +154,13 @@ impl Incidents {
             (state, Some(_)) => is_worse && matches!(state, State::Down(_)),
         }
     }
+}
+
+/// Whether the object of this key still fails, or is a volume that could not be read.
+fn may_last(key: &str, failures: &Failures, input: &Input<'_>) -> bool {
+    let is_unknown =
+        matches!(Object::of_key(key), Some(Object::Volume(_))) && !input.facts.longhorn_volumes.is_complete_or_absent();
+    is_unknown || failures.open().any(|failure| failure.has_object_of(key))
 }
 
 /// Whether the report has asked the user for something that is still needed.

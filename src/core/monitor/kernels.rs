@@ -21,14 +21,17 @@ pub(super) fn watch(input: &Input<'_>) -> (Condition, Option<String>) {
     let kernels = stored.updated(facts, settings, now);
     let record = (kernels != stored).then(|| serde_json::json!(kernels).to_string());
 
-    // A node that waits for its reboot may have its update already, and becomes overdue otherwise.
-    let waits = |name: &String| facts.maintenances.valid().any(|run| run.node_name == *name && !run.is_finished());
     let notified = &input.stored(ReportKind::Kernel).notified;
     let mut old: Vec<&Node> = kernels.old(facts, now).into_iter().map(|(node, _)| node).collect();
-    old.retain(|node| notified.contains(&node.metadata.name) || (node.is_ready() && !waits(&node.metadata.name)));
+    // A node that waits for its reboot may have its update already, and becomes overdue otherwise.
+    old.retain(|node| notified.contains(&node.metadata.name) || (node.is_ready() && !waits_for_reboot(node, input)));
     if old.is_empty() {
         return (Condition::Fine(no_old_kernel()), record);
     }
     let names = old.iter().map(|node| node.metadata.name.clone()).collect();
     (Condition::Wrong(AlertCause { repeat: Some(Repeat::Never), ..AlertCause::new(old_kernels(&old), names) }), record)
+}
+
+fn waits_for_reboot(node: &Node, input: &Input<'_>) -> bool {
+    input.facts.maintenances.valid().any(|run| run.node_name == node.metadata.name && !run.is_finished())
 }

@@ -79,12 +79,12 @@ fn start(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update) {
         // The time that an earlier round had left ran out while the cluster was off.
         (check.after_shutdown, check.deadline) = (true, None);
     }
-    let cause = Some(causes.describe(check)).filter(|sentence| !sentence.is_empty());
+    let cause = causes.describe(check);
     // A report without a cause was created by a user, or by a leader that died between its two writes.
     check.all_nodes |= causes.affects_all_nodes() || (check.round == 0 && report.metadata.uid.is_some());
     let is_first = report.metadata.uid.is_none() && causes.is_only_installation(input);
     check.routine = is_first || (!check.all_nodes && !causes.has_restart());
-    check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
+    check.cause = if cause.is_empty() { "its report was created".to_owned() } else { cause };
     check.round += 1;
     let already_notified = Boots::collect(&check.boots);
     let retained = input.facts.nodes.valid().filter(|node| already_notified.has_boot(node));
@@ -152,10 +152,18 @@ fn handle_success(input: &Input<'_>, update: &mut Update, found: &PostCheck, pas
         return;
     }
 
-    let hosts = found.about_hosts().filter(|_| !check.boots.is_empty()).map(str::to_owned);
-    let network = found.about_pod_network().filter(|_| input.settings.canary.enabled).map(str::to_owned);
-    let warnings = found.possible_losses().map(|line| format!("warning: {}", line.message));
-    let notes = hosts.into_iter().chain(network).chain(warnings).collect();
+    let mut notes = Vec::new();
+    if !check.boots.is_empty()
+        && let Some(hosts) = found.about_hosts()
+    {
+        notes.push(hosts.to_owned());
+    }
+    if input.settings.canary.enabled
+        && let Some(network) = found.about_pod_network()
+    {
+        notes.push(network.to_owned());
+    }
+    notes.extend(found.possible_losses().map(|line| format!("warning: {}", line.message)));
     let is_kured_ungated =
         !check.rebooted_by_kured.is_empty() && gating(input.facts, input.settings, input.now).0 == Gating::NotGated;
     let passed = update.for_text(found).passed(pass, !status.outbox.is_empty(), notes, is_kured_ungated);
@@ -173,13 +181,16 @@ fn end_acceptance(input: &Input<'_>, update: &mut Update) {
 
 /// The accepted objects that have not recovered. The checks have no evidence of a workload that has failed for long.
 fn exceptions<'a>(accepted: &'a Accepted, found: &PostCheck) -> BTreeSet<&'a String> {
-    let evidence = || found.lines.iter().flat_map(|line| &line.problems).filter_map(|part| part.subject());
     let faults = accepted.acceptances.iter().flat_map(|one| &one.faults);
-    let is_found = |object: &String| evidence().any(|evidence| evidence.object == *object);
     faults
-        .filter(|fault| fault.is_of_workload() || (fault.is_of_host() && is_found(&fault.object)))
+        .filter(|fault| fault.is_of_workload() || (fault.is_of_host() && has_problem_with(found, &fault.object)))
         .map(|fault| &fault.object)
         .collect()
+}
+
+fn has_problem_with(found: &PostCheck, object: &str) -> bool {
+    let mut subjects = found.lines.iter().flat_map(|line| &line.problems).filter_map(|part| part.subject());
+    subjects.any(|subject| *subject.object == *object)
 }
 
 fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
@@ -194,7 +205,7 @@ fn run_checks(input: &Input<'_>, check: &CheckStatus) -> PostCheck {
 fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut findings: Vec<FindingStatus>) {
     let Input { facts, settings, now, .. } = *input;
     findings.retain(FindingStatus::blocks);
-    let worst = findings.first().map_or_else(String::new, |worst| format!("{} ({})", worst.gate, worst.reason));
+    let worst = findings.first().map_or_default(|worst| format!("{} ({})", worst.gate, worst.reason));
     let has_failed_pods = findings.iter().any(|finding| finding.gate == PODS);
     let away = if has_failed_pods { pods_away_from_data(facts, settings) } else { Vec::new() };
     let is_accepted = update.report.acceptance().is_some();
@@ -223,9 +234,9 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
 
     // Only the poll at which a round fails can bring news. Reminders and incidents tell the later changes.
     let (mut keys, mut already_notified) = (Vec::new(), update.check.notified.clone());
-    let reasons = || findings.iter().map(|finding| finding.reason.to_string());
-    if !was_failed && reasons().any(|reason| !already_notified.contains(&reason)) {
-        keys.extend(reasons());
+    let reasons: Vec<String> = findings.iter().map(|finding| finding.reason.to_string()).collect();
+    if !was_failed && reasons.iter().any(|reason| !already_notified.contains(reason)) {
+        keys = reasons;
         already_notified.retain(|key| key.starts_with(CheckStatus::NOTIFIED_AWAY));
         already_notified.extend(sweep::broken_paths(input));
     }
@@ -242,13 +253,13 @@ fn handle_failure(input: &Input<'_>, update: &mut Update, found: &PostCheck, mut
 
     let of_worst: Vec<String> =
         findings.iter().take(1).flat_map(FindingStatus::failing_workloads).map(str::to_owned).collect();
-    let is_subject = move |failure: &Failure| {
-        away.is_empty() && (failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object)))
-    };
-    update.alert(
-        AlertCause { already_notified, is_subject: Box::new(is_subject), ..AlertCause::new(alert, keys) },
-        input,
-    );
+    let is_subject = Box::new(move |failure: &Failure| away.is_empty() && leads_alert(failure, &of_worst));
+    update.alert(AlertCause { already_notified, is_subject, ..AlertCause::new(alert, keys) }, input);
+}
+
+/// Whether the failure is of a node or a volume, or of a workload that the worst finding names.
+fn leads_alert(failure: &Failure, of_worst: &[String]) -> bool {
+    failure.is_machine() || of_worst.iter().any(|object| failure.has_object_of(object))
 }
 
 /// An alert before the deadline. It has no reminders, because the failure of the post-check follows.
@@ -306,7 +317,7 @@ fn to_finding_status(line: &CheckEntry) -> FindingStatus {
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
         warned: crate::api::Problem::warned_beside_blocks(&line.problems),
         // Only this gate has text of its own.
-        explanation: line.explanation.clone().filter(|_| line.id == GateId::KubeletReachability.as_str()),
+        explanation: if line.id == GateId::KubeletReachability.as_str() { line.explanation.clone() } else { None },
         outlook: line.until.map(|until| RemediationStatus {
             needs: "the end of the wait".to_owned(),
             heals: SelfResolving::Yes.to_string(),

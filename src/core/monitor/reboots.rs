@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::Input;
-use crate::api::CheckStatus;
+use crate::api::{CheckStatus, VerifiedBoot};
 use crate::facts::{MaintenanceSummary, Node};
 use crate::kured::NodeLocks;
 
@@ -48,19 +48,22 @@ pub(super) fn outside_maint<'a>(
     locks: &KuredLocks,
 ) -> Option<Reboot<'a>> {
     let last_verified = node.verified_boot();
-    let may_be_cause = |run: &&MaintenanceSummary| {
-        let reboot = &run.reboot;
-        let is_next_boot = last_verified.as_ref().is_none_or(|boot| boot.boot_id == reboot.boot_id_before);
-        reboot.is_committed
-            && reboot.is_required
-            && (reboot.boot_id_after == node.boot_id || (reboot.boot_id_after.is_empty() && is_next_boot))
-    };
-    (!runs.iter().any(may_be_cause)).then(|| Reboot { node: &node.metadata.name, by_kured: locks.explains(node) })
+    if runs.iter().any(|run| may_have_caused_boot(run, node, last_verified.as_ref())) {
+        return None;
+    }
+    Some(Reboot { node: &node.metadata.name, by_kured: locks.explains(node) })
+}
+
+fn may_have_caused_boot(run: &MaintenanceSummary, node: &Node, last_verified: Option<&VerifiedBoot>) -> bool {
+    let reboot = &run.reboot;
+    let is_next_boot = last_verified.is_none_or(|boot| boot.boot_id == reboot.boot_id_before);
+    reboot.is_committed
+        && reboot.is_required
+        && (reboot.boot_id_after == node.boot_id || (reboot.boot_id_after.is_empty() && is_next_boot))
 }
 
 /// Adds reboots to those of the earlier rounds.
 pub(super) fn record(check: &mut CheckStatus, reboots: &[Reboot<'_>]) {
-    let has = |names: &[String], node: &str| names.iter().any(|name| name == node);
     for &Reboot { node, by_kured } in reboots {
         if !has(&check.rebooted, node) && check.rebooted.len() < CheckStatus::MAX_REBOOTED {
             check.rebooted.push(node.to_owned());
@@ -69,4 +72,8 @@ pub(super) fn record(check: &mut CheckStatus, reboots: &[Reboot<'_>]) {
             check.rebooted_by_kured.push(node.to_owned());
         }
     }
+}
+
+fn has(names: &[String], node: &str) -> bool {
+    names.iter().any(|name| name == node)
 }

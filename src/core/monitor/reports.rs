@@ -118,6 +118,16 @@ fn name(kind: ReportKind, at: Timestamp) -> String {
     format!("{kind}-{}", at.strftime("%Y%m%d-%H%M%S"))
 }
 
+/// The name for the time at which its subject `started`, unless that is unknown or a report has that name.
+fn new_name(input: &Input<'_>, kind: ReportKind, started: Option<Timestamp>) -> String {
+    if let Some(wanted) = started.map(|at| name(kind, at))
+        && input.reports.iter().all(|other| other.metadata.name.as_ref() != Some(&wanted))
+    {
+        return wanted;
+    }
+    name(kind, input.now)
+}
+
 impl<'a> Input<'a> {
     /// What the open report of this kind has stored, or else nothing.
     pub(super) fn stored(&self, kind: ReportKind) -> &'a CheckStatus {
@@ -133,16 +143,15 @@ impl<'a> Input<'a> {
 
 /// Opens, changes or closes the report of this kind.
 pub(super) fn follow(input: &Input<'_>, kind: ReportKind, condition: Condition) -> Option<Update> {
-    let stored = || open(input.reports, kind).map(|_| Update::begin(input, kind, None));
     match condition {
         Condition::Unknown => None,
         Condition::Unsettled(keys) => {
-            let mut update = stored()?;
+            let mut update = Update::of_open(input, kind)?;
             update.check.notified = keys;
             Some(update)
         }
         Condition::Fine(end) => {
-            let mut update = stored()?;
+            let mut update = Update::of_open(input, kind)?;
             (update.status.verdict, update.status.message) = (Verdict::Clear.to_string(), end.report_message());
             update.check.findings.clear();
             update.send(Alert::Ended(end), |_| false, input);
@@ -170,12 +179,17 @@ impl Update {
     /// request cannot create a second report.
     pub(super) fn begin(input: &Input<'_>, kind: ReportKind, started: Option<Timestamp>) -> Self {
         let report = open(input.reports, kind).cloned().unwrap_or_else(|| {
-            let is_free = |name: &String| input.reports.iter().all(|other| other.metadata.name.as_ref() != Some(name));
-            let name = started.map(|at| name(kind, at)).filter(is_free).unwrap_or_else(|| name(kind, input.now));
+            let name = new_name(input, kind, started);
             MaintenanceReport::new(&name, MaintenanceReportSpec { kind: kind.to_string(), ..Default::default() })
         });
         let mut status = report.status.clone().unwrap_or_default();
         Self { check: status.check.take().unwrap_or_default(), report, status }
+    }
+
+    /// The open report of a kind, if there is one.
+    fn of_open(input: &Input<'_>, kind: ReportKind) -> Option<Self> {
+        open(input.reports, kind)?;
+        Some(Self::begin(input, kind, None))
     }
 
     /// Whether no leader has stored a status in the report.
@@ -225,18 +239,25 @@ impl Update {
 
     /// Queues what is due in the same write as the status. An alert also says what else is wrong now.
     fn send(&mut self, alert: Alert, is_subject: impl Fn(&Failure) -> bool, input: &Input<'_>) {
-        let with_failures = |due: Notification| {
-            let has_them = due.content.short.as_ref().is_some_and(|short| !short.failures.is_empty());
-            if has_them || (!due.content.needs_action && due.severity != Severity::Critical) {
-                return due;
-            }
-            let reports = super::with_updates(input.reports, &[(self.report.clone(), self.desired())]);
-            Input { reports: &reports, ..*input }.failures().tell(due, is_subject)
-        };
         let owner = self.report.metadata.uid.as_deref().or(self.report.metadata.name.as_deref()).unwrap_or_default();
         let mut outbox = self.status.outbox.clone();
-        alert.update(&mut outbox, owner, with_failures, input.settings, input.now);
+        alert.update(&mut outbox, owner, |due| self.with_failures(due, is_subject, input), input.settings, input.now);
         self.status.outbox = outbox;
+    }
+
+    /// Adds the list of failures to a notification that needs the user or is critical, unless it has one.
+    fn with_failures(
+        &self,
+        due: Notification,
+        is_subject: impl Fn(&Failure) -> bool,
+        input: &Input<'_>,
+    ) -> Notification {
+        let has_them = due.content.short.as_ref().is_some_and(|short| !short.failures.is_empty());
+        if has_them || (!due.content.needs_action && due.severity != Severity::Critical) {
+            return due;
+        }
+        let reports = super::with_updates(input.reports, &[(self.report.clone(), self.desired())]);
+        Input { reports: &reports, ..*input }.failures().tell(due, is_subject)
     }
 }
 
@@ -272,13 +293,18 @@ fn same_findings(old: &[FindingStatus], new: &[FindingStatus]) -> bool {
 
 /// The oldest clear report beyond the retention limit, unless one of its notifications may still be delivered.
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
-    let is_expired =
-        |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
     ReportKind::ALL.iter().copied().filter(|kind| is_of_monitor(*kind)).find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|report| verdict_of(report) == Some(Verdict::Clear)).collect();
         clear.sort_by_key(|report| &report.metadata.creation_timestamp);
         clear.truncate(clear.len().saturating_sub(MAX_RETAINED));
-        clear.into_iter().find(|report| report.status.iter().flat_map(|status| &status.outbox).all(is_expired))
+        clear.into_iter().find(|report| {
+            report.status.iter().flat_map(|status| &status.outbox).all(|entry| is_given_up(entry, input.now))
+        })
     })
+}
+
+/// Whether the notification is too old to be delivered.
+fn is_given_up(entry: &OutboxEntry, now: Timestamp) -> bool {
+    entry.created_at.instant().is_none_or(|at| now > after(at, GIVE_UP_SECONDS))
 }

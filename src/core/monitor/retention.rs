@@ -45,15 +45,22 @@ pub fn expired_runs<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -
         *last = (*last).max(run.step_started);
     }
     let repeats = Repeats::from_facts(facts, now);
-    let is_needed = |run: &MaintenanceSummary| {
+    let mut expired = Vec::new();
+    for run in facts.maintenances.valid().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal)) {
+        if !is_expired(run.step_started, settings, now) {
+            continue;
+        }
         let node = run.node_name.as_str();
-        nodes.contains(node)
-            && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run))
-    };
-    let finished = facts.maintenances.valid().filter(|run| run.phase.get().is_ok_and(Phase::is_terminal));
-    let expired = finished
-        .filter(|run| is_expired(run.step_started, settings, now) && !is_needed(run) && run.unrecovered.is_empty());
-    expired.filter(|run| run.metadata.deletion_timestamp.is_none()).take(MAX_PER_POLL).collect()
+        let is_needed = nodes.contains(node)
+            && (run.step_started >= last_success.get(node).copied().flatten() || repeats.depends_on(run));
+        if !is_needed && run.unrecovered.is_empty() && run.metadata.deletion_timestamp.is_none() {
+            expired.push(run);
+        }
+        if expired.len() == MAX_PER_POLL {
+            break;
+        }
+    }
+    expired
 }
 
 /// The reports of windows and nights to delete.
@@ -62,12 +69,16 @@ pub fn expired_reports<'a>(
     settings: &Settings,
     now: Timestamp,
 ) -> Vec<&'a MaintenanceReport> {
-    let ended = |report: &MaintenanceReport| match &report.spec.window {
+    reports.iter().filter(|report| is_expired(ended(report), settings, now)).take(MAX_PER_POLL).collect()
+}
+
+/// When the window or the night of a report ended. `None` for the other kinds.
+fn ended(report: &MaintenanceReport) -> Option<Timestamp> {
+    match &report.spec.window {
         Some(window) => window.ends_at.instant(),
         None if report.spec.kind == ReportKind::Night.as_str() => Some(report.metadata.creation_timestamp.as_ref()?.0),
         None => None,
-    };
-    reports.iter().filter(|report| is_expired(ended(report), settings, now)).take(MAX_PER_POLL).collect()
+    }
 }
 
 #[cfg(test)]

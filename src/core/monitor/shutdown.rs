@@ -102,9 +102,10 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
             notices::of_stop(input, Stopped::UnreadableRecord(&cause), &mut update);
             Effects { report: Some(update), ..Effects::default() }
         }
-        ended => {
-            Effects { report: has_just_ended(input).then(|| close(input, ended.document())), ..Effects::default() }
+        ended if has_just_ended(input) => {
+            Effects { report: Some(close(input, ended.document())), ..Effects::default() }
         }
+        _ => Effects::default(),
     }
 }
 
@@ -112,7 +113,8 @@ pub(super) fn step(input: &Input<'_>, memory: &mut Memory) -> Effects {
 fn phase(input: &Input<'_>, shutdown: &Shutdown, memory: &mut Memory, check: &mut CheckStatus) -> Phase {
     // Once a pod may have started, waiting protects nothing.
     if shutdown.is_starting || memory.is_starting() {
-        return Phase::Starting { without: Some(check.cause.clone()).filter(|cause| !cause.is_empty()) };
+        let without = if check.cause.is_empty() { None } else { Some(check.cause.clone()) };
+        return Phase::Starting { without };
     }
 
     let phase = memory.watch.observe(input, shutdown, check);
@@ -178,10 +180,13 @@ fn start(
     let step = starting.start.step(facts, settings, now);
     let waiting = &starting.start.waiting;
 
-    let lack = Some(waiting.describe().join("; ")).filter(|lack| !lack.is_empty());
-    let state = lack.map_or_default(|lack| format!(", except those that wait for their nodes ({lack})"));
+    let lack = waiting.describe().join("; ");
+    let state =
+        if lack.is_empty() { String::new() } else { format!(", except those that wait for their nodes ({lack})") };
     update.status.message.extend(["; letting the applications start", &state]);
-    if let Some(awaited) = without.filter(|_| step != StartStep::Wait) {
+    if let Some(awaited) = without
+        && step != StartStep::Wait
+    {
         notices::of_forced_start(input, shutdown, awaited, &mut update);
     }
 
@@ -207,22 +212,24 @@ fn start(
         }
     }
 
-    effects.starting = (!shutdown.is_starting && effects.lift.is_none()).then_some(shutdown.since);
+    if !shutdown.is_starting && effects.lift.is_none() {
+        effects.starting = Some(shutdown.since);
+    }
     Effects { report: Some(update), ..effects }
 }
 
 fn close(input: &Input<'_>, shutdown: Option<&Shutdown>) -> Update {
     let mut update = Update::begin(input, ReportKind::Shutdown, None);
     let check = &mut update.check;
-    let without = Some(std::mem::take(&mut check.cause)).filter(|cause| !cause.is_empty());
+    let cause = std::mem::take(&mut check.cause);
+    let without = if cause.is_empty() { None } else { Some(cause.as_str()) };
     (check.deadline, check.waited_seconds, check.boots) = (None, 0, Vec::new());
 
     update.status.verdict = Verdict::Clear.to_string();
     update.status.message = "the shutdown has ended, and applications may start".to_owned();
-    update
-        .status
-        .message
-        .extend(without.as_deref().map(|awaited| format!("; {}", waited_for(awaited, RELEASE_SECONDS))));
-    notices::of_end(input, shutdown, without.as_deref(), &mut update);
+    if let Some(awaited) = without {
+        update.status.message.extend(["; ", &waited_for(awaited, RELEASE_SECONDS)]);
+    }
+    notices::of_end(input, shutdown, without, &mut update);
     update
 }

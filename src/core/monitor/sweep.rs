@@ -74,8 +74,8 @@ impl Sweeps {
             return (Condition::Unknown, None);
         };
         let condition = self.count(input, matrix, post_check, &verified);
-        let in_doubt = |count: &i64| (1..input.settings.run.sweeps).contains(count);
-        let soon = self.broken.values().chain(self.recovered.values()).any(in_doubt);
+        let in_doubt = 1..input.settings.run.sweeps;
+        let soon = self.broken.values().chain(self.recovered.values()).any(|count| in_doubt.contains(count));
         let pause =
             if soon { input.settings.run.sweep_interval_seconds.max(input.node_count() / 10).min(slow) } else { slow };
         // Within its period, a probe only repeats its previous result.
@@ -104,16 +104,14 @@ impl Sweeps {
                 *streak = needed;
             }
         }
-        let is_left = |path: &&String| self.recovered.get(*path).is_none_or(|count| *count < needed);
-        let left: Vec<String> = reported.iter().filter(is_left).cloned().collect();
-        // A running post-check will report the paths that stay broken, and a failed one already has.
-        let is_of_post_check = |path: &String| {
-            post_check.is_some_and(|Update { status, check, .. }| {
-                (status.verdict.is_empty() && (check.all_nodes || !check.routine)) || check.notified.contains(path)
-            })
-        };
-        let is_new = |path: &String| !reported.contains(path) && !is_of_post_check(path);
-        let new = self.broken.iter().filter(|(path, count)| **count >= needed && is_new(path));
+        let left: Vec<String> = reported
+            .iter()
+            .filter(|path| self.recovered.get(*path).is_none_or(|count| *count < needed))
+            .cloned()
+            .collect();
+        let new = self.broken.iter().filter(|(path, count)| {
+            **count >= needed && !reported.contains(path) && !is_of_post_check(path, post_check)
+        });
         let mut keys: Vec<String> =
             new.map(|(path, _)| path.clone()).take(MAX_PATHS.saturating_sub(left.len())).collect();
         keys.extend(left);
@@ -129,20 +127,27 @@ impl Sweeps {
     }
 }
 
+/// A running post-check will report the paths that stay broken, and a failed one already has.
+fn is_of_post_check(path: &String, post_check: Option<&Update>) -> bool {
+    let Some(Update { status, check, .. }) = post_check else { return false };
+    (status.verdict.is_empty() && (check.all_nodes || !check.routine)) || check.notified.contains(path)
+}
+
 /// The nodes whose paths a post-check has verified, if it passes in this poll.
 fn verified_nodes<'a>(input: &Input<'a>, post_check: Option<&Update>) -> BTreeSet<&'a str> {
     let Some(Update { status, check, .. }) = post_check else { return BTreeSet::new() };
     // The post-check also passes if the gate only warns.
-    let has_passed = |finding: &FindingStatus| {
-        finding.gate == GateId::KubeletReachability.as_str() && finding.status.as_str() == Status::Pass.as_str()
-    };
-    if status.verdict != Verdict::Clear.as_str() || !check.findings.iter().any(has_passed) {
+    if status.verdict != Verdict::Clear.as_str() || !check.findings.iter().any(is_pass_of_paths) {
         return BTreeSet::new();
     }
 
     let settings = input.settings_for(check);
     let checked = input.facts.nodes.valid().filter(|node| !node.is_ignored(&settings));
     checked.map(|node| node.metadata.name.as_str()).collect()
+}
+
+fn is_pass_of_paths(finding: &FindingStatus) -> bool {
+    finding.gate == GateId::KubeletReachability.as_str() && finding.status.as_str() == Status::Pass.as_str()
 }
 
 /// Increments the streaks of `paths` and drops all others.
@@ -185,9 +190,11 @@ fn evaluated_paths<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a PathRes
     let all = input.facts.nodes.valid();
     let excluded = all.filter(|node| !node.is_ready() || node.is_ignored(input.settings));
     left_out.extend(excluded.map(|node| node.metadata.name.as_str()));
-    let counts =
-        |path: &&PathResult| !left_out.contains(path.node.as_str()) && !left_out.contains(path.server.as_str());
-    matrix.paths.iter().filter(counts).collect()
+    matrix
+        .paths
+        .iter()
+        .filter(|path| !left_out.contains(path.node.as_str()) && !left_out.contains(path.server.as_str()))
+        .collect()
 }
 
 fn findings(paths: &[&PathResult]) -> Vec<FindingStatus> {

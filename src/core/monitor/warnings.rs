@@ -54,6 +54,17 @@ fn parse_key(key: &str) -> (&str, Option<Reason>) {
     key.split_once(' ').map_or((key, None), |(node, reason)| (node, reason.parse().ok()))
 }
 
+/// Whether one of the keys stands for this cause.
+fn is_among(cause: &Blocked<'_>, keys: &[String]) -> bool {
+    keys.iter().map(|key| parse_key(key)).any(|(node, reason)| reason.is_some_and(|reason| cause.shares(node, reason)))
+}
+
+/// Whether the node is known to have no blocker but those that end in time or that a user has chosen.
+fn is_free(node: &NodeForecast) -> bool {
+    node.expected != Expectation::Unknown
+        && node.blockers.iter().all(|blocker| blocker.ends_in_time || blocker.standing().is_chosen())
+}
+
 fn object_of<'a>(cause: &Blocked<'a>) -> &'a str {
     cause.finding.evidence.first().map_or(cause.node, |evidence| &evidence.object)
 }
@@ -110,11 +121,7 @@ impl Warnings {
         // A later request of a node that has rebooted is another case.
         known.retain(|key| forecast.node(parse_key(key).0).is_some_and(|node| node.need.is_some()));
 
-        let is_new = |cause: &&Blocked<'_>| {
-            let mut notified = known.iter().map(|key| parse_key(key));
-            !notified.any(|(node, reason)| reason.is_some_and(|reason| cause.shares(node, reason)))
-        };
-        let new = causes.iter().find(is_new);
+        let new = causes.iter().find(|cause| !is_among(cause, &known));
         if let Some(first) = new.or(causes.first()) {
             let problems = causes.iter().map(|cause| ProblemKey::new(cause.finding.reason.as_str(), object_of(cause)));
             let alert = blocked(*first, &causes, &forecast.headline).about(problems);
@@ -132,10 +139,6 @@ impl Warnings {
             });
         }
 
-        let is_free = |node: &NodeForecast| {
-            node.expected != Expectation::Unknown
-                && node.blockers.iter().all(|blocker| blocker.ends_in_time || blocker.standing().is_chosen())
-        };
         self.was_clear = self.suspected.is_empty()
             && known
                 .iter()

@@ -22,7 +22,7 @@ use jiff::Timestamp;
 use super::Input;
 use crate::api::{Containers, SourceId, WorkingPods, WorkingRecord, after};
 use crate::gates::other_pods::is_small_cluster;
-use crate::post_check::{WORKLOAD_SOURCES, running_containers, sample_workloads};
+use crate::post_check::{Sample, WORKLOAD_SOURCES, running_containers, sample_workloads};
 
 /// The time between two samples.
 const SAMPLE_SECONDS: i64 = 300;
@@ -59,7 +59,9 @@ impl Samples {
 
         let stored = facts.working_record(settings);
         let due = self.due.get_or_insert(now);
-        if let Some(sample) = sample_workloads(facts, settings, now).filter(|_| now >= *due).map(|one| one.working) {
+        if let Some(Sample { working: sample, .. }) = sample_workloads(facts, settings, now)
+            && now >= *due
+        {
             *due = after(now, SAMPLE_SECONDS);
             // A workload leaves the record at its second failing sample, because the first may be a part of the stop.
             let earlier = self.last.replace(sample.clone()).or_else(|| Some(stored.as_ref()?.workloads.clone()));

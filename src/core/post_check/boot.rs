@@ -21,18 +21,23 @@ impl<'a> BootTimes<'a> {
     pub(super) fn from_facts(facts: &'a Facts) -> Self {
         let mut ended: BTreeMap<&str, Option<Timestamp>> = BTreeMap::new();
         for pod in facts.workload_pods.valid().chain(facts.daemon_pods.valid()) {
-            if let Some((node, exit)) = pod.node_name.as_deref().zip(exit_by_node(pod)) {
+            if let Some(node) = pod.node_name.as_deref()
+                && let Some(exit) = exit_by_node(pod)
+            {
                 let latest = ended.entry(node).or_default();
                 *latest = (*latest).max(exit.at);
             }
         }
 
-        let booted = |node: &'a Node| {
+        let mut times = BTreeMap::new();
+        for node in facts.nodes.valid().filter(|node| node.is_ready()) {
             let name = node.metadata.name.as_str();
             let became_ready = node.condition("Ready").and_then(|ready| ready.last_transition);
-            Some((name, became_ready.max(ended.get(name).copied().flatten())?))
-        };
-        Self(facts.nodes.valid().filter(|node| node.is_ready()).filter_map(booted).collect())
+            if let Some(booted) = became_ready.max(ended.get(name).copied().flatten()) {
+                times.insert(name, booted);
+            }
+        }
+        Self(times)
     }
 
     /// `None` also if the time is that of an earlier boot, or of a clock that was behind.

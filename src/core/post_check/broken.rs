@@ -19,26 +19,37 @@ pub(crate) fn broken_workloads(
     is_rest_healthy: bool,
     now: Timestamp,
 ) -> Vec<(String, String)> {
-    let Some(record) = record::before_boot(facts, settings).filter(|_| facts.workload_pods.is_complete()) else {
+    let Some(record) = record::before_boot(facts, settings) else { return Vec::new() };
+    if !facts.workload_pods.is_complete() {
         return Vec::new();
-    };
+    }
     let pods = facts.workload_pods.valid().collect();
     let all = recovery::group(pods, facts);
     let accepted = Accepted::from_facts(facts, settings, now);
-    let is_accepted = |object: &str| accepted.workloads().any(|(_, fault)| fault.object == object && fault.ready == 0);
-    let worked: Vec<_> =
-        with_bare_pods(all, facts).filter(|(object, _)| record.of(object) > 0 && !is_accepted(object)).collect();
+    let worked: Vec<_> = with_bare_pods(all, facts)
+        .filter(|(object, _)| record.of(object) > 0 && !is_accepted_as_down(object, &accepted))
+        .collect();
 
     let live = || worked.iter().flat_map(|(_, workload)| &workload.pods).copied().filter(|pod| pod.is_live());
-    let is_starting = |pod: &Pod| !pod.is_ready() && Fault::find(pod, now).is_none();
     let last_ready = live().filter(|pod| is_working(pod, now)).filter_map(readiness_changed).max();
-    let returned = (is_rest_healthy && !live().any(is_starting)).then(|| last_ready.unwrap_or(Timestamp::UNIX_EPOCH));
+    let has_settled = is_rest_healthy && !live().any(|pod| is_starting(pod, now));
+    let returned = has_settled.then(|| last_ready.unwrap_or(Timestamp::UNIX_EPOCH));
 
-    let down = worked.iter().filter(|(_, workload)| workload.count(|pod| is_working(pod, now)) == 0);
-    let describe = |(object, workload): &(String, recovery::Workload<'_>)| {
+    let mut broken = Vec::new();
+    for (object, workload) in worked.iter().filter(|(_, workload)| workload.count(|pod| is_working(pod, now)) == 0) {
         let mut suspects = workload.pods.iter().filter(|pod| pod.is_live() && !working::is_back_from_stop(pod));
-        let pod = suspects.find(|pod| Fault::own(pod, now, || returned).is_some())?;
-        Some((object.clone(), format!("pod {}: {}", pod.metadata.name, working::describe(pod))))
-    };
-    down.filter_map(describe).collect()
+        if let Some(pod) = suspects.find(|pod| Fault::own(pod, now, || returned).is_some()) {
+            broken.push((object.clone(), format!("pod {}: {}", pod.metadata.name, working::describe(pod))));
+        }
+    }
+    broken
+}
+
+/// Whether a user has accepted that the workload has no Ready pod.
+fn is_accepted_as_down(object: &str, accepted: &Accepted) -> bool {
+    accepted.workloads().any(|(_, fault)| fault.object == object && fault.ready == 0)
+}
+
+fn is_starting(pod: &Pod, now: Timestamp) -> bool {
+    !pod.is_ready() && Fault::find(pod, now).is_none()
 }

@@ -89,8 +89,8 @@ pub(super) fn daemon_sets<'a>(
     };
     check_controller_manager(check, request);
     // Each ignored node that is not Ready excuses one missing pod per DaemonSet. The counts allow no finer check.
-    let is_away = |node: &&Node| !node.is_ready() && node.is_ignored(input.settings);
-    let excused = i64::try_from(request.facts.nodes.valid().filter(is_away).count()).unwrap_or(0);
+    let away = request.facts.nodes.valid().filter(|node| !node.is_ready() && node.is_ignored(input.settings));
+    let excused = i64::try_from(away.count()).unwrap_or(0);
     let (boots, statuses) =
         (BootTimes::from_facts(request.facts), PodStatuses::from_facts(request.facts, input.settings));
     for set in &all {
@@ -145,9 +145,7 @@ fn daemon_set(check: &mut Check<'_>, set: &DaemonSet, severity: Status, note: &s
 /// Checks that the controller manager is running, if it keeps a Lease (kubeadm, k3s and RKE2 do).
 fn check_controller_manager<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>) {
     let Some(leases) = required(check, SourceId::Leases, &request.facts.leases) else { return };
-    let is_its =
-        |lease: &&&Lease| lease.metadata.namespace == "kube-system" && lease.metadata.name == "kube-controller-manager";
-    let Some(lease) = leases.iter().find(is_its) else { return };
+    let Some(lease) = leases.iter().find(|lease| is_of_controller_manager(lease)) else { return };
     let age = lease.renew_time.map(|renewed| request.now.duration_since(renewed).as_secs());
     if age.is_some_and(|age| age <= CONTROLLER_SECONDS) {
         return;
@@ -160,6 +158,10 @@ fn check_controller_manager<'a>(check: &mut Check<'a>, request: &PostCheckInput<
     let object = Subject::new("Lease", "kube-system/kube-controller-manager");
     let evidence = Evidence::new(object, "spec.renewTime", renewed_ago, format!("<= {CONTROLLER_SECONDS}s ago"));
     check.unknown(Reason::ObservationStale, message, evidence);
+}
+
+fn is_of_controller_manager(lease: &Lease) -> bool {
+    lease.metadata.namespace == "kube-system" && lease.metadata.name == "kube-controller-manager"
 }
 
 /// Checks that maint's clock agrees with the nodes' clocks.
@@ -192,8 +194,10 @@ pub(super) fn boots<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'
         if verified.as_ref().is_some_and(|verified| verified.boot_id == node.boot_id) {
             boot_evidence.push(Evidence::new(object, field, &node.boot_id, "the verified boot ID"));
         } else {
-            let before = verified
-                .map_or_else(|| "none".to_owned(), |verified| format!("{} at {}", verified.boot_id, verified.at));
+            let before = match verified {
+                Some(verified) => format!("{} at {}", verified.boot_id, verified.at),
+                None => "none".to_owned(),
+            };
             boot_evidence.push(Evidence::new(object, field, &node.boot_id, format!("last verified: {before}")));
             unverified.push(name.as_str());
         }

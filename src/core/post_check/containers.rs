@@ -14,8 +14,8 @@ use crate::facts::{Facts, Node, Pod};
 /// The containers that run now, for a record. `None` if the pods were not read, as in a large cluster.
 pub(crate) fn running(facts: &Facts) -> Option<Containers> {
     facts.workload_pods.known()?;
-    let lasts = |pod: &&Pod| !pod.is_finished() && !pod.is_controlled_by("Job");
-    let mut pods: Vec<&Pod> = facts.workload_pods.valid().filter(lasts).collect();
+    let mut pods: Vec<&Pod> =
+        facts.workload_pods.valid().filter(|pod| !pod.is_finished() && !pod.is_controlled_by("Job")).collect();
 
     // A full record has the services of the nodes.
     pods.sort_by_key(|pod| !pod.is_controlled_by("DaemonSet") && !pod.is_controlled_by("InstanceManager"));
@@ -49,10 +49,7 @@ impl<'a> PodStatuses<'a> {
             return seems_outdated(pod, node);
         }
 
-        let is_earlier = |boots: &BTreeMap<String, String>| {
-            boots.get(&node.metadata.name).is_some_and(|boot| *boot != node.boot_id && !node.boot_id.is_empty())
-        };
-        let mut earlier = self.records.iter().filter(|(boots, _)| is_earlier(boots));
+        let mut earlier = self.records.iter().filter(|(boots, _)| has_earlier_boot(boots, node));
         earlier.any(|(_, containers)| identity(pod).is_some_and(|identity| containers.contains(&identity)))
     }
 
@@ -69,14 +66,20 @@ impl<'a> PodStatuses<'a> {
     pub(super) fn doubt_about(&self, pod: &Pod) -> Option<String> {
         let node = pod.node_name.as_deref().and_then(|name| self.facts.nodes.named(name))?;
         let clock = if self.knows(node) { "" } else { ", or the clock of its node was behind when it started" };
-        (pod.is_ready() && self.is_outdated(pod))
-            .then(|| format!("pod {}: its status is from an earlier boot{clock}", pod.metadata.name))
+        if !pod.is_ready() || !self.is_outdated(pod) {
+            return None;
+        }
+        Some(format!("pod {}: its status is from an earlier boot{clock}", pod.metadata.name))
     }
+}
+
+/// Whether the boot IDs of a record have another boot of the node than its current one.
+fn has_earlier_boot(boots: &BTreeMap<String, String>, node: &Node) -> bool {
+    boots.get(&node.metadata.name).is_some_and(|boot| *boot != node.boot_id && !node.boot_id.is_empty())
 }
 
 /// The estimate without a record, which compares the node's clock with that of the last verification.
 fn seems_outdated(pod: &Pod, node: &Node) -> bool {
-    earlier_boot_seen(node)
-        .zip(pod.running_since)
-        .is_some_and(|(seen, started)| started < seen && readiness_changed(pod).is_none_or(|changed| changed < seen))
+    let (Some(seen), Some(started)) = (earlier_boot_seen(node), pod.running_since) else { return false };
+    started < seen && readiness_changed(pod).is_none_or(|changed| changed < seen)
 }

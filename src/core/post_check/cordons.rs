@@ -50,7 +50,9 @@ fn check_node(check: &mut Check<'_>, request: &PostCheckInput<'_>, node: &Node, 
     let Some(cordon) = Cordon::on_node(node, request.facts, locks, request.now) else { return };
     let (name, by) = (&node.metadata.name, cordon.owner.to_string());
     let evidence = Evidence::new(Subject::node(name), "spec.unschedulable", &by, "not cordoned, or on hold");
-    if let Some(text) = node.metadata.annotations.get(ANNOTATION_OWNER).filter(|_| node.is_cordoned_by_maint()) {
+    if let Some(text) = node.metadata.annotations.get(ANNOTATION_OWNER)
+        && node.is_cordoned_by_maint()
+    {
         // The check reports an invalid annotation.
         document::<Owner>(check, &evidence.object, &format!("metadata.annotations[{ANNOTATION_OWNER}]"), text);
     }

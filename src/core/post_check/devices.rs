@@ -19,17 +19,9 @@ pub(super) fn devices<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: 
     let (runs, boots) = (last_runs(input), BootTimes::from_facts(input.facts));
     let zeroes = nodes.iter().flat_map(|node| node.devices.listed()).filter(|device| device.allocatable == 0);
     let zeroes: BTreeSet<&str> = zeroes.map(|device| device.name.as_str()).collect();
-    // The pod can be much older than the boot, because the node can have been down for any length of time.
-    let may_wait_for_node =
-        |pod: &Pod| pod.node_name.is_none() && pod.devices.iter().any(|device| zeroes.contains(device.as_str()));
-    let is_waiting = |pod: &&Pod| {
-        !pod.devices.is_empty()
-            && !pod.is_ready()
-            && (pod.phase == PodPhase::Pending || pod.phase == PodPhase::Running || onset::is_rejected(pod))
-            && (may_wait_for_node(pod) || !onset::is_unrelated(input.facts, &boots, pod, input.now))
-    };
     // Check `pods` reports a failure to read them.
-    let waiting: Vec<&Pod> = input.facts.workload_pods.valid().filter(is_waiting).collect();
+    let waiting: Vec<&Pod> =
+        input.facts.workload_pods.valid().filter(|pod| may_wait_for_device(pod, &zeroes, &boots, input)).collect();
     let (mut reported, mut absent) = (BTreeSet::new(), Vec::new());
     for node in nodes {
         let name = &node.metadata.name;
@@ -65,6 +57,18 @@ pub(super) fn devices<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: 
     .into()
 }
 
+/// `zeroes` are the devices that a node lists without offering any.
+fn may_wait_for_device(pod: &Pod, zeroes: &BTreeSet<&str>, boots: &BootTimes<'_>, input: &GateInput<'_>) -> bool {
+    if pod.devices.is_empty() || pod.is_ready() {
+        return false;
+    }
+    // The pod can be much older than the boot, because the node can have been down for any length of time.
+    let may_wait_for_node =
+        pod.node_name.is_none() && pod.devices.iter().any(|device| zeroes.contains(device.as_str()));
+    (pod.phase == PodPhase::Pending || pod.phase == PodPhase::Running || onset::is_rejected(pod))
+        && (may_wait_for_node || !onset::is_unrelated(input.facts, boots, pod, input.now))
+}
+
 fn warn(check: &mut Check<'_>, node: &Node, problem: &str, evidence: Evidence) {
     check.warn(Reason::DeviceMissing, format!("node {} {problem}; {}", node.metadata.name, onset::UNKNOWN), evidence);
 }
@@ -73,8 +77,12 @@ fn warn(check: &mut Check<'_>, node: &Node, problem: &str, evidence: Evidence) {
 fn check_unscheduled<'a>(check: &mut Check<'_>, input: &GateInput<'_>, pod: &'a Pod, reported: &mut BTreeSet<&'a str>) {
     let (constraints, name) = (Constraints::for_pod(pod, input.facts), pod.metadata.full_name());
     for device in &pod.devices {
-        let offers = |node: &Node| node.devices.allocatable(device) > 0 && constraints.allow(node, Taints::Lasting);
-        if !input.facts.nodes.valid().any(offers) && reported.insert(device.as_str()) {
+        let is_offered = input
+            .facts
+            .nodes
+            .valid()
+            .any(|node| node.devices.allocatable(device) > 0 && constraints.allow(node, Taints::Lasting));
+        if !is_offered && reported.insert(device.as_str()) {
             let message = format!("no node offers {device} to pod {name}; {}", onset::UNKNOWN);
             let evidence = Evidence::new(Subject::new("Pod", &name), format!("nodes with {device}"), "0", ">= 1");
             check.warn(Reason::DeviceMissing, message, evidence);

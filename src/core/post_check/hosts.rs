@@ -48,9 +48,7 @@ fn compare_all<'a>(
     let (mut examined, mut others) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
     for node in nodes {
         let name = node.metadata.name.as_str();
-        // After a power cut, the record is of the last boot until a replica leads again.
-        let is_awaited = |record: &HostRecord| record.lacks_report_of(&node.boot_id) && !has_run(node, input.facts);
-        match records.of(node).filter(|record| record.boot_id == node.boot_id || is_awaited(record)) {
+        match records.of(node).filter(|record| record.boot_id == node.boot_id || awaits_report(record, node, input)) {
             None => others.entry("the service has no report").or_default().push(name),
             Some(record) if record.lacks_report_of(&node.boot_id) => report_missing(check, name, record),
             Some(record) => match (record.reports(), record.status.skipped.as_str()) {
@@ -75,10 +73,20 @@ fn compare_all<'a>(
     }
 
     let is_skipped = examined.is_empty();
-    let examined = (!examined.is_empty()).then(|| format!("hosts with their mounts again: {}", list(examined, SHOWN)));
-    let others = others.into_iter().map(|(why, names)| format!("hosts not examined ({why}): {}", list(names, SHOWN)));
-    let summary = examined.into_iter().chain(others).collect::<Vec<_>>().join("; ");
+    let mut parts = Vec::new();
+    if !examined.is_empty() {
+        parts.push(format!("hosts with their mounts again: {}", list(examined, SHOWN)));
+    }
+    for (why, names) in others {
+        parts.push(format!("hosts not examined ({why}): {}", list(names, SHOWN)));
+    }
+    let summary = parts.join("; ");
     PassResult { is_skipped, ..summary.into() }
+}
+
+/// After a power cut, the record is of the last boot until a replica leads again.
+fn awaits_report(record: &HostRecord, node: &Node, input: &GateInput<'_>) -> bool {
+    record.lacks_report_of(&node.boot_id) && !has_run(node, input.facts)
 }
 
 fn report_missing(check: &mut Check<'_>, node: &str, record: &HostRecord) {

@@ -18,8 +18,7 @@ pub(super) fn load_balancers<'a>(
         check.warn(Reason::ObservationFailed, format!("the Services were not checked ({kind}): {detail}"), evidence);
     }
 
-    let lacks_address = |service: &&Service| service.awaits_address && service.metadata.deletion_timestamp.is_none();
-    for name in services.valid().filter(lacks_address).map(|service| service.metadata.full_name()) {
+    for name in services.valid().filter(|service| lacks_address(service)).map(|service| service.metadata.full_name()) {
         let message = format!("Service {name} of type LoadBalancer has no address; {}", onset::UNKNOWN);
         let evidence =
             Evidence::new(Subject::new("Service", &name), "status.loadBalancer.ingress", "empty", "an address");
@@ -30,4 +29,8 @@ pub(super) fn load_balancers<'a>(
         return PassResult::skipped("not all Services were read");
     }
     "no Service lacks the address of its load balancer".to_owned().into()
+}
+
+fn lacks_address(service: &Service) -> bool {
+    service.awaits_address && service.metadata.deletion_timestamp.is_none()
 }

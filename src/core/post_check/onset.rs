@@ -47,7 +47,10 @@ pub(super) const UNKNOWN: &str = "whether this predates the last boot is unknown
 /// Relates a pod that is not Ready to the last boot of this node.
 pub(super) fn at(boots: &BootTimes<'_>, node: &Node, pod: &Pod, now: Timestamp) -> Onset {
     // A pod that has ended does not say when the kubelet rejected it.
-    let Some(booted) = boots.get(node).filter(|_| !pod.is_finished()) else { return Onset::Unknown };
+    if pod.is_finished() {
+        return Onset::Unknown;
+    }
+    let Some(booted) = boots.get(node) else { return Onset::Unknown };
     let minutes = now.duration_since(booted).as_mins().max(0);
     // A crashing container without a readiness probe is briefly Ready after each restart, which resets the time.
     if pod.restarts > OLD_RESTARTS + minutes {
@@ -83,19 +86,21 @@ pub(super) fn is_unrelated(facts: &Facts, boots: &BootTimes<'_>, pod: &Pod, now:
 
 /// Whether `successor` has failed since the boot of a node that had `pod` before, and has rejected it.
 pub(super) fn was_lost_at(boots: &BootTimes<'_>, node: &Node, pod: &Pod, successor: &Pod) -> bool {
-    let is_at = |booted| predates(pod, booted) && successor.metadata.created.is_some_and(|at| is_near(at, booted));
-    is_rejected(pod) && boots.get(node).is_some_and(|booted| is_at(booted) && !is_from_other_shutdown(pod, booted))
+    let Some(booted) = boots.get(node) else { return false };
+    is_rejected(pod)
+        && predates(pod, booted)
+        && successor.metadata.created.is_some_and(|at| is_near(at, booted))
+        && !is_from_other_shutdown(pod, booted)
 }
 
 /// Whether the pod was created at this node's boot and has never been Ready, while its Deployment was available with
 /// the same template until then. A pod that was Ready for a moment has reset the time of the Deployment's condition.
 pub(super) fn has_not_started_since(facts: &Facts, boots: &BootTimes<'_>, node: &Node, pod: &Pod) -> bool {
-    let is_named = |metadata: &Metadata, name: Option<&str>| {
-        metadata.namespace == pod.metadata.namespace && Some(metadata.name.as_str()) == name
-    };
+    let namespace = &pod.metadata.namespace;
     let owner = pod.controller.as_ref().map(|owner| owner.name.as_str());
-    let template = facts.replica_sets.valid().find(|set| is_named(&set.metadata, owner));
-    let deployment = facts.workload_deployments.valid().find(|found| is_named(&found.metadata, pod.deployment()));
+    let template = facts.replica_sets.valid().find(|set| is_named(&set.metadata, namespace, owner));
+    let deployment =
+        facts.workload_deployments.valid().find(|found| is_named(&found.metadata, namespace, pod.deployment()));
     let (Some(booted), Some(created), Some(rolled_out), Some(since)) = (
         boots.get(node),
         pod.metadata.created,
@@ -108,6 +113,10 @@ pub(super) fn has_not_started_since(facts: &Facts, boots: &BootTimes<'_>, node: 
         && is_near(created, booted)
         && is_near(since, booted)
         && since.duration_since(created).as_secs() <= CONDITION_LAG_SECONDS
+}
+
+fn is_named(metadata: &Metadata, namespace: &str, name: Option<&str>) -> bool {
+    metadata.namespace == namespace && Some(metadata.name.as_str()) == name
 }
 
 /// Whether a shutdown ended the pod, and nothing shows that it was the one before this boot. The times of a pod that
@@ -123,9 +132,9 @@ fn was_shut_down(pod: &Pod) -> bool {
 
 /// Whether the kubelet ended the pod at the shutdown before this boot.
 pub(super) fn was_shut_down_before(pod: &Pod, booted: Timestamp) -> bool {
-    let is_before = |at: Timestamp| (-OLD_SECONDS..=AFTER_BOOT_SECONDS).contains(&at.duration_since(booted).as_secs());
     let ended = pod.diagnosis.as_ref().and_then(|diagnosis| diagnosis.ended_at);
-    was_shut_down(pod) && ended.or_else(|| failing_since(pod)).is_some_and(is_before)
+    let Some(ended) = ended.or_else(|| failing_since(pod)) else { return false };
+    was_shut_down(pod) && (-OLD_SECONDS..=AFTER_BOOT_SECONDS).contains(&ended.duration_since(booted).as_secs())
 }
 
 /// Whether the node's boot is old, and another checked node has booted since, rather than with it. What such a
@@ -161,23 +170,24 @@ pub(super) fn of_daemon_set(
     set: &DaemonSet,
     now: Timestamp,
 ) -> Vec<Onset> {
-    let has_never_run = |pod: &Pod| {
-        let created = pod.metadata.created.zip(set.metadata.created);
-        pod.unschedulable().is_some()
-            && created.is_some_and(|(pod, set)| pod.duration_since(set).as_secs() <= FIRST_PODS_SECONDS)
-    };
-    let failing = set.pods_by_node(facts.daemon_pods.valid()).into_iter().filter(|(_, pod)| !pod.is_ready());
-    let onset = |(name, pod): (&str, &Pod)| {
-        let node = facts.nodes.named(name).filter(|node| node.is_ready())?;
+    let mut onsets = Vec::new();
+    for (name, pod) in set.pods_by_node(facts.daemon_pods.valid()).into_iter().filter(|(_, pod)| !pod.is_ready()) {
+        let Some(node) = facts.nodes.named(name).filter(|node| node.is_ready()) else { continue };
         let is_old = boots.get(node).is_some_and(|at| has_failed_near(pod, at))
             && is_superseded(facts, boots, settings, node, now);
-        Some(match at(boots, node, pod, now) {
-            _ if has_never_run(pod) => Onset::Unrelated,
+        onsets.push(match at(boots, node, pod, now) {
+            _ if has_never_run(pod, set) => Onset::Unrelated,
             Onset::AtBoot | Onset::Unknown if is_old => Onset::MayBeOld,
             onset => onset,
-        })
-    };
-    failing.filter_map(onset).collect()
+        });
+    }
+    onsets
+}
+
+/// Whether the pod is one of the first of its DaemonSet, and is still unschedulable.
+fn has_never_run(pod: &Pod, set: &DaemonSet) -> bool {
+    let (Some(created), Some(set_created)) = (pod.metadata.created, set.metadata.created) else { return false };
+    pod.unschedulable().is_some() && created.duration_since(set_created).as_secs() <= FIRST_PODS_SECONDS
 }
 
 fn is_near(time: Timestamp, booted: Timestamp) -> bool {

@@ -13,9 +13,11 @@ use crate::text::list;
 pub(super) fn pod_network<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
     let GateInput { facts, settings, .. } = *input;
     let records = CanaryRecords::stored(facts, settings);
-    let no_service = records.0.is_empty().then_some("the service has run no canary");
-    if let Some(why) = why_not_between_runs(facts, settings).or(no_service) {
+    if let Some(why) = why_not_between_runs(facts, settings) {
         return PassResult::skipped(format!("pod network not checked ({why})"));
+    }
+    if records.0.is_empty() {
+        return PassResult::skipped("pod network not checked (the service has run no canary)");
     }
     let Some(checked) = checks::checked_nodes(check, input) else { return String::new().into() };
 
@@ -34,7 +36,9 @@ pub(super) fn pod_network<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, inp
             }
             Network::Works(denied) => {
                 summary.working.push(name);
-                summary.note = summary.note.or_else(|| (!denied.is_empty()).then(|| describe_denial(&denied)));
+                if summary.note.is_none() && !denied.is_empty() {
+                    summary.note = Some(describe_denial(&denied));
+                }
             }
             Network::Loses(result) => {
                 let problem = fault(Reason::CanaryFailed, name, describe_fault(name, result));

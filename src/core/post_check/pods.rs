@@ -38,6 +38,31 @@ impl<'a> Before<'a> {
             crashing: facts.unverified_shutdown(settings).map_or_default(|one| one.crashing),
         }
     }
+
+    /// Whether the pod works in the current boot of its node.
+    fn works(&self, pod: &Pod, input: &GateInput<'_>) -> bool {
+        is_working(pod, input.now) && !self.statuses.is_outdated(pod)
+    }
+
+    fn is_failing(&self, pod: &Pod, input: &GateInput<'_>) -> bool {
+        pod.is_live() && !self.works(pod, input)
+    }
+
+    /// The checked node whose boot has broken the pod, or has rejected it so that one of the `failing` pods replaced it.
+    fn broken_by<'n>(&self, pod: &Pod, failing: &[&Pod], input: &GateInput<'n>) -> Option<&'n Node> {
+        let node = node_of(pod, input.facts).filter(|node| !node.is_ignored(input.settings))?;
+        if self.is_failing(pod, input) && self.has_failed_at_boot(pod, node, input) {
+            return Some(node);
+        }
+        let was_lost = failing.iter().any(|successor| onset::was_lost_at(&self.boots, node, pod, successor));
+        was_lost.then_some(node)
+    }
+
+    fn has_failed_at_boot(&self, pod: &Pod, node: &Node, input: &GateInput<'_>) -> bool {
+        self.statuses.is_outdated(pod)
+            || onset::at(&self.boots, node, pod, input.now) == Onset::AtBoot
+            || onset::has_not_started_since(input.facts, &self.boots, node, pod)
+    }
 }
 
 pub(super) fn pods<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -78,7 +103,10 @@ pub(super) fn pods<'a>(check: &mut Check<'a>, request: &PostCheckInput<'a>, inpu
 
 /// Counts the pods of all workloads for a record. `None` if they could not be read, as in a large cluster.
 pub(super) fn sample<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<Sample> {
-    let workloads = recovery::read(check, input).filter(|_| is_small_cluster(input.facts, input.settings))?;
+    let workloads = recovery::read(check, input)?;
+    if !is_small_cluster(input.facts, input.settings) {
+        return None;
+    }
     let (mut working, mut crashing) = (Vec::new(), Vec::new());
     for (object, workload) in with_bare_pods(workloads, input.facts) {
         match workload.count(|pod| is_known_to_work(pod, input.now)) {
@@ -99,12 +127,17 @@ pub(crate) fn with_bare_pods<'a>(
         .into_iter()
         .map(|((namespace, kind, name), workload)| (format!("{kind} {namespace}/{name}"), workload));
 
-    let is_bare = |pod: &&Pod| pod.controller.is_none() && !pod.mirror && pod.restarts_always && !pod.is_terminating();
-    let bare = facts.workload_pods.valid().filter(is_bare).filter(|pod| !pod.is_finished() || onset::is_rejected(pod));
+    let bare =
+        facts.workload_pods.valid().filter(|pod| is_bare(pod) && (!pod.is_finished() || onset::is_rejected(pod)));
     controlled.chain(bare.map(|pod| {
         let workload = Workload { pods: vec![pod], desired: Some(1), create_failure: None };
         (format!("Pod {}", pod.metadata.full_name()), workload)
     }))
+}
+
+/// Whether the pod is meant to keep running, and has no controller.
+fn is_bare(pod: &Pod) -> bool {
+    pod.controller.is_none() && !pod.mirror && pod.restarts_always && !pod.is_terminating()
 }
 
 /// Reads the workloads of a dump, which need not have their controllers or all pods.
@@ -118,7 +151,10 @@ fn read_dump<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) -> Option<BTre
         check.warn(Reason::NotAsked, "pods were not checked, because the dump does not have all of them", evidence);
         return None;
     }
-    recovery::read_rollbacks(check, input.facts).then(|| recovery::group(pods.valid().collect(), input.facts))
+    if !recovery::read_rollbacks(check, input.facts) {
+        return None;
+    }
+    Some(recovery::group(pods.valid().collect(), input.facts))
 }
 
 /// Reports a workload that lacks Ready pods. Returns true instead if that is not due to the boot of a checked node.
@@ -130,7 +166,7 @@ fn is_excused(
     workload: &Workload<'_>,
 ) -> bool {
     let (facts, boots, statuses) = (input.facts, &before.boots, &before.statuses);
-    let works = |pod: &Pod| is_working(pod, input.now) && !statuses.is_outdated(pod);
+    let works = |pod: &Pod| before.works(pod, input);
     let (ready, desired) = (workload.count(works), workload.desired.unwrap_or_else(|| workload.count(Pod::is_live)));
     if ready >= desired {
         return false;
@@ -138,53 +174,35 @@ fn is_excused(
     if before.crashing.of(object) > 0 {
         return true;
     }
-    let mut report = |status, message: String| {
-        let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
-        check.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
-        false
-    };
+    let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {desired}"));
 
-    let node_of = |pod: &Pod| facts.nodes.named(pod.node_name.as_deref()?);
-    let is_unchecked = |pod: &Pod| node_of(pod).is_some_and(|node| node.is_ignored(input.settings));
-    let is_failing = |pod: &Pod| pod.is_live() && !works(pod);
     let worked = before.record.as_ref().map_or(0, |record| record.of(object)).min(desired);
-    if ready + workload.count(|pod| is_failing(pod) && is_unchecked(pod)) < worked {
+    if ready + workload.count(|pod| before.is_failing(pod, input) && is_unchecked(pod, input)) < worked {
         let cause = cause(workload, statuses, works);
         let message =
             format!("{object} worked before the boot or shutdown and does not now ({ready}/{desired} Ready): {cause}");
-        return report(checks::severity(input), message);
+        check.push(Problem::new(checks::severity(input), Reason::WorkloadNotRecovered, message, evidence));
+        return false;
     }
 
-    let is_old = |pod: &Pod| is_unchecked(pod) || onset::is_unrelated(facts, boots, pod, input.now);
+    let failing = workload.pods.iter().copied().filter(|pod| before.is_failing(pod, input));
     let (old, new): (Vec<&Pod>, Vec<&Pod>) =
-        workload.pods.iter().copied().filter(|pod| is_failing(pod)).partition(|pod| is_old(pod));
+        failing.partition(|pod| is_unchecked(pod, input) || onset::is_unrelated(facts, boots, pod, input.now));
     if usize::try_from(desired - ready).is_ok_and(|missing| missing <= old.len()) {
         return true;
     }
 
-    let broken_by = |pod: &&Pod| -> Option<&Node> {
-        let node = node_of(pod).filter(|node| !node.is_ignored(input.settings))?;
-        let is_at_boot = || {
-            statuses.is_outdated(pod)
-                || onset::at(boots, node, pod, input.now) == Onset::AtBoot
-                || onset::has_not_started_since(facts, boots, node, pod)
-        };
-        let was_lost = || new.iter().any(|successor| onset::was_lost_at(boots, node, pod, successor));
-        ((is_failing(pod) && is_at_boot()) || was_lost()).then_some(node)
-    };
     let cause = match new.as_slice() {
         [] => cause(workload, statuses, works),
         _ => cause(&Workload { pods: new.clone(), ..*workload }, statuses, works),
     };
     let is_superseded = |node: &Node| onset::is_superseded(facts, boots, input.settings, node, input.now);
-    match workload.pods.iter().filter_map(broken_by).min_by_key(|node| is_superseded(node)) {
+    let booted = workload.pods.iter().filter_map(|pod| before.broken_by(pod, &new, input));
+    let (status, message) = match booted.min_by_key(|node| is_superseded(node)) {
         Some(node) => {
             let status = if is_superseded(node) { Status::Warn } else { checks::severity(input) };
             let node = &node.metadata.name;
-            report(
-                status,
-                format!("{object} has not recovered from the boot of {node} ({ready}/{desired} Ready): {cause}"),
-            )
+            (status, format!("{object} has not recovered from the boot of {node} ({ready}/{desired} Ready): {cause}"))
         }
         None => {
             let since = match &before.record {
@@ -192,9 +210,20 @@ fn is_excused(
                 Some(_) if worked == 0 => "it was not seen working before the boot or shutdown either".to_owned(),
                 Some(_) => onset::UNKNOWN.to_owned(),
             };
-            report(Status::Warn, format!("{object} lacks pods ({ready}/{desired} Ready): {cause}; {since}"))
+            (Status::Warn, format!("{object} lacks pods ({ready}/{desired} Ready): {cause}; {since}"))
         }
-    }
+    };
+    check.push(Problem::new(status, Reason::WorkloadNotRecovered, message, evidence));
+    false
+}
+
+fn node_of<'a>(pod: &Pod, facts: &'a Facts) -> Option<&'a Node> {
+    facts.nodes.named(pod.node_name.as_deref()?)
+}
+
+/// Whether the pod is on a node that this post-check leaves out.
+fn is_unchecked(pod: &Pod, input: &GateInput<'_>) -> bool {
+    node_of(pod, input.facts).is_some_and(|node| node.is_ignored(input.settings))
 }
 
 fn cause(workload: &Workload<'_>, statuses: &PodStatuses<'_>, works: impl Fn(&Pod) -> bool) -> String {

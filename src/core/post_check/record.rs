@@ -2,7 +2,7 @@
 
 use crate::api::{WorkingPods, WorkingRecord};
 use crate::config::Settings;
-use crate::facts::{Facts, Node};
+use crate::facts::Facts;
 
 /// The workloads that worked before the last boot of a checked node, or before a shutdown. `None` without a record from
 /// that time.
@@ -10,13 +10,16 @@ pub(super) fn before_boot(facts: &Facts, settings: &Settings) -> Option<WorkingP
     crate::mutant!(IgnoresRecord => return None);
     let (record, shutdown) = (facts.working_record(settings), facts.unverified_shutdown(settings));
 
-    let is_from_earlier_boot = |record: &WorkingRecord| {
-        let has_booted = |node: &Node| record.has_other_boot(&node.metadata.name, &node.boot_id);
-        facts.nodes.valid().any(|node| !node.is_ignored(settings) && has_booted(node))
-    };
-    let of_service = record.filter(is_from_earlier_boot).map(|record| record.workloads);
+    let of_service =
+        record.filter(|record| is_from_earlier_boot(record, facts, settings)).map(|record| record.workloads);
     match shutdown {
         Some(shutdown) => Some(of_service.unwrap_or_default().without(&shutdown.crashing).merged(&shutdown.workloads)),
         None => of_service,
     }
+}
+
+/// Whether a checked node has booted since the record.
+fn is_from_earlier_boot(record: &WorkingRecord, facts: &Facts, settings: &Settings) -> bool {
+    let mut checked = facts.nodes.valid().filter(|node| !node.is_ignored(settings));
+    checked.any(|node| record.has_other_boot(&node.metadata.name, &node.boot_id))
 }

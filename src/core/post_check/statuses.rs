@@ -37,20 +37,23 @@ pub(crate) fn unready_longhorn(
     settings: &Settings,
 ) -> Option<String> {
     let name = &node.metadata.name;
-    let is_here =
-        |pod: &&Pod| pod.metadata.namespace == settings.longhorn.namespace && pod.node_name.as_ref() == Some(name);
-    let here = || facts.workload_pods.valid().filter(is_here);
-    let is_manager = |pod: &&Pod| pod.controller.as_ref().is_some_and(|owner| owner.name == longhorn::MANAGER);
-
-    here().find(is_manager)?;
-    if !here().filter(is_manager).any(|pod| statuses.is_ready(pod)) {
+    let of_longhorn = facts.workload_pods.valid().filter(|pod| pod.metadata.namespace == settings.longhorn.namespace);
+    let here: Vec<&Pod> = of_longhorn.filter(|pod| pod.node_name.as_ref() == Some(name)).collect();
+    if !here.iter().any(|pod| is_manager(pod)) {
+        return None;
+    }
+    if !here.iter().any(|pod| is_manager(pod) && statuses.is_ready(pod)) {
         return Some(format!("Longhorn's manager on {name}"));
     }
 
     // Longhorn starts no instance manager on a cordoned node.
     let is_expected = !node.unschedulable && facts.longhorn_instance_managers.valid().any(|one| one.node == *name);
-    let is_running = here().any(|pod| is_instance_manager(pod) && statuses.is_ready(pod));
+    let is_running = here.iter().any(|pod| is_instance_manager(pod) && statuses.is_ready(pod));
     (is_expected && !is_running).then(|| format!("Longhorn's instance manager on {name}"))
+}
+
+fn is_manager(pod: &Pod) -> bool {
+    pod.controller.as_ref().is_some_and(|owner| owner.name == longhorn::MANAGER)
 }
 
 /// Gate `databases` reports an operator that has no pod.

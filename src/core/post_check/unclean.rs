@@ -13,7 +13,7 @@ use crate::api::{CheckStatus, Evidence, Reason, Subject, after};
 use crate::config::Settings;
 use crate::facts::cnpg::Cluster;
 use crate::facts::longhorn::Volume;
-use crate::facts::{Exit, Facts, Node, Pod};
+use crate::facts::{Facts, Node, Pod};
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::{Check, GateInput};
 use crate::text::{list, plural};
@@ -47,18 +47,12 @@ impl Damage {
             return Self::default();
         }
 
-        let is_near = |at: Timestamp, seconds: Range<i64>| boots.iter().any(|boot| boot.explains(at, &seconds));
-        let has_faulted = |volume: &&Volume| {
-            volume.remount_requested_at.as_deref().is_some_and(|at| is_near(*at, -EARLY_SECONDS..NEAR_SECONDS))
-        };
-        let has_changed = |cluster: &&Cluster| {
-            last_promotion(cluster).is_some_and(|at| is_near(at, -NEAR_SECONDS..PROMOTION_SECONDS))
-        };
-
-        let name = |volume: &Volume| volume.claim.clone().unwrap_or_else(|| volume.metadata.name.clone());
-        let changed = input.facts.cnpg_clusters.valid().filter(has_changed);
+        let faulted = input.facts.longhorn_volumes.valid().filter(|volume| has_faulted_at(&boots, volume));
+        let changed = input.facts.cnpg_clusters.valid().filter(|cluster| has_changed_primary_at(&boots, cluster));
         Self {
-            volumes: input.facts.longhorn_volumes.valid().filter(has_faulted).map(name).collect(),
+            volumes: faulted
+                .map(|volume| volume.claim.clone().unwrap_or_else(|| volume.metadata.name.clone()))
+                .collect(),
             databases: changed.map(|cluster| cluster.metadata.full_name()).collect(),
         }
     }
@@ -67,8 +61,8 @@ impl Damage {
     /// cordoned. A node that was off for minutes has lost the pods that would show that it was not drained.
     pub(crate) fn after_boots_of(nodes: &[&String], facts: &Facts, settings: &Settings) -> Self {
         let Some(record) = facts.working_record(settings) else { return Self::default() };
-        let is_unclean = |node: &Node| !node.unschedulable && record.has_other_boot(&node.metadata.name, &node.boot_id);
-        if !nodes.iter().filter_map(|name| facts.nodes.named(name)).any(is_unclean) {
+        let mut uncordoned = nodes.iter().filter_map(|name| facts.nodes.named(name)).filter(|node| !node.unschedulable);
+        if !uncordoned.any(|node| record.has_other_boot(&node.metadata.name, &node.boot_id)) {
             return Self::default();
         }
 
@@ -79,23 +73,21 @@ impl Damage {
     /// Adds this to what the report has, and returns the sum. The evidence goes with the pods, and with the next boot.
     #[must_use]
     pub fn added_to(self, check: &mut CheckStatus) -> Self {
-        let add = |known: &mut Vec<String>, mut found: Vec<String>| {
-            found.retain(|name| !known.contains(name));
-            known.extend(found);
-            known.truncate(MAX_STORED);
-            known.clone()
-        };
-        Self { volumes: add(&mut check.faulted, self.volumes), databases: add(&mut check.failed_over, self.databases) }
+        Self {
+            volumes: add_names(&mut check.faulted, self.volumes),
+            databases: add_names(&mut check.failed_over, self.databases),
+        }
     }
 
     /// The warning for a headline, with at most `limit` names of each kind. `None` if nothing was found.
     pub fn describe(&self, limit: usize) -> Option<String> {
-        let part = |names: &[String], noun: &str, verb: &str| {
-            (!names.is_empty()).then(|| format!("{noun}{} {} {verb}", plural(names.len(), "", "s"), list(names, limit)))
-        };
         let changed = plural(self.databases.len(), "changed its primary", "changed their primaries");
-        let parts = [part(&self.volumes, "volume", "faulted"), part(&self.databases, "database", changed)];
-        let parts: Vec<String> = parts.into_iter().flatten().collect();
+        let mut parts = Vec::new();
+        for (names, noun, verb) in [(&self.volumes, "volume", "faulted"), (&self.databases, "database", changed)] {
+            if !names.is_empty() {
+                parts.push(format!("{noun}{} {} {verb}", plural(names.len(), "", "s"), list(names, limit)));
+            }
+        }
         (!parts.is_empty()).then(|| format!("writes may be missing: {}", parts.join(", and ")))
     }
 
@@ -110,6 +102,24 @@ impl Damage {
     pub fn headline(&self) -> Option<String> {
         self.describe(SHOWN)
     }
+}
+
+/// Adds the names that are not known yet, up to the limit, and returns all.
+fn add_names(known: &mut Vec<String>, mut found: Vec<String>) -> Vec<String> {
+    found.retain(|name| !known.contains(name));
+    known.extend(found);
+    known.truncate(MAX_STORED);
+    known.clone()
+}
+
+fn has_faulted_at(boots: &[UncleanBoot], volume: &Volume) -> bool {
+    let Some(&at) = volume.remount_requested_at.as_deref() else { return false };
+    boots.iter().any(|boot| boot.explains(at, &(-EARLY_SECONDS..NEAR_SECONDS)))
+}
+
+fn has_changed_primary_at(boots: &[UncleanBoot], cluster: &Cluster) -> bool {
+    let Some(at) = last_promotion(cluster) else { return false };
+    boots.iter().any(|boot| boot.explains(at, &(-NEAR_SECONDS..PROMOTION_SECONDS)))
 }
 
 pub(super) fn unclean_stop<'a>(check: &mut Check<'a>, _: &PostCheckInput<'a>, input: &'a GateInput<'a>) -> PassResult {
@@ -164,36 +174,54 @@ fn unclean_boots(input: &GateInput<'_>) -> Vec<UncleanBoot> {
     let (times, record, shutdown) =
         (BootTimes::from_facts(facts), facts.working_record(settings), facts.shutdown(settings));
 
-    let unclean = |node: &Node| {
+    let mut boots = Vec::new();
+    for node in facts.nodes.valid().filter(|node| !node.is_ignored(settings)) {
         let name = &node.metadata.name;
-        let before = record.as_ref().filter(|record| record.has_other_boot(name, &node.boot_id));
-        let last_healthy = before.map(|record| record.at).filter(|_| !node.is_verified());
-        let at = match last_healthy {
-            Some(_) => times.reported(node)?,
-            None => times.get(node).filter(|boot| !node.is_verified() || now < after(*boot, SHOWN_SECONDS))?,
+        let last_healthy = match &record {
+            Some(record) if record.has_other_boot(name, &node.boot_id) && !node.is_verified() => Some(record.at),
+            _ => None,
         };
+        let at = match last_healthy {
+            Some(_) => times.reported(node),
+            None => times.get(node).filter(|boot| !node.is_verified() || now < after(*boot, SHOWN_SECONDS)),
+        };
+        let Some(at) = at else { continue };
 
         let shutdown = shutdown.document().filter(|one| one.awaits(name) && one.since <= now).map(|one| one.since);
         let boot = UncleanBoot { at, shutdown, last_healthy };
-        was_not_drained(node, &boot, facts).then_some(boot)
-    };
-    facts.nodes.valid().filter(|node| !node.is_ignored(settings)).filter_map(unclean).collect()
+        if was_not_drained(node, &boot, facts) {
+            boots.push(boot);
+        }
+    }
+    boots
 }
 
 fn was_not_drained(node: &Node, boot: &UncleanBoot, facts: &Facts) -> bool {
-    let is_at_boot = |exit: &Exit| boot.last_healthy.is_some() || exit.at > Some(after(boot.at, -NEAR_SECONDS));
-    let went_down = |pod: &Pod| exit_by_node(pod).is_some_and(is_at_boot) || onset::was_shut_down_before(pod, boot.at);
-    let is_here = |pod: &&Pod| pod.node_name.as_ref() == Some(&node.metadata.name);
-    let is_moved =
-        |pod: &&Pod| !pod.mirror && !pod.is_controlled_by("DaemonSet") && !pod.is_controlled_by("InstanceManager");
-    facts.workload_pods.valid().filter(is_here).filter(is_moved).any(went_down)
+    let mut here = facts.workload_pods.valid().filter(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
+    here.any(|pod| is_moved_by_drain(pod) && went_down_at(boot, pod))
+}
+
+fn is_moved_by_drain(pod: &Pod) -> bool {
+    !pod.mirror && !pod.is_controlled_by("DaemonSet") && !pod.is_controlled_by("InstanceManager")
+}
+
+/// Whether the pod was running when its node went down before this boot.
+fn went_down_at(boot: &UncleanBoot, pod: &Pod) -> bool {
+    if let Some(exit) = exit_by_node(pod)
+        && (boot.last_healthy.is_some() || exit.at > Some(after(boot.at, -NEAR_SECONDS)))
+    {
+        return true;
+    }
+    onset::was_shut_down_before(pod, boot.at)
 }
 
 /// When the primary last changed. The first one is no change.
 fn last_promotion(cluster: &Cluster) -> Option<Timestamp> {
-    let is_first =
-        cluster.metadata.created.zip(cluster.target_since).is_some_and(|(created, chosen)| {
-            (0..BOOTSTRAP_SECONDS).contains(&chosen.duration_since(created).as_secs())
-        });
-    cluster.current_since.filter(|_| !is_first)
+    if let Some(created) = cluster.metadata.created
+        && let Some(chosen) = cluster.target_since
+        && (0..BOOTSTRAP_SECONDS).contains(&chosen.duration_since(created).as_secs())
+    {
+        return None;
+    }
+    cluster.current_since
 }

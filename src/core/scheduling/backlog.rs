@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::requests::held_back;
+use super::requests::{HeldBack, held_back};
 use crate::api::v1alpha1::Maintenance;
 use crate::api::{Phase, Trigger};
 use crate::config::{Mode, Settings};
@@ -70,19 +70,23 @@ pub(crate) fn overdue<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp)
     }
 
     let backoffs = held_back(facts, settings, now);
-    let waits = |run: &&MaintenanceSummary| match backoffs.get(&run.node_name) {
-        Some(backoff) => backoff.requested_by.is_some() && backoff.last_run == run.metadata.name,
-        None => run.phase == Phase::Pending && run.trigger == Trigger::Unattended,
-    };
-    let judge = |request: &'a MaintenanceSummary| {
-        let node = facts.nodes.named(&request.node_name)?;
-        let since = first.get(&request.node_name, &request.request.boot_id).or(request.created)?;
-        let is_intended = settings.mode == Mode::Observe || node.hold(now).is_set();
-        let is_late = settings.schedule_for(node).is_overdue(since, settings.monitor.overdue_days, now);
-        is_late.then_some(Overdue { request, since, is_intended })
-    };
-
-    let mut late: Vec<Overdue<'a>> = facts.maintenances.valid().filter(waits).filter_map(judge).collect();
+    let mut late = Vec::new();
+    for request in facts.maintenances.valid().filter(|run| is_waiting(run, backoffs.get(&run.node_name))) {
+        let Some(node) = facts.nodes.named(&request.node_name) else { continue };
+        let Some(since) = first.get(&request.node_name, &request.request.boot_id).or(request.created) else { continue };
+        if settings.schedule_for(node).is_overdue(since, settings.monitor.overdue_days, now) {
+            let is_intended = settings.mode == Mode::Observe || node.hold(now).is_set();
+            late.push(Overdue { request, since, is_intended });
+        }
+    }
     late.sort_by_key(|one| one.since);
     late
+}
+
+/// Whether this is a pending unattended request, or the run whose backoff holds back a request of its node.
+fn is_waiting(run: &MaintenanceSummary, backoff: Option<&HeldBack>) -> bool {
+    match backoff {
+        Some(backoff) => backoff.requested_by.is_some() && backoff.last_run == run.metadata.name,
+        None => run.phase == Phase::Pending && run.trigger == Trigger::Unattended,
+    }
 }

@@ -174,6 +174,10 @@ impl Breaker {
     fn latest(&self) -> Option<Timestamp> {
         self.failed_runs.iter().map(|run| run.at).max().max(self.opened_at).max(self.counts_from)
     }
+
+    fn has_same_count(&self, other: &Self) -> bool {
+        self.failed_runs == other.failed_runs && self.opened_at == other.opened_at
+    }
 }
 
 impl Reset {
@@ -189,7 +193,8 @@ impl Reset {
         let recorded = failed_runs(facts, now).map(|run| run.at).max();
         let through = recorded.max(earlier).max(stored.as_ref().and_then(Breaker::latest));
         let Author { by, username } = author;
-        Self { by, username, at: now, through, discards: state_hash(facts, settings).filter(|_| stored.is_none()) }
+        let discards = if stored.is_none() { state_hash(facts, settings) } else { None };
+        Self { by, username, at: now, through, discards }
     }
 
     /// The last reset, if any.
@@ -222,8 +227,7 @@ pub struct Update {
 
 /// The write that persists `breaker`, unless the stored count is the same.
 pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Update> {
-    let is_same = |old: Breaker| (&old.failed_runs, old.opened_at) == (&breaker.failed_runs, breaker.opened_at);
-    if settings.breaker.is_off() || stored(facts, settings, now).is_ok_and(is_same) {
+    if settings.breaker.is_off() || stored(facts, settings, now).is_ok_and(|old| old.has_same_count(breaker)) {
         return None;
     }
     let map = facts.config_map(settings, names::STATE_CONFIG_MAP);
@@ -233,7 +237,13 @@ pub(crate) fn update(breaker: &Breaker, facts: &Facts, settings: &Settings, now:
 
 /// When an unattended run failed or was held, if it did.
 pub(crate) fn failed_at(run: &MaintenanceSummary) -> Option<Timestamp> {
-    run.held_at.or_else(|| run.ended().filter(|_| run.phase == Phase::Failed)).filter(|_| counts_as_unattended(run))
+    if !counts_as_unattended(run) {
+        return None;
+    }
+    match run.held_at {
+        None if run.phase == Phase::Failed => run.ended(),
+        held_at => held_at,
+    }
 }
 
 /// Whether an unattended run was verified and never held.
@@ -252,9 +262,16 @@ fn failed_runs(facts: &Facts, now: Timestamp) -> impl Iterator<Item = FailedRun>
 
 /// The successes whose start is known, in the order in which they ended.
 fn successes(facts: &Facts, now: Timestamp) -> Vec<Success> {
-    let times = |run: &MaintenanceSummary| Some(Success { started: run.started_at?, ended: run.ended()? });
-    let mut found: Vec<Success> = facts.maintenances.valid().filter(|run| is_success(run)).filter_map(times).collect();
-    found.retain(|run| run.started <= run.ended && is_plausible(Some(run.ended), now));
+    let mut found = Vec::new();
+    for run in facts.maintenances.valid().filter(|run| is_success(run)) {
+        if let Some(started) = run.started_at
+            && let Some(ended) = run.ended()
+            && started <= ended
+            && is_plausible(Some(ended), now)
+        {
+            found.push(Success { started, ended });
+        }
+    }
     found.sort_by_key(|run| (run.ended, run.started));
     found
 }

@@ -45,7 +45,7 @@ pub(crate) fn stops_until(
         return None;
     }
     let of_occurrence = (run.occurrence == Some(open.occurrence.id())).then_some(open.occurrence.ends_at);
-    let failed_at = run.troubled_at().max(run.step_started.filter(|_| is_failing));
+    let failed_at = if is_failing { run.troubled_at().max(run.step_started) } else { run.troubled_at() };
     // The period also extends over the windows of other pools.
     let since = match settings.schedule().state(now) {
         WindowState::Open(of_cluster) => of_cluster.since.min(open.since),

@@ -167,10 +167,10 @@ impl<'a> Topology<'a> {
             return Some(Separation::Server);
         }
         match (self.pool, other.pool) {
-            (Some(own), Some(theirs)) => {
-                (own.zone_label == theirs.zone_label && self.zone != other.zone).then_some(Separation::Zone)
+            (Some(own), Some(theirs)) if own.zone_label == theirs.zone_label && self.zone != other.zone => {
+                Some(Separation::Zone)
             }
-            (None, None) => None,
+            (Some(_), Some(_)) | (None, None) => None,
             _ => Some(Separation::Pool),
         }
     }
@@ -192,7 +192,9 @@ impl<'a> Fleet<'a> {
         let (mut locations, mut sizes) = (BTreeMap::new(), BTreeMap::new());
         for node in facts.nodes.valid() {
             let topology = Topology::for_node(settings, node);
-            if let Some(pool) = topology.pool_name().filter(|_| !node.is_ignored(settings)) {
+            if let Some(pool) = topology.pool_name()
+                && !node.is_ignored(settings)
+            {
                 *sizes.entry(pool).or_insert(0) += 1;
             }
             locations.insert(node.metadata.name.as_str(), topology);
@@ -250,11 +252,12 @@ impl<'a> Fleet<'a> {
     /// what the other still needs. Every hook may apply to an unknown node.
     pub fn shared_hook(&self, runs: [(&str, &str); 2]) -> Option<&'a Hook> {
         mutant!(SharesHooks => return None);
-        let applies = |hook: &Hook, (node, scope): (&str, &str)| {
-            self.facts.nodes.named(node).is_none_or(|node| hook.applies(scope, &node.metadata.labels))
-        };
         let mut exclusive = self.settings.hooks.iter().filter(|hook| !hook.parallel);
-        exclusive.find(|hook| runs.into_iter().all(|run| applies(hook, run)))
+        exclusive.find(|hook| runs.into_iter().all(|(node, scope)| self.may_apply(hook, node, scope)))
+    }
+
+    fn may_apply(&self, hook: &Hook, node: &str, scope: &str) -> bool {
+        self.facts.nodes.named(node).is_none_or(|node| hook.applies(scope, &node.metadata.labels))
     }
 
     /// The runs of a pool's nodes, in any phase.
@@ -288,11 +291,13 @@ impl<'a> Fleet<'a> {
     ) -> usize {
         let topology = self.topology(node);
         let soaking = soaking.filter(|other| self.topology(other).pool_name() == topology.pool_name());
-        let counts = |other: &&str| {
+        let mut occupied = BTreeSet::new();
+        for other in in_flight.chain(soaking) {
             let is_ignored = self.facts.nodes.named(other).is_some_and(|other| other.is_ignored(self.settings));
-            *other != node && !is_ignored && topology.counts(&self.topology(other))
-        };
-        let occupied: BTreeSet<&str> = in_flight.chain(soaking).filter(counts).collect();
+            if other != node && !is_ignored && topology.counts(&self.topology(other)) {
+                occupied.insert(other);
+            }
+        }
         usize::try_from(self.limit(topology.pool)).unwrap_or(usize::MAX).saturating_sub(occupied.len())
     }
 
@@ -305,13 +310,14 @@ impl<'a> Fleet<'a> {
     /// The state of a pool's canary node in a window occurrence. If its run is cancelled, the next node takes its place.
     pub fn canary(&self, pool: &Pool, occurrence: &str, now: Timestamp) -> CanaryNode<'a> {
         mutant!(SkipsCanaryNode => return CanaryNode::Passed);
-        let counts =
-            |run: &&MaintenanceSummary| run.occurrence.as_deref() == Some(occurrence) && run.phase != Phase::Cancelled;
-        let runs: Vec<&MaintenanceSummary> = self.runs_of(Some(pool)).filter(counts).collect();
+        if !pool.canary {
+            return CanaryNode::Passed;
+        }
+        let of_occurrence = self.runs_of(Some(pool)).filter(|run| run.occurrence.as_deref() == Some(occurrence));
+        let runs: Vec<&MaintenanceSummary> = of_occurrence.filter(|run| run.phase != Phase::Cancelled).collect();
         let succeeded = runs.iter().copied().filter(|run| run.phase == Phase::Succeeded);
-        let Some(first) = succeeded.min_by_key(|run| run.step_started).filter(|_| pool.canary) else {
+        let Some(first) = succeeded.min_by_key(|run| run.step_started) else {
             return match runs.first().copied() {
-                _ if !pool.canary => CanaryNode::Passed,
                 Some(run) => CanaryNode::Running(&run.node_name),
                 None => CanaryNode::Next,
             };

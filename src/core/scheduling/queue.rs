@@ -72,8 +72,8 @@ impl Request<'_> {
     /// Whether a run may have moved pods since the request was created. It then keeps the count that it has, so that
     /// the order does not change during the night.
     pub fn is_count_final(&self, facts: &Facts) -> bool {
-        let is_later = |run: &MaintenanceSummary| run.in_flight() || (run.started && run.ended() > self.created);
-        self.pods_with_outage.is_some() && facts.maintenances.valid().any(is_later)
+        self.pods_with_outage.is_some()
+            && facts.maintenances.valid().any(|run| run.in_flight() || (run.started && run.ended() > self.created))
     }
 }
 
@@ -146,12 +146,7 @@ impl<'a> Queue<'a> {
     /// `leader` is the node that runs the leader's pod, if known.
     pub fn new(facts: &'a Facts, settings: &'a Settings, leader: Option<&'a str>, now: Timestamp) -> Self {
         let (fleet, concurrency) = (Fleet::from_facts(facts, settings), kured_concurrency(facts));
-        let ends = settings.drain.steer.then(|| {
-            let started = facts.maintenances.valid().filter(|run| run.started);
-            let mut ends: Vec<Timestamp> = started.filter_map(MaintenanceSummary::ended).collect();
-            ends.sort_unstable();
-            ends
-        });
+        let ends = if settings.drain.steer { Some(sorted_ends(facts)) } else { None };
         let (repeats, turns) = (Repeats::from_facts(facts, now), Turns::from_facts(facts));
         let has_worker_gone_first = has_worker_gone_first(&fleet, facts, settings);
         let after_servers = waiting_agents(facts.nodes.valid(), settings);
@@ -173,10 +168,12 @@ impl<'a> Queue<'a> {
     /// Puts requests in the order in which they start. Manual ones are first.
     pub fn order<'r, T>(&self, requests: impl IntoIterator<Item = (Request<'r>, T)>) -> Vec<T> {
         let stages = Order::from_fleet(&self.fleet, self.now);
-        let place = |run: &'a MaintenanceSummary| {
-            run.request.roll.as_ref().map(|roll| (run.metadata.name.as_str(), (roll.id.as_str(), roll.position)))
-        };
-        let rolls: BTreeMap<_, _> = self.facts.maintenances.valid().filter_map(place).collect();
+        let mut rolls = BTreeMap::new();
+        for run in self.facts.maintenances.valid() {
+            if let Some(roll) = &run.request.roll {
+                rolls.insert(run.metadata.name.as_str(), (roll.id.as_str(), roll.position));
+            }
+        }
         let mut requests: Vec<_> = requests.into_iter().collect();
         requests.sort_by_cached_key(|(request, _)| {
             (
@@ -212,10 +209,13 @@ impl<'a> Queue<'a> {
     /// The order within a stage: nodes that repeat last, before them those with primaries, and otherwise by turn,
     /// cost, age and name. A primary that moves to a node that has rebooted switches over only once.
     fn key<'r>(&self, request: Request<'r>) -> (Rank, bool, Turn, Option<Cost>, Option<Timestamp>, &'r str) {
-        let cost = self.ends.as_ref().filter(|_| !request.is_manual).map(|ends| Cost {
-            earlier_runs: ends.partition_point(|end| Some(*end) <= request.created),
-            pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
-        });
+        let cost = match &self.ends {
+            Some(ends) if !request.is_manual => Some(Cost {
+                earlier_runs: ends.partition_point(|end| Some(*end) <= request.created),
+                pods_with_outage: request.pods_with_outage.unwrap_or(i64::MAX),
+            }),
+            _ => None,
+        };
         let has_waited = request.created.is_some_and(|created| self.repeats.have_all_had_a_turn_since(created));
         let turn = self.turn(request);
 
@@ -293,20 +293,32 @@ impl<'a> Queue<'a> {
     /// How many requests like that of this node can start.
     pub fn free_slots(&self, node: &str, usage: Usage<'_>) -> usize {
         let topology = self.fleet.topology(node);
-        let (started, canary) = usage.window.unzip();
-        let per_window = self.fleet.nodes_per_window(topology.pool).and_then(|limit| usize::try_from(limit).ok());
-        let limits = [
-            (topology.is_server || self.leader == Some(node)).then_some(1),
-            self.concurrency.map(|limit| limit.saturating_sub(usage.running)),
-            per_window.zip(started).map(|(limit, started)| limit.saturating_sub(started)),
-            match canary {
-                None | Some(CanaryNode::Passed) => None,
-                Some(CanaryNode::Next | CanaryNode::Down(_)) => Some(1),
-                Some(CanaryNode::Running(_) | CanaryNode::Soaking(..)) => Some(0),
-            },
-        ];
-        limits.into_iter().flatten().fold(usage.left_of_limit, usize::min)
+        let mut slots = usage.left_of_limit;
+        if topology.is_server || self.leader == Some(node) {
+            slots = slots.min(1);
+        }
+        if let Some(limit) = self.concurrency {
+            slots = slots.min(limit.saturating_sub(usage.running));
+        }
+
+        let Some((started, canary)) = usage.window else { return slots };
+        if let Some(limit) = self.fleet.nodes_per_window(topology.pool).and_then(|limit| usize::try_from(limit).ok()) {
+            slots = slots.min(limit.saturating_sub(started));
+        }
+        match canary {
+            CanaryNode::Passed => slots,
+            CanaryNode::Next | CanaryNode::Down(_) => slots.min(1),
+            CanaryNode::Running(_) | CanaryNode::Soaking(..) => 0,
+        }
     }
+}
+
+/// When each run that had started ended, in order.
+fn sorted_ends(facts: &Facts) -> Vec<Timestamp> {
+    let started = facts.maintenances.valid().filter(|run| run.started);
+    let mut ends: Vec<Timestamp> = started.filter_map(MaintenanceSummary::ended).collect();
+    ends.sort_unstable();
+    ends
 }
 
 fn has_worker_gone_first(fleet: &Fleet<'_>, facts: &Facts, settings: &Settings) -> bool {

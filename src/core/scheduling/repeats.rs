@@ -62,7 +62,7 @@ impl<'a> Repeats<'a> {
     /// The node's latest run, if the node repeats.
     fn latest(&self, node: &str) -> Option<&'a MaintenanceSummary> {
         let runs = self.runs(node);
-        runs.first().copied().filter(|_| runs.len() >= MIN_RUNS)
+        if runs.len() >= MIN_RUNS { runs.first().copied() } else { None }
     }
 
     /// The rank of the node's request.

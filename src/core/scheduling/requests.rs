@@ -85,17 +85,22 @@ pub fn due<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp) -> Vec<Due
     for run in facts.runs_with_deleted(settings) {
         by_node.entry(&run.node_name).or_default().push(run);
     }
-    let of_node = |node: &'a Node| {
+    let mut due = Vec::new();
+    for node in facts.nodes.valid() {
         let runs = by_node.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
         if runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending) {
-            return None;
+            continue;
         }
-        let trigger = || triggers_of(facts, node, settings, now).into_iter().next().map(Need::Trigger);
         // A deleted run may have ended the request.
-        let unserved = unserved(node, runs).filter(|_| !matches!(facts.config_maps, Observation::Failed { .. }));
-        Some(Due { node, need: unserved.map(Need::Unserved).or_else(trigger)? })
-    };
-    facts.nodes.valid().filter_map(of_node).collect()
+        if let Some(name) = unserved(node, runs)
+            && !matches!(facts.config_maps, Observation::Failed { .. })
+        {
+            due.push(Due { node, need: Need::Unserved(name) });
+        } else if let Some(trigger) = triggers_of(facts, node, settings, now).into_iter().next() {
+            due.push(Due { node, need: Need::Trigger(trigger) });
+        }
+    }
+    due
 }
 
 /// The user's latest request for the current boot, if it still stands. A cancel, an acceptance or the deletion of it
@@ -124,27 +129,41 @@ pub fn maintenances(
     for maintenance in maintenances.iter().filter(|maintenance| names.contains(maintenance.spec.node_name.as_str())) {
         by_node.entry(&maintenance.spec.node_name).or_default().push(maintenance.clone());
     }
-    let build = |Due { node, need }: &Due<'_>| {
-        let maintenances = by_node.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
-        let new = |action, by: &str, why: &str| request::new_maintenance(node, maintenances, action, by, why, now);
-        match need {
-            Need::Trigger(trigger) => {
-                let mut maintenance = new(action(node)?, &trigger.name, &trigger.reason)?;
-                maintenance.spec.cause = Some(trigger.cause.into());
-                Some(maintenance)
-            }
-            Need::Unserved(name) => {
-                let earlier = &maintenances.iter().find(|maintenance| maintenance.name() == *name)?.spec;
-                let mut maintenance = new(earlier.action.get().ok()?, &earlier.requested_by, &earlier.reason)?;
-                let MaintenanceSpec { scope, cause, strategy, .. } = earlier.clone();
-                maintenance.spec = MaintenanceSpec { scope, cause, strategy, ..maintenance.spec };
-                let annotations = maintenance.metadata.annotations.get_or_insert_default();
-                annotations.insert(ANNOTATION_REPEATS.to_owned(), (*name).to_owned());
-                Some(maintenance)
-            }
-        }
-    };
-    due.iter().filter_map(build).collect()
+    let mut created = Vec::new();
+    for Due { node, need } in due {
+        let existing = by_node.get(node.metadata.name.as_str()).map_or_default(Vec::as_slice);
+        created.extend(match need {
+            Need::Trigger(trigger) => action(node).and_then(|action| for_trigger(trigger, action, node, existing, now)),
+            Need::Unserved(name) => repetition_of(name, node, existing, now),
+        });
+    }
+    created
+}
+
+/// The request for a trigger. `existing` are the node's Maintenances.
+fn for_trigger(
+    trigger: &NodeTrigger,
+    action: Action,
+    node: &Node,
+    existing: &[Maintenance],
+    now: Timestamp,
+) -> Option<Maintenance> {
+    let mut maintenance = request::new_maintenance(node, existing, action, &trigger.name, &trigger.reason, now)?;
+    maintenance.spec.cause = Some(trigger.cause.into());
+    Some(maintenance)
+}
+
+/// The request that repeats the one with this name among the node's `existing` Maintenances.
+fn repetition_of(name: &str, node: &Node, existing: &[Maintenance], now: Timestamp) -> Option<Maintenance> {
+    let earlier = &existing.iter().find(|maintenance| maintenance.name() == name)?.spec;
+    let action = earlier.action.get().ok()?;
+    let mut maintenance =
+        request::new_maintenance(node, existing, action, &earlier.requested_by, &earlier.reason, now)?;
+    let MaintenanceSpec { scope, cause, strategy, .. } = earlier.clone();
+    maintenance.spec = MaintenanceSpec { scope, cause, strategy, ..maintenance.spec };
+    let annotations = maintenance.metadata.annotations.get_or_insert_default();
+    annotations.insert(ANNOTATION_REPEATS.to_owned(), name.to_owned());
+    Some(maintenance)
 }
 
 /// Why a pending request no longer applies, if its trigger is gone.

@@ -60,9 +60,15 @@ pub fn is_left_out(outcome: &Lenient<Outcome>) -> bool {
 
 /// The requests of a roll, by position.
 fn members<'a>(facts: &'a Facts, roll: &Roll) -> BTreeMap<i64, &'a MaintenanceSummary> {
-    let position =
-        |run: &MaintenanceSummary| run.request.roll.as_ref().filter(|its| its.id == roll.id).map(|its| its.position);
-    facts.maintenances.valid().filter_map(|run| Some((position(run)?, run))).collect()
+    let mut members = BTreeMap::new();
+    for run in facts.maintenances.valid() {
+        if let Some(place) = &run.request.roll
+            && place.id == roll.id
+        {
+            members.insert(place.position, run);
+        }
+    }
+    members
 }
 
 /// The turn of the request at this place. The facts must list it, and all Maintenances must be readable.
@@ -115,23 +121,26 @@ fn failure(run: &MaintenanceSummary) -> Option<String> {
 
 /// The requests of the roll that have not had their turn and that no user has cancelled, in order.
 fn remaining<'a>(facts: &'a Facts, roll: &Roll) -> Vec<&'a MaintenanceSummary> {
-    let remains = |run: &&MaintenanceSummary| {
-        (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped
-    };
-    members(facts, roll).into_values().filter(remains).collect()
+    members(facts, roll).into_values().filter(|run| remains(run)).collect()
+}
+
+fn remains(run: &MaintenanceSummary) -> bool {
+    (run.phase == Phase::Pending && !run.request.is_cancelled) || run.outcome == Outcome::RollStopped
 }
 
 /// The requests that end because the roll has stopped, in order. Those before the cause of the stop still start.
 pub fn stopped<'a>(facts: &'a Facts, roll: &Roll, now: Timestamp) -> Vec<&'a MaintenanceSummary> {
-    let is_stopped = |run: &MaintenanceSummary| {
-        run.is_finished()
-            || run.request.roll.as_ref().is_some_and(|place| matches!(turn(facts, place, now), Turn::Stopped(_)))
-    };
-    remaining(facts, roll).into_iter().skip_while(|run| !is_stopped(run)).collect()
+    remaining(facts, roll).into_iter().skip_while(|run| !is_stopped(run, facts, now)).collect()
+}
+
+fn is_stopped(run: &MaintenanceSummary, facts: &Facts, now: Timestamp) -> bool {
+    run.is_finished()
+        || run.request.roll.as_ref().is_some_and(|place| matches!(turn(facts, place, now), Turn::Stopped(_)))
 }
 
 /// The nodes that the roll will still reboot after the request `name` has left it, in order.
 pub fn continues_with<'a>(facts: &'a Facts, roll: &Roll, name: &str) -> Vec<&'a str> {
-    let waits = |run: &&MaintenanceSummary| run.phase == Phase::Pending && run.metadata.name != name;
-    remaining(facts, roll).into_iter().filter(waits).map(|run| run.node_name.as_str()).collect()
+    let waiting =
+        remaining(facts, roll).into_iter().filter(|run| run.phase == Phase::Pending && run.metadata.name != name);
+    waiting.map(|run| run.node_name.as_str()).collect()
 }

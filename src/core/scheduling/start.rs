@@ -133,7 +133,9 @@ impl Starts<'_> {
         let mut begins = self.after_failures(pool, at, is_blocked);
         let opens = begins.at;
 
-        if let Some((until, why)) = self.delay(node, backoff).filter(|(until, _)| opens.is_some_and(|at| at < *until)) {
+        if let Some((until, why)) = self.delay(node, backoff)
+            && opens.is_some_and(|at| at < until)
+        {
             let later = self.after_failures(pool, until, false);
             let when = if later.when == Begin::Now { begins.when } else { later.when };
             begins = StartTime { when, message: format!("{why}; then {}", later.message), ..later };
@@ -183,11 +185,10 @@ impl Starts<'_> {
 
 fn in_windows(settings: &Settings, pool: Option<&Pool>, at: Timestamp, blocked: bool) -> StartTime {
     let schedule = settings.schedule_of(pool);
-    let open = match schedule.state(at) {
-        WindowState::Open(open) => Some(open),
-        WindowState::Closed(_) => None,
-    };
-    if let Some(open) = open.as_ref().filter(|open| !blocked && at <= open.latest_start) {
+    if let WindowState::Open(open) = schedule.state(at)
+        && !blocked
+        && at <= open.latest_start
+    {
         let latest_start = open.has_end.then_some(open.latest_start);
         let latest = latest_start.map(|at| format!(", latest start {}", local_and_utc(at, &open.occurrence.zone)));
         let message =

@@ -108,8 +108,11 @@ pub fn has_taint(node: &Node) -> bool {
 
 /// The sources of [`plan`]. It needs the pods only if [`needs_pods`] says so.
 pub fn sources(with_pods: bool) -> BTreeSet<SourceId> {
-    let pods = with_pods.then_some(SourceId::WorkloadPods);
-    [SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps].into_iter().chain(pods).collect()
+    let mut sources = BTreeSet::from([SourceId::Nodes, SourceId::Maintenances, SourceId::ConfigMaps]);
+    if with_pods {
+        sources.insert(SourceId::WorkloadPods);
+    }
+    sources
 }
 
 /// Whether pods move while another node waits.
@@ -140,13 +143,8 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
     if is_on && matches!(facts.maintenances, Observation::Failed { .. }) {
         return None;
     }
-    let continues = |run: &MaintenanceSummary| {
-        let has_just_succeeded =
-            run.phase == Phase::Succeeded && run.ended().is_some_and(|at| now < after(at, PAUSE_SECONDS));
-        has_just_succeeded || (is_active(run) && run.phase != Phase::BackingOut)
-    };
     let is_draining = is_on && facts.maintenances.valid().any(|run| run.phase == Phase::Draining);
-    let mut waiting = if is_on && facts.maintenances.valid().any(continues) {
+    let mut waiting = if is_on && facts.maintenances.valid().any(|run| keeps_taints(run, now)) {
         waiting_nodes(facts, settings, now)
     } else {
         BTreeSet::new()
@@ -183,6 +181,13 @@ fn decide(facts: &Facts, settings: &Settings, now: Timestamp, can_add: bool) -> 
     Some(plan)
 }
 
+/// Whether the run is active and does not roll back, or has just succeeded.
+fn keeps_taints(run: &MaintenanceSummary, now: Timestamp) -> bool {
+    let has_just_succeeded =
+        run.phase == Phase::Succeeded && run.ended().is_some_and(|at| now < after(at, PAUSE_SECONDS));
+    has_just_succeeded || (is_active(run) && run.phase != Phase::BackingOut)
+}
+
 /// The nodes whose request is expected to drain them. Once the pods of all runs have moved, only those that need
 /// neither an approval nor another window.
 fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -> BTreeSet<&'a str> {
@@ -194,30 +199,39 @@ fn waiting_nodes<'a>(facts: &'a Facts, settings: &'a Settings, now: Timestamp) -
         .filter(|pool| has_room(facts, settings, &fleet, *pool, now))
         .map(|pool| pool.map(|pool| pool.name.as_str()))
         .collect();
-    let may_start = |request: &MaintenanceSummary| {
-        if request.trigger == Trigger::Manual {
+    let mut waiting = BTreeSet::new();
+    for request in facts.maintenances.valid().filter(|request| request.phase == Phase::Pending) {
+        let may_start = if request.trigger == Trigger::Manual {
             let turn = request.request.roll.as_ref().map(|roll| turn(facts, roll, now));
-            return !matches!(turn, Some(Turn::Stopped(_)));
+            !matches!(turn, Some(Turn::Stopped(_)))
+        } else {
+            let follows = permission.allows(request)
+                && open.contains(&fleet.topology(&request.node_name).pool_name())
+                && !request.blockers.iter().any(|reason| reason == Reason::WindowTried.as_str());
+            settings.mode != Mode::Observe && (pods_move || follows)
+        };
+        if may_start && stands(request, facts, now) && drains(request, settings) {
+            waiting.insert(request.node_name.as_str());
         }
-        let follows = permission.allows(request)
-            && open.contains(&fleet.topology(&request.node_name).pool_name())
-            && !request.blockers.iter().any(|reason| reason == Reason::WindowTried.as_str());
-        settings.mode != Mode::Observe && (pods_move || follows)
-    };
-    let stands = |request: &MaintenanceSummary| {
-        let boot = &request.request.boot_id;
-        let is_due = |node: &Node| (boot.is_empty() || *boot == node.boot_id) && !node.hold(now).is_set();
-        !request.request.is_cancelled
-            && facts.nodes.named(&request.node_name).is_some_and(is_due)
-            && !request.blockers.iter().filter_map(|reason| reason.parse().ok()).any(needs_user)
-    };
-    let drains = |request: &MaintenanceSummary| {
-        request.strategy.as_ref().is_some_and(|strategy| *strategy == Strategy::Drain)
-            || Scope::find(settings, &request.scope).is_ok_and(|scope| scope.strategy == Strategy::Drain)
-    };
-    let pending = facts.maintenances.valid().filter(|request| request.phase == Phase::Pending);
-    let waiting = pending.filter(|request| may_start(request) && stands(request) && drains(request));
-    waiting.map(|request| request.node_name.as_str()).collect()
+    }
+    waiting
+}
+
+/// Whether the request is for the node's current boot, and neither is cancelled nor waits for a user.
+fn stands(request: &MaintenanceSummary, facts: &Facts, now: Timestamp) -> bool {
+    if request.request.is_cancelled {
+        return false;
+    }
+    let Some(node) = facts.nodes.named(&request.node_name) else { return false };
+    let boot = &request.request.boot_id;
+    (boot.is_empty() || *boot == node.boot_id)
+        && !node.hold(now).is_set()
+        && !request.blockers.iter().filter_map(|reason| reason.parse().ok()).any(needs_user)
+}
+
+fn drains(request: &MaintenanceSummary, settings: &Settings) -> bool {
+    request.strategy.as_ref().is_some_and(|strategy| *strategy == Strategy::Drain)
+        || Scope::find(settings, &request.scope).is_ok_and(|scope| scope.strategy == Strategy::Drain)
 }
 
 /// Whether a node that takes pods loses the taint, and so attracts all replacements.
@@ -230,9 +244,11 @@ fn frees_a_node(facts: &Facts, tainted: &BTreeSet<&str>) -> bool {
 
 fn leaves_enough_nodes(facts: &Facts, tainted: &BTreeSet<&str>) -> bool {
     let others = facts.nodes.valid().filter(|node| !tainted.contains(node.metadata.name.as_str()));
-    let takes_any_pod =
-        |node: &&Node| node.is_ready() && !node.is_cordoned() && node.taints.iter().all(Taint::is_reboot_pending);
-    others.filter(takes_any_pod).count() >= MIN_UNTAINTED_NODES
+    others.filter(|node| takes_any_pod(node)).count() >= MIN_UNTAINTED_NODES
+}
+
+fn takes_any_pod(node: &Node) -> bool {
+    node.is_ready() && !node.is_cordoned() && node.taints.iter().all(Taint::is_reboot_pending)
 }
 
 /// Whether another unattended run of the pool can start in a window that is open.

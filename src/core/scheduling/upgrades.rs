@@ -62,7 +62,7 @@ impl<'a> Upgrade<'a> {
     /// The same for an agent. `None` for a server.
     pub fn of_agent(node: &'a Node, settings: &'a Settings) -> Option<Self> {
         mutant!(UpgradesAgentFirst => return None);
-        Self::requested_for(node, settings).filter(|_| !node.is_server(settings))
+        if node.is_server(settings) { None } else { Self::requested_for(node, settings) }
     }
 
     /// The servers among these nodes that run an earlier release.

@@ -22,6 +22,17 @@ pub(crate) enum Recovery {
     NotAwaited,
 }
 
+impl Recovery {
+    fn describe(self, name: &str) -> String {
+        match self {
+            Self::Works => format!("{name} works again"),
+            Self::ScaledToZero => format!("{name} was scaled to zero"),
+            Self::Removed => format!("{name} was removed"),
+            Self::NotAwaited => format!("maint no longer waits for {name}"),
+        }
+    }
+}
+
 fn incident(severity: Severity, headline: String) -> Notification {
     Notification::new(MessageKind::Incident, severity, headline)
 }
@@ -64,14 +75,9 @@ impl RunMessages<'_> {
     }
 
     pub(crate) fn workloads_recovered(workloads: &[(&WorkloadStatus, Recovery)]) -> Notification {
-        let describe = |(WorkloadStatus { name, .. }, recovery): &(&WorkloadStatus, Recovery)| match recovery {
-            Recovery::Works => format!("{name} works again"),
-            Recovery::ScaledToZero => format!("{name} was scaled to zero"),
-            Recovery::Removed => format!("{name} was removed"),
-            Recovery::NotAwaited => format!("maint no longer waits for {name}"),
-        };
+        let described = workloads.iter().map(|(workload, recovery)| recovery.describe(&workload.name));
         let reason = Reason::WorkloadNotRecovered.as_str();
-        incident(Severity::Info, list(workloads.iter().map(describe), MAX_IN_HEADLINE))
+        incident(Severity::Info, list(described, MAX_IN_HEADLINE))
             .reason(reason)
             .about(workloads.iter().map(|(workload, _)| ProblemKey::new(reason, &workload.to_string())))
     }

@@ -132,17 +132,10 @@ impl RunMessages<'_> {
             ended = ended.short(blockers::of_regression(problem, self.node()).step("Details", &self.show));
         }
         // An earlier alert has the cause and the remedy. What is new is how the run has ended.
-        let notified: Vec<String> = status
-            .outbox
-            .iter()
-            .flat_map(|entry| &entry.content)
-            .flat_map(|content| &content.short)
-            .flat_map(|short| short.failures.clone())
-            .collect();
         let is_rolled_back =
             ending.phase != Phase::Succeeded && status.committed_at.is_none() && status.explanation.is_some();
-        let is_news =
-            |failure: &Failure| failure.is_of_run(self.run.name()) && !(is_rolled_back && failure.is_among(&notified));
+        let notified = if is_rolled_back { self.notified_failures() } else { Vec::new() };
+        let is_news = |failure: &Failure| failure.is_of_run(self.run.name()) && !failure.is_among(&notified);
 
         let is_replaced = failures.open().any(is_news);
         let mut ended = failures.tell(ended, is_news);
@@ -152,6 +145,12 @@ impl RunMessages<'_> {
             ended = ended.short(short);
         }
         if is_replaced { self.with_reboot_state(ended) } else { ended }
+    }
+
+    /// The keys of the failures that the run's earlier alerts have named.
+    fn notified_failures(&self) -> Vec<String> {
+        let contents = self.status.outbox.iter().flat_map(|entry| &entry.content);
+        contents.flat_map(|content| &content.short).flat_map(|short| short.failures.clone()).collect()
     }
 
     /// Adds to an alert about a workload that the node has not rebooted, which its reader would otherwise assume.
@@ -177,8 +176,11 @@ impl RunMessages<'_> {
     /// The part of a headline about the workloads that the run has stopped, and that are not back. Empty if all are.
     fn unrecovered(&self) -> String {
         let names = list(self.status.left_down().iter().map(|workload| &workload.object), MAX_IN_HEADLINE);
-        let down = (!names.is_empty()).then(|| format!("waiting for {names} to recover"));
-        host_data::of_run(self.status).iter().chain(&down).flat_map(|part| ["; ", part]).collect()
+        let mut text = host_data::of_run(self.status).map_or_default(|away| format!("; {away}"));
+        if !names.is_empty() {
+            text.extend(["; waiting for ", &names, " to recover"]);
+        }
+        text
     }
 
     fn newly_failing(&self) -> Option<String> {
@@ -234,12 +236,14 @@ impl RunMessages<'_> {
             _ => (Severity::Warning, format!("{node} was not maintained ({outcome})")),
         };
         let is_released = ending.is_cordoned == Some(false) && self.status.node.is_some();
-        Notification::new(MessageKind::BackedOut, severity, headline)
+        let mut ended = Notification::new(MessageKind::BackedOut, severity, headline)
             .line(ending.why)
             .lines(self.status.earlier_hold().map(|held| format!("no longer {held}")))
             .lines(self.dns_outage())
-            .downtime(self.status.downtime.as_ref())
-            .lines(is_released.then(|| format!("{node} is schedulable")))
-            .reason(self.reason())
+            .downtime(self.status.downtime.as_ref());
+        if is_released {
+            ended = ended.line(format!("{node} is schedulable"));
+        }
+        ended.reason(self.reason())
     }
 }

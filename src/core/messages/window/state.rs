@@ -27,13 +27,14 @@ pub(super) fn add(
     let halt = facts.user_halt(settings, now).ok().and_then(|halt| halt.active().cloned());
     let old = Kernels::stored(facts, settings).old(facts, now);
     let old = list(old.iter().map(|(node, days)| format!("{} for {days} days", node.metadata.name)), MAX_NAMES);
-    let lines = [
-        halt.as_ref().map(|halt| {
-            format!("maint is halted by {} since {}: {}", halt.author(), settings.local_time(halt.since), halt.reason)
-        }),
-        (!old.is_empty()).then(|| format!("no new kernel: {old}")),
-    ];
-    let lines: Vec<String> = lines.into_iter().flatten().collect();
+    let mut lines = Vec::new();
+    if let Some(halt) = &halt {
+        let since = settings.local_time(halt.since);
+        lines.push(format!("maint is halted by {} since {since}: {}", halt.author(), halt.reason));
+    }
+    if !old.is_empty() {
+        lines.push(format!("no new kernel: {old}"));
+    }
     report.content.lines.splice(..0, lines.clone());
 
     let is_fine = failures.allow_no_action(facts, settings, now) && old.is_empty();
@@ -43,21 +44,27 @@ pub(super) fn add(
     }
 
     if !report.content.needs_action {
-        let is_verified = |run: &&WindowRun<'_>| NodeResult::from_run(&run.reported) == NodeResult::Verified;
-        if is_fine && results.skipped.is_empty() && results.last_runs().iter().all(is_verified) {
+        if is_fine && results.skipped.is_empty() && results.last_runs().into_iter().all(is_verified) {
             report = report.attention(Attention::Never);
         }
         return failures.tell(report, |_| false);
     }
 
-    let is_start = |failure: &Failure| results.is_starting && failure.state == State::Stopped;
     let mut short = short_form(results).unwrap_or_else(|| report.take_short());
     short.lines.extend(lines);
     let short = short.step("Details", &command!("maint report {}", window_report_name(input.span)));
-    let is_of_window = |failure: &Failure| results.runs.iter().any(|run| failure.is_of_run(run.maintenance.name()));
-    failures.tell(report.short(short), |failure| {
-        failure.stops_reboots && !failure.is_machine() || is_of_window(failure) || is_start(failure)
-    })
+    failures.tell(report.short(short), |failure| is_subject(failure, results))
+}
+
+fn is_verified(run: &WindowRun<'_>) -> bool {
+    NodeResult::from_run(&run.reported) == NodeResult::Verified
+}
+
+/// Whether a report that needs the user is about this failure.
+fn is_subject(failure: &Failure, results: &Results<'_>) -> bool {
+    (failure.stops_reboots && !failure.is_machine())
+        || results.runs.iter().any(|run| failure.is_of_run(run.maintenance.name()))
+        || (results.is_starting && failure.state == State::Stopped)
 }
 
 /// What the report needs the user for, unless that is a failure or its headline says it.
@@ -79,10 +86,12 @@ fn short_form(results: &Results<'_>) -> Option<ShortForm> {
             .filter(|other| other.reported.reason == first.reason && other.object == stuck.object);
         let nodes: Vec<&String> = alike.map(|other| &other.reported.node).collect();
 
-        let short = ShortForm::new(blockers::subject(reason, &stuck.object, &first.node))
-            .clause(format!(", so {} did not reboot", few(&nodes)))
-            // The halt has a line of its own.
-            .lines((reason != Some(Reason::Halted)).then(|| first.message.clone()));
+        let mut short = ShortForm::new(blockers::subject(reason, &stuck.object, &first.node))
+            .clause(format!(", so {} did not reboot", few(&nodes)));
+        // The halt has a line of its own.
+        if reason != Some(Reason::Halted) {
+            short = short.line(&first.message);
+        }
         return Some(blockers::with_way_out(short, reason, &first.maintenance));
     }
 

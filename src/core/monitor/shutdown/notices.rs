@@ -102,8 +102,12 @@ pub(super) fn of_end(input: &Input<'_>, shutdown: Option<&Shutdown>, without: Op
 
 /// The operator of a database creates the primary first, so the other instances wait for its node.
 fn incomplete(input: &Input<'_>, shutdown: &Shutdown, awaited: &str) -> Notification {
-    let is_off = |node: &&str| input.facts.nodes.named(node).is_some_and(|node| !release::has_booted(shutdown, node));
-    let missing = release::missing_nodes(shutdown, input.facts).into_iter().filter(is_off);
-    let databases: Vec<&String> = missing.filter_map(|node| shutdown.pinned_databases.get(node)).flatten().collect();
+    let mut databases: Vec<&String> = Vec::new();
+    for name in release::missing_nodes(shutdown, input.facts) {
+        let is_off = input.facts.nodes.named(name).is_some_and(|node| !release::has_booted(shutdown, node));
+        if is_off && let Some(pinned) = shutdown.pinned_databases.get(name) {
+            databases.extend(pinned);
+        }
+    }
     text::incomplete(awaited, RELEASE_SECONDS, &databases)
 }

@@ -110,11 +110,8 @@ impl<'f, 'a> Order<'f, 'a> {
     pub fn from_fleet(fleet: &'f Fleet<'a>, now: Timestamp) -> Self {
         let mut progress = BTreeMap::new();
         for pool in &fleet.settings.pools {
-            let counts = |run: &&MaintenanceSummary| {
-                let has_run = is_active(run) || (run.phase == Phase::Succeeded && run.occurrence.is_some());
-                has_run && !fleet.topology(&run.node_name).is_server
-            };
-            let mut runs: Vec<&MaintenanceSummary> = fleet.runs_of(Some(pool)).filter(counts).collect();
+            let mut runs: Vec<&MaintenanceSummary> =
+                fleet.runs_of(Some(pool)).filter(|run| is_progress(run, fleet)).collect();
             runs.sort_by_key(|run| Reverse((is_active(run), run.step_started)));
             let Some(zone) = runs.first().map(|latest| fleet.topology(&latest.node_name).zone) else { continue };
             let nodes = runs.into_iter().map(|run| run.node_name.as_str());
@@ -133,9 +130,10 @@ impl<'f, 'a> Order<'f, 'a> {
             return Stage::default();
         }
         let topology @ Topology { zone, is_server, .. } = self.fleet.topology(node);
-        let Some(pool) = topology.pool_name().filter(|_| !is_server) else {
-            return Stage { tier: if is_server { Tier::Server } else { Tier::Other }, ..Stage::default() };
-        };
+        if is_server {
+            return Stage { tier: Tier::Server, ..Stage::default() };
+        }
+        let Some(pool) = topology.pool_name() else { return Stage { tier: Tier::Other, ..Stage::default() } };
         let lap = match self.progress.get(pool) {
             Some(current) if current.done.contains(node) => Lap::Again,
             Some(current) if zone == current.zone => Lap::Current,
@@ -144,4 +142,10 @@ impl<'f, 'a> Order<'f, 'a> {
         };
         Stage { tier: Tier::Pool, pool: Some(pool), lap, zone }
     }
+}
+
+/// Whether the run counts for its pool's progress: it is a worker's, and is active or has succeeded in a window.
+fn is_progress(run: &MaintenanceSummary, fleet: &Fleet<'_>) -> bool {
+    let has_run = is_active(run) || (run.phase == Phase::Succeeded && run.occurrence.is_some());
+    has_run && !fleet.topology(&run.node_name).is_server
 }

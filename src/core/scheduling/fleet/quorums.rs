@@ -106,18 +106,20 @@ impl<'a> Quorums<'a> {
     /// What cannot lose `node` while the `others`, each with its members, are down.
     pub fn conflict<'n>(&self, node: &str, others: &[(&'n str, &Members)]) -> Option<Conflict<'n>> {
         mutant!(SharesQuorums => return None);
-        let of_volume = others.iter().find_map(|&(other, _)| {
-            Some(Conflict { node: other, shared: format!("Longhorn volume {}", self.shared_volume(node, other)?) })
-        });
-        of_volume.or_else(|| {
-            self.members(node).iter().find_map(|(group, own)| {
-                let &(first, _) = others.iter().find(|(_, members)| members.contains_key(group))?;
-                let theirs = others.iter().filter_map(|(_, members)| members.get(group));
-                let lost = theirs.fold(*own, |sum, count| sum.saturating_add(*count));
-                (lost > self.spare.get(group).copied().unwrap_or(0))
-                    .then(|| Conflict { node: first, shared: group.clone() })
-            })
-        })
+        for &(other, _) in others {
+            if let Some(volume) = self.shared_volume(node, other) {
+                return Some(Conflict { node: other, shared: format!("Longhorn volume {volume}") });
+            }
+        }
+        for (group, own) in self.members(node) {
+            let Some(&(first, _)) = others.iter().find(|(_, members)| members.contains_key(group)) else { continue };
+            let theirs = others.iter().filter_map(|(_, members)| members.get(group));
+            let lost = theirs.fold(*own, |sum, count| sum.saturating_add(*count));
+            if lost > self.spare.get(group).copied().unwrap_or(0) {
+                return Some(Conflict { node: first, shared: group.clone() });
+            }
+        }
+        None
     }
 }
 
@@ -133,13 +135,18 @@ fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     if pod.is_own(&settings.namespace) {
         groups.push(MAINT.to_owned());
     }
-    let cluster = crate::facts::cnpg::cluster_of(pod).filter(|_| !labels.contains_key("cnpg.io/poolerName"));
-    groups.extend(cluster.map(|cluster| cnpg_group(namespace, cluster)));
-    let is_instance = |database: &&Database| {
-        database.namespace == *namespace && database.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
-    };
-    groups.extend(settings.databases.iter().filter(is_instance).map(database_group));
+    if let Some(cluster) = crate::facts::cnpg::cluster_of(pod)
+        && !labels.contains_key("cnpg.io/poolerName")
+    {
+        groups.push(cnpg_group(namespace, cluster));
+    }
+    groups.extend(settings.databases.iter().filter(|database| is_instance_of(database, pod)).map(database_group));
     groups
+}
+
+fn is_instance_of(database: &Database, pod: &Pod) -> bool {
+    let Metadata { namespace, labels, .. } = &pod.metadata;
+    database.namespace == *namespace && database.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
 }
 
 /// The controllers by namespace and name, and the budgets by namespace.
@@ -173,11 +180,11 @@ impl<'a> Owners<'a> {
             return Vec::new();
         }
         let budgets = self.budgets.get(pod.metadata.namespace.as_str()).into_iter().flatten();
-        let group = |budget: &&PodDisruptionBudget| {
+        let mut groups = Vec::new();
+        for budget in budgets.filter(|budget| budget.covers(&pod.metadata)) {
             let spare = budget.current_healthy.saturating_sub(budget.desired_healthy);
-            (format!("PodDisruptionBudget {}", budget.metadata.full_name()), spare)
-        };
-        let mut groups: Vec<_> = budgets.filter(|budget| budget.covers(&pod.metadata)).map(group).collect();
+            groups.push((format!("PodDisruptionBudget {}", budget.metadata.full_name()), spare));
+        }
         let has_budget = !groups.is_empty();
         groups.extend(pod.controller.as_ref().and_then(|owner| self.workload(pod, owner, has_budget)));
         groups
@@ -188,16 +195,20 @@ impl<'a> Owners<'a> {
         let namespace = pod.metadata.namespace.as_str();
         let key = (namespace, owner.name.as_str());
         let (owner, spare) = match owner.kind.as_str() {
-            "StatefulSet" => {
-                let needed = |set: &StatefulSet| if has_budget { 1 } else { set.replicas / 2 + 1 };
-                (owner, self.stateful_sets.get(&key).map_or(0, |set| set.ready_replicas.saturating_sub(needed(set))))
-            }
-            "ReplicaSet" => self.replica_sets.get(&key).map_or((owner, 0), |set| {
-                (set.controller.as_ref().unwrap_or(owner), set.ready_replicas.saturating_sub(1))
-            }),
+            "StatefulSet" => (owner, self.stateful_sets.get(&key).map_or(0, |set| spare_members(set, has_budget))),
+            "ReplicaSet" => match self.replica_sets.get(&key) {
+                Some(set) => (set.controller.as_ref().unwrap_or(owner), set.ready_replicas.saturating_sub(1)),
+                None => (owner, 0),
+            },
             _ if pod.restarts_always => (owner, i64::MAX),
             _ => return None,
         };
         Some((format!("{} {namespace}/{}", owner.kind, owner.name), spare))
     }
+}
+
+/// The Ready pods above a majority, or all but one if the StatefulSet has a budget.
+const fn spare_members(set: &StatefulSet, has_budget: bool) -> i64 {
+    let needed = if has_budget { 1 } else { set.replicas / 2 + 1 };
+    set.ready_replicas.saturating_sub(needed)
 }

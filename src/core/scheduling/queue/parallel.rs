@@ -51,9 +51,12 @@ pub(super) fn wait(queue: &Queue<'_>, own: &MaintenanceSummary, passing_since: O
         let (topology, theirs) = (queue.fleet.topology(&other.node_name), order.stage(&other.node_name));
         let Some(group) = view.groups.get(&topology.pool_name()) else { continue };
         if theirs.precedes(&stage) && view.holds_stage(other, group) {
-            let repeats =
-                stage.is_repeating().then(|| "a node that keeps needing a reboot is maintained last".to_owned());
-            return Some(Wait { why: repeats.unwrap_or_else(|| view.describe_stage(&topology)), is_long: true });
+            let why = if stage.is_repeating() {
+                "a node that keeps needing a reboot is maintained last".to_owned()
+            } else {
+                view.describe_stage(&topology)
+            };
+            return Some(Wait { why, is_long: true });
         }
         let competes =
             topology.pool_name() == view.topology.pool_name() || (topology.is_server && view.topology.is_server);

@@ -25,7 +25,9 @@ impl<'a> Turns<'a> {
         let (mut last_success, mut waits) = (BTreeMap::new(), Vec::new());
         for run in facts.maintenances.valid().filter(|run| run.trigger == Trigger::Unattended) {
             waits.extend(run.created.map(|created| (created, run.ended().unwrap_or(Timestamp::MAX))));
-            if let Some(ended) = run.ended().filter(|_| run.phase == Phase::Succeeded) {
+            if run.phase == Phase::Succeeded
+                && let Some(ended) = run.ended()
+            {
                 let last = last_success.entry(run.node_name.as_str()).or_insert(ended);
                 *last = ended.max(*last);
             }
@@ -43,7 +45,8 @@ impl<'a> Turns<'a> {
     /// Whether a request that the node's last run has passed was still waiting when this one was created. That stays
     /// true after the other request is served, so the order does not change during a night.
     pub(super) fn is_second(&self, request: Request<'_>) -> bool {
-        let Some((success, created)) = self.last_success.get(request.node).zip(request.created) else { return false };
+        let Some(success) = self.last_success.get(request.node) else { return false };
+        let Some(created) = request.created else { return false };
 
         let older = self.waits.partition_point(|(since, _)| since < success);
         let waited_until = older.checked_sub(1).and_then(|last| self.waits.get(last));

@@ -134,12 +134,10 @@ impl Reboot<'_> {
 
         let stay = StayInput { scope: Some(scope), ..StayInput::default() };
         let input = DrainInput { action: Some(Action::Pod), stay, ..DrainInput::new(self.node, self.settings, now) };
-        let is_harmed = |entry: &PodEntry<'_>| {
-            matches!(entry.disposition, Disposition::Stays(StayReason::Kept(_) | StayReason::Skipped(_)))
-                && drain_selects(facts, self.node, entry.pod)
-        };
         // If the pods are unknown, one of them may be such a pod.
-        if DrainView::build(facts, &input).is_ok_and(|view| !view.entries.iter().any(is_harmed)) {
+        if DrainView::build(facts, &input)
+            .is_ok_and(|view| !view.entries.iter().any(|entry| self.is_harmed_by_kured(entry, facts)))
+        {
             return;
         }
 
@@ -149,8 +147,14 @@ impl Reboot<'_> {
         }
     }
 
+    /// Whether kured's drain would evict a pod that maint lets stay.
+    fn is_harmed_by_kured(&self, entry: &PodEntry<'_>, facts: &Facts) -> bool {
+        matches!(entry.disposition, Disposition::Stays(StayReason::Kept(_) | StayReason::Skipped(_)))
+            && drain_selects(facts, self.node, entry.pod)
+    }
+
     fn add(&self, routes: &mut Routes, action: Action, route: Result<Route, String>) {
-        let configured = self.settings.requests.action.filter(|_| self.requested == Requested::ByTrigger);
+        let configured = if self.requested == Requested::ByTrigger { self.settings.requests.action } else { None };
         let node = self.facts.nodes.named(self.node);
 
         let route = match (configured, node.and_then(|node| unsupported(self.facts, self.settings, node, action))) {
@@ -226,11 +230,8 @@ pub(crate) fn choose_action(run: NextRun<'_>, facts: &Facts, settings: &Settings
     let NextRun { node, scope, trigger, request } = run;
     let chosen = |action, reason: String| ActionChoice { action: Some(action), reason };
 
-    // `maint reboot` replaces an unattended request that waits.
-    let is_replaced = |request: &&MaintenanceSummary| {
-        trigger == Trigger::Manual && request.trigger != Trigger::Manual && request.phase == Phase::Pending
-    };
-    if let Some(request) = request.filter(|request| !is_replaced(request))
+    if let Some(request) = request
+        && !is_replaced(request, trigger)
         && let Ok(action) = request.action.get()
     {
         let by = request.request.description.as_ref().map_or_default(|by| format!(", requested by {by}"));
@@ -264,6 +265,11 @@ pub(crate) fn choose_action(run: NextRun<'_>, facts: &Facts, settings: &Settings
     }
 }
 
+/// `maint reboot` replaces an unattended request that waits.
+fn is_replaced(request: &MaintenanceSummary, by: Trigger) -> bool {
+    by == Trigger::Manual && request.trigger != Trigger::Manual && request.phase == Phase::Pending
+}
+
 /// The supported way to reboot Talos, which has no `systemctl`.
 pub(crate) fn talos_reboot(node: &str) -> Command {
     command!("maint run {} --scope reboot -- talosctl reboot --nodes ADDRESS", quoted(node))
@@ -278,14 +284,15 @@ fn unsupported(facts: &Facts, settings: &Settings, node: &Node, action: Action) 
         Action::Pod => settings.action.pod.command.iter().any(|word| word.contains("systemctl")),
         Action::Kured => {
             let kureds = facts.daemon_sets.valid().filter_map(kured_container);
-            let runs_systemctl = |flags: Flags| {
-                flags.text(Flag::RebootMethod).is_ok_and(|method| method == "command")
-                    && flags.text(Flag::RebootCommand).is_ok_and(|command| command.contains("systemctl"))
-            };
             // One DaemonSet with another command may be that of the Talos nodes.
-            kureds.map(|container| runs_systemctl(Flags::from_container(container, None))).min() == Some(true)
+            kureds.map(|container| reboots_with_systemctl(&Flags::from_container(container, None))).min() == Some(true)
         }
         Action::External => false,
     };
     needs_systemctl.then(|| format!("Talos has no systemctl: use {}", talos_reboot(&node.metadata.name).code()))
+}
+
+fn reboots_with_systemctl(flags: &Flags) -> bool {
+    flags.text(Flag::RebootMethod).is_ok_and(|method| method == "command")
+        && flags.text(Flag::RebootCommand).is_ok_and(|command| command.contains("systemctl"))
 }

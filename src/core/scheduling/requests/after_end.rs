@@ -81,14 +81,21 @@ impl AfterEnd {
         let stood = unserved(node, &runs);
         runs.push(&own);
         let stands = unserved(node, &runs);
-        let by_kured = is_requested_by_kured(node, &runs).then_some(Requester::Kured);
-        let by_trigger = triggers_of(facts, node, settings, now).into_iter().next().map(|trigger| trigger.name);
-        let others = [stands.map(|name| Requester::User(name.to_owned())), by_trigger.map(Requester::Trigger)];
+        let mut requesters = Vec::new();
+        if is_requested_by_kured(node, &runs) {
+            requesters.push(Requester::Kured);
+        }
+        if let Some(name) = stands {
+            requesters.push(Requester::User(name.to_owned()));
+        }
+        if let Some(trigger) = triggers_of(facts, node, settings, now).into_iter().next() {
+            requesters.push(Requester::Trigger(trigger.name));
+        }
         let ended = runs.iter().find(|run| stands.is_none() && stood == Some(run.metadata.name.as_str()));
         Some(Self {
             node: own.node_name.clone(),
             is_cancelled: own.request.is_cancelled,
-            requesters: by_kured.into_iter().chain(others.into_iter().flatten()).collect(),
+            requesters,
             next_attempt: describe_next_attempt(&Starts { facts, settings, ending: Some(&own), now }, node),
             ended: ended.map(|run| EndedRequest { name: run.metadata.name.clone(), scope: run.scope.clone() }),
         })
@@ -108,10 +115,16 @@ impl AfterEnd {
             Requester::Trigger(name) => format!("the request returns while its trigger applies ({name})"),
             Requester::User(name) => format!("the request {name} returns"),
         });
-        let next = (!self.requesters.is_empty()).then(|| self.next_attempt.clone());
-        let skip = (self.is_cancelled && !self.requesters.is_empty())
-            .then(|| format!("to keep {node} up until the next window has closed: {}", command!("maint skip {word}")));
-        ended.chain(returns).chain(next).chain(skip).collect()
+        let mut sentences: Vec<String> = ended.chain(returns).collect();
+        if self.requesters.is_empty() {
+            return sentences;
+        }
+        sentences.push(self.next_attempt.clone());
+        if self.is_cancelled {
+            let skip = command!("maint skip {word}");
+            sentences.push(format!("to keep {node} up until the next window has closed: {skip}"));
+        }
+        sentences
     }
 }
 
@@ -129,8 +142,8 @@ pub fn describe_next_attempt(starts: &Starts<'_>, node: &Node) -> String {
         return format!("no run starts while {name} is on hold");
     }
 
-    let is_earlier = |run: &&MaintenanceSummary| ending.is_none_or(|own| own.metadata != run.metadata);
-    let mut runs: Vec<_> = facts.runs_with_deleted(settings).filter(is_earlier).chain(ending).collect();
+    let earlier = facts.runs_with_deleted(settings).filter(|run| ending.is_none_or(|own| own.metadata != run.metadata));
+    let mut runs: Vec<_> = earlier.chain(ending).collect();
     runs.retain(|run| run.node_name == *name && run.is_finished());
     let backoff = Backoff::for_node(node, runs.iter().copied(), now).map(|backoff| (backoff.until, String::new()));
     let is_blocked = match fleet::schedule_of(facts, settings, name).state(now) {
@@ -150,7 +163,7 @@ pub fn describe_next_attempt(starts: &Starts<'_>, node: &Node) -> String {
 pub fn returning_request<'a>(facts: &'a Facts, node: &str) -> Option<&'a str> {
     let node = facts.nodes.named(node)?;
     let runs = runs_of(facts, node);
-    unserved(node, &runs).filter(|_| runs.iter().all(|run| run.is_finished()))
+    if runs.iter().all(|run| run.is_finished()) { unserved(node, &runs) } else { None }
 }
 
 fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a MaintenanceSummary> {
@@ -160,12 +173,14 @@ fn runs_of<'a>(facts: &'a Facts, node: &Node) -> Vec<&'a MaintenanceSummary> {
 /// Whether kured has asked to end this boot, and has not fallen silent since. After the start of a run, its queries may
 /// be caused by maint's own sentinel.
 pub(crate) fn is_requested_by_kured(node: &Node, runs: &[&MaintenanceSummary]) -> bool {
-    let shows_request = |run: &&&MaintenanceSummary| {
-        let is_its_own = run.trigger == Trigger::Unattended && run.request.cause.is_none();
-        let query = run.metadata.annotations.get(ANNOTATION_LAST_QUERY).filter(|_| !run.started);
-        let has_asked = query.is_some_and(|text| LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()));
-        run.action == Action::Kured && run.request.boot_id == node.boot_id && (is_its_own || has_asked)
-    };
-    let latest = runs.iter().filter(shows_request).max_by_key(|run| run.created);
+    let latest = runs.iter().filter(|run| shows_request_of_kured(run, node)).max_by_key(|run| run.created);
     latest.is_some_and(|run| run.phase != Phase::Succeeded && run.outcome != Outcome::WishWithdrawn)
+}
+
+fn shows_request_of_kured(run: &MaintenanceSummary, node: &Node) -> bool {
+    let is_its_own = run.trigger == Trigger::Unattended && run.request.cause.is_none();
+    let query = run.metadata.annotations.get(ANNOTATION_LAST_QUERY);
+    let has_asked =
+        !run.started && query.is_some_and(|text| LastQuery::parse(text).is_ok_and(|query| query.is_confirmed()));
+    run.action == Action::Kured && run.request.boot_id == node.boot_id && (is_its_own || has_asked)
 }

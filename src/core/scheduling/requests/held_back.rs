@@ -52,14 +52,17 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
         by_node.entry(&run.node_name).or_default().push(run);
     }
     by_node.retain(|_, runs| !runs.iter().any(|run| run.in_flight() || run.phase == Phase::Pending));
-    let of_node = |(name, runs): (&str, Vec<&MaintenanceSummary>)| {
-        let backoff = Backoff::for_node(facts.nodes.named(name)?, runs, now)?;
-        let stands = |at: &Timestamp| kured_silence(facts).is_none_or(|silence| now < after(*at, silence));
-        let requested_by = backoff.requested_at().filter(stands).map(|_| REQUESTED_BY.to_owned());
+    let mut found = BTreeMap::new();
+    for (name, runs) in by_node {
+        let Some(node) = facts.nodes.named(name) else { continue };
+        let Some(backoff) = Backoff::for_node(node, runs, now) else { continue };
+        let requested_by = is_kured_still_asking(&backoff, facts, now).then(|| REQUESTED_BY.to_owned());
         let (until, last_run) = (backoff.until, backoff.last.name.to_owned());
-        Some((name.to_owned(), HeldBack { until, local_until: settings.local_time(until), last_run, requested_by }))
-    };
-    let mut found: BTreeMap<String, HeldBack> = by_node.into_iter().filter_map(of_node).collect();
+        found.insert(
+            name.to_owned(),
+            HeldBack { until, local_until: settings.local_time(until), last_run, requested_by },
+        );
+    }
     if found.is_empty() {
         return found;
     }
@@ -72,6 +75,12 @@ pub fn held_back(facts: &Facts, settings: &Settings, now: Timestamp) -> BTreeMap
         }
     }
     found
+}
+
+/// Whether kured has requested a reboot since the last attempt, and has not fallen silent.
+fn is_kured_still_asking(backoff: &Backoff<'_>, facts: &Facts, now: Timestamp) -> bool {
+    let Some(at) = backoff.requested_at() else { return false };
+    kured_silence(facts).is_none_or(|silence| now < after(at, silence))
 }
 
 /// The seconds within which kured queries maint while it wants a reboot. `None` if no kured is known.

@@ -29,7 +29,10 @@ fn current(facts: &Facts, node: &Node, settings: &Settings) -> Option<RebootFile
 /// The trigger, if the node has the file. With `is_spent`, one that requests nothing because of an earlier reboot.
 pub(super) fn trigger(facts: &Facts, node: &Node, settings: &Settings, is_spent: bool) -> Option<NodeTrigger> {
     let file = current(facts, node, settings)?;
-    ((file.origin == FileOrigin::EarlierBoot) == is_spent).then(|| NodeTrigger {
+    if (file.origin == FileOrigin::EarlierBoot) != is_spent {
+        return None;
+    }
+    Some(NodeTrigger {
         cause: RequestCause::RebootRequired,
         name: RequestCause::RebootRequired.as_str().to_owned(),
         reason: format!("{REBOOT_REQUIRED} exists on the node"),

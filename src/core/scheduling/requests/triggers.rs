@@ -90,31 +90,39 @@ pub fn spent_triggers(facts: &Facts, node: &Node, settings: &Settings) -> Vec<No
 
 /// The annotations that are out of date. A node gets no request until its annotation is written.
 pub fn marks_to_write(facts: &Facts, settings: &Settings) -> Vec<TriggerMarks> {
-    let change = |node: &Node| {
-        let mut marks = stored_marks(node).unwrap_or_default();
-        // A reporter that cannot tell has not cleared its condition.
-        marks.retain(|name, _| {
-            let unknown = node.conditions.iter().filter(|condition| condition.status == TriState::Unknown);
-            unknown.map(|condition| condition_name(&condition.kind)).any(|unknown| unknown == *name)
-        });
-        for signal in signals(node, settings) {
-            let boot = first_boot(node, &signal.name);
-            marks.insert(signal.name, boot);
-        }
-        let value = serde_json::to_string(&marks).ok().filter(|_| !marks.is_empty());
-        (value.as_ref() != node.metadata.annotations.get(names::ANNOTATION_TRIGGERS)).then(|| TriggerMarks {
-            node: node.metadata.name.clone(),
-            resource_version: node.metadata.resource_version.clone(),
-            value,
-        })
-    };
-    facts.nodes.valid().filter(|node| !node.boot_id.is_empty()).filter_map(change).collect()
+    let nodes = facts.nodes.valid().filter(|node| !node.boot_id.is_empty());
+    nodes.filter_map(|node| changed_marks(node, settings)).collect()
+}
+
+/// `None` if the node's annotation is up to date.
+fn changed_marks(node: &Node, settings: &Settings) -> Option<TriggerMarks> {
+    let mut marks = stored_marks(node).unwrap_or_default();
+    // A reporter that cannot tell has not cleared its condition.
+    marks.retain(|name, _| {
+        let unknown = node.conditions.iter().filter(|condition| condition.status == TriState::Unknown);
+        unknown.map(|condition| condition_name(&condition.kind)).any(|unknown| unknown == *name)
+    });
+    for signal in signals(node, settings) {
+        let boot = first_boot(node, &signal.name);
+        marks.insert(signal.name, boot);
+    }
+    let value = if marks.is_empty() { None } else { serde_json::to_string(&marks).ok() };
+    if value.as_ref() == node.metadata.annotations.get(names::ANNOTATION_TRIGGERS) {
+        return None;
+    }
+    Some(TriggerMarks {
+        node: node.metadata.name.clone(),
+        resource_version: node.metadata.resource_version.clone(),
+        value,
+    })
 }
 
 /// The boot ID by trigger name, or `None` if the annotation is unreadable.
 fn stored_marks(node: &Node) -> Option<BTreeMap<String, String>> {
-    let text = node.metadata.annotations.get(names::ANNOTATION_TRIGGERS);
-    text.map_or_else(|| Some(BTreeMap::new()), |text| serde_json::from_str(text).ok())
+    match node.metadata.annotations.get(names::ANNOTATION_TRIGGERS) {
+        Some(text) => serde_json::from_str(text).ok(),
+        None => Some(BTreeMap::new()),
+    }
 }
 
 /// The boot in which a condition or label was first seen. If that is unknown, it is not the current one.
@@ -189,7 +197,10 @@ pub(crate) fn uptime_limit_at(facts: &Facts, node: &Node, settings: &Settings) -
 
 fn uptime(facts: &Facts, node: &Node, settings: &Settings, now: Timestamp) -> Option<NodeTrigger> {
     let limit = settings.requests.max_uptime?.0;
-    (now >= uptime_limit_at(facts, node, settings)?).then(|| NodeTrigger {
+    if now < uptime_limit_at(facts, node, settings)? {
+        return None;
+    }
+    Some(NodeTrigger {
         cause: RequestCause::Uptime,
         name: crate::api::names::REQUESTED_BY_UPTIME.to_owned(),
         reason: format!("the node has been up for more than {}", duration(limit.as_secs())),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::Phase;
 use crate::api::names::LABEL_DNS;
 use crate::drain::workload_of;
-use crate::facts::{Constraints, Facts, Item, Node, Observation, Pod, Resources, Spreading, Taint, Taints};
+use crate::facts::{Constraints, Facts, Item, Node, Observation, Pod, Resources, Spreading, Taints};
 
 /// The pods of the cluster during a drain. Each replica counts once: as the old pod, or as its replacement.
 pub(super) struct Replicas<'a> {
@@ -43,27 +43,26 @@ impl<'a> Replicas<'a> {
         let draining: BTreeSet<&str> = draining.map(|run| run.node_name.as_str()).collect();
         let (mut moving, mut staying) = (Vec::new(), Vec::new());
         for pod in pods.valid().filter(|pod| is_replica(pod)) {
-            match pod.node_name.as_deref().filter(|node| !draining.contains(node) && !pod.is_terminating()) {
-                Some(node) => staying.extend(facts.nodes.named(node).map(|node| (pod, node))),
-                None => moving.push(pod),
+            if let Some(node) = pod.node_name.as_deref()
+                && !draining.contains(node)
+                && !pod.is_terminating()
+            {
+                staying.extend(facts.nodes.named(node).map(|node| (pod, node)));
+            } else {
+                moving.push(pod);
             }
         }
-        let takes_pods =
-            |node: &&Node| node.is_ready() && !node.is_cordoned() && !draining.contains(node.metadata.name.as_str());
-        Some(Self { facts, nodes: facts.nodes.valid().filter(takes_pods).collect(), moving, staying })
+        let schedulable = facts.nodes.valid().filter(|node| node.is_ready() && !node.is_cordoned());
+        let nodes = schedulable.filter(|node| !draining.contains(node.metadata.name.as_str())).collect();
+        Some(Self { facts, nodes, moving, staying })
     }
 
     /// Whether a workload with several replicas has fewer pods than when its run began.
     pub(super) fn is_one_missing(&self) -> bool {
         self.facts.maintenances.valid().flat_map(|run| &run.replicated).any(|workload| {
             let (namespace, kind, name) = workload.key();
-            // The run names the owner of a ReplicaSet, which a pod shows only if that is a Deployment.
-            let is_owner = |found: (&str, &str)| match found {
-                ("ReplicaSet", set) if kind != "ReplicaSet" => set.starts_with(name),
-                other => other == (kind, name),
-            };
             let pods = self.moving.iter().chain(self.staying.iter().map(|(pod, _)| pod));
-            let own = pods.filter(|pod| pod.metadata.namespace == namespace && workload_of(pod).is_some_and(is_owner));
+            let own = pods.filter(|pod| pod.metadata.namespace == namespace && belongs_to(pod, kind, name));
             i64::try_from(own.count()).is_ok_and(|found| found < workload.ready)
         })
     }
@@ -97,24 +96,19 @@ impl<'a> Replicas<'a> {
 
     /// The nodes that admit the pod.
     fn candidates(&self, pod: &'a Pod) -> Vec<&'a Node> {
-        let excludes = |other: &Pod| {
-            other.metadata.namespace == pod.metadata.namespace && pod.placement.avoids(&other.metadata.labels)
-        };
-        let taken = self.staying.iter().filter(|(other, _)| excludes(other));
+        let taken = self.staying.iter().filter(|(other, _)| must_avoid(pod, other));
         let taken: BTreeSet<&String> = taken.map(|(_, node)| &node.metadata.name).collect();
         let constraints = Constraints::for_pod(pod, self.facts);
-        let admits = |node: &&Node| !taken.contains(&node.metadata.name) && constraints.allow(node, Taints::All);
-        self.nodes.iter().copied().filter(admits).collect()
+        let free = self.nodes.iter().copied().filter(|node| !taken.contains(&node.metadata.name));
+        free.filter(|node| constraints.allow(node, Taints::All)).collect()
     }
 
     /// The pod's siblings, the pods that avoid it, and those that each of its own terms selects.
     fn peers_of(&self, pod: &'a Pod) -> Vec<Peers<'a>> {
-        let avoids_it =
-            |other: &Pod| other.spreading.terms.iter().any(|term| term.selector.matches(&pod.metadata.labels));
         let mut groups = Vec::new();
         for key in Spreading::DEFAULT_KEYS {
             groups.push(self.peers(pod, key, |other| are_siblings(pod, other)));
-            groups.push(self.peers(pod, key, avoids_it));
+            groups.push(self.peers(pod, key, |other| spreads_from(other, pod)));
         }
         for term in &pod.spreading.terms {
             groups.push(self.peers(pod, &term.topology_key, |other| term.selector.matches(&other.metadata.labels)));
@@ -124,9 +118,7 @@ impl<'a> Replicas<'a> {
     }
 
     fn peers(&self, pod: &Pod, key: &'a str, selects: impl Fn(&Pod) -> bool) -> Peers<'a> {
-        let is_peer = |other: &Pod| {
-            other.metadata.namespace == pod.metadata.namespace && !std::ptr::eq(pod, other) && selects(other)
-        };
+        let is_peer = |other: &Pod| is_other_in_namespace(pod, other) && selects(other);
         let mut placed = BTreeMap::new();
         let hosts = self.staying.iter().filter(|(other, _)| is_peer(other));
         for domain in hosts.filter_map(|(_, node)| domain_of(node, key)) {
@@ -137,19 +129,22 @@ impl<'a> Replicas<'a> {
 
     /// The nodes that can take all moving pods and are at most half full, so that spreading outweighs their load.
     fn nodes_with_room(&self) -> BTreeSet<&'a str> {
-        let add = |sum: Resources, pod: &Pod| sum.combine(pod.requests.unwrap_or_default(), u64::saturating_add);
-        let arriving = self.schedulable().fold(Resources::default(), add);
+        let arriving = self.schedulable().fold(Resources::default(), add_requests);
         let mut requested: BTreeMap<&str, Resources> = BTreeMap::new();
         for pod in self.facts.workload_pods.valid().filter(|pod| !pod.is_finished()) {
             let sum = requested.entry(pod.node_name.as_deref().unwrap_or_default()).or_default();
-            *sum = add(*sum, pod);
+            *sum = add_requests(*sum, pod);
         }
-        let has_room = |node: &&Node| {
-            let used = requested.get(node.metadata.name.as_str()).copied().unwrap_or_default();
+        let mut with_room = BTreeSet::new();
+        for node in &self.nodes {
+            let name = node.metadata.name.as_str();
+            let used = requested.get(name).copied().unwrap_or_default();
             let free = node.allocatable.unwrap_or_default().combine(used, u64::saturating_sub);
-            free.can_fit(used) && free.can_fit(arriving)
-        };
-        self.nodes.iter().copied().filter(has_room).map(|node| node.metadata.name.as_str()).collect()
+            if free.can_fit(used) && free.can_fit(arriving) {
+                with_room.insert(name);
+            }
+        }
+        with_room
     }
 
     /// Whether nothing but its load and the pod's peers can keep the pod from a node that admits it.
@@ -159,9 +154,8 @@ impl<'a> Replicas<'a> {
         // Volumes are not read, and one may be confined to its zone.
         let reaches_volumes =
             pod.placement.claims.is_empty() || own.and_then(|own| domain_of(own, zone)) == domain_of(node, zone);
-        let is_harmless = |taint: &Taint| taint.is_reboot_pending() || pod.placement.tolerates(taint);
         reaches_volumes
-            && node.taints.iter().all(is_harmless)
+            && node.taints.iter().all(|taint| taint.is_reboot_pending() || pod.placement.tolerates(taint))
             && !pod.spreading.has_affinity
             && pod.devices.is_empty()
             && pod.host_ports.is_empty()
@@ -192,6 +186,32 @@ fn domain_of<'n>(node: &'n Node, key: &str) -> Option<&'n str> {
     if key == host { Some(&node.metadata.name) } else { node.metadata.labels.get(key).map(String::as_str) }
 }
 
+/// Whether the pod belongs to the workload of this kind and name.
+fn belongs_to(pod: &Pod, kind: &str, name: &str) -> bool {
+    // The run names the owner of a ReplicaSet, which a pod shows only if that is a Deployment.
+    match workload_of(pod) {
+        Some(("ReplicaSet", set)) if kind != "ReplicaSet" => set.starts_with(name),
+        other => other == Some((kind, name)),
+    }
+}
+
+fn must_avoid(pod: &Pod, other: &Pod) -> bool {
+    other.metadata.namespace == pod.metadata.namespace && pod.placement.avoids(&other.metadata.labels)
+}
+
+/// Whether one of the pod's spreading terms selects the other.
+fn spreads_from(pod: &Pod, other: &Pod) -> bool {
+    pod.spreading.terms.iter().any(|term| term.selector.matches(&other.metadata.labels))
+}
+
+fn is_other_in_namespace(pod: &Pod, other: &Pod) -> bool {
+    other.metadata.namespace == pod.metadata.namespace && !std::ptr::eq(pod, other)
+}
+
+fn add_requests(sum: Resources, pod: &Pod) -> Resources {
+    sum.combine(pod.requests.unwrap_or_default(), u64::saturating_add)
+}
+
 /// A ReplicaSet replaces a terminating or released pod at once. Other controllers wait until it is gone.
 fn is_replica(pod: &Pod) -> bool {
     let is_replaced = pod.is_released() || (pod.is_terminating() && pod.is_controlled_by("ReplicaSet"));
@@ -200,6 +220,9 @@ fn is_replica(pod: &Pod) -> bool {
 
 /// The pods of DNS are siblings whatever their controllers.
 fn are_siblings(pod: &Pod, other: &Pod) -> bool {
-    let is_dns = |pod: &Pod| pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|name| name == LABEL_DNS.1);
     workload_of(pod) == workload_of(other) || (is_dns(pod) && is_dns(other))
+}
+
+fn is_dns(pod: &Pod) -> bool {
+    pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|name| name == LABEL_DNS.1)
 }

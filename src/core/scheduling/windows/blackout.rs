@@ -34,13 +34,14 @@ impl Schedule<'_> {
             return None;
         }
         let planned = Schedule { blackouts: &[], ..self.clone() }.upcoming(now).next()?.starts_at;
-        self.blackout_at(planned).filter(|_| planned < next.starts_at)
+        if planned < next.starts_at { self.blackout_at(planned) } else { None }
     }
 
     /// The current or next period of each blackout that is not over, sorted by start time.
     pub fn next_blackouts(&self, now: Timestamp) -> Vec<BlackoutPeriod> {
-        let next = |blackout| periods(blackout, now, days_after(now, HORIZON_DAYS)).next();
-        let mut found: Vec<BlackoutPeriod> = self.blackouts.iter().filter_map(next).collect();
+        let horizon = days_after(now, HORIZON_DAYS);
+        let mut found: Vec<BlackoutPeriod> =
+            self.blackouts.iter().filter_map(|blackout| periods(blackout, now, horizon).next()).collect();
         found.sort_by_key(|period| period.starts_at);
         found
     }
@@ -57,7 +58,10 @@ impl Schedule<'_> {
 /// The periods that end after `from`, earliest first. Those of a yearly blackout stop with the year of `to`.
 fn periods(blackout: &Blackout, from: Timestamp, to: Timestamp) -> impl Iterator<Item = BlackoutPeriod> {
     let year = |at| blackout.zone.rules().to_datetime(at).year();
-    let years = blackout.from.year.map_or_else(|| year(from) - 1..=year(to), |only| only..=only);
+    let years = match blackout.from.year {
+        Some(only) => only..=only,
+        None => year(from) - 1..=year(to),
+    };
     years.filter_map(move |year| starting_in(blackout, year)).filter(move |period| period.ends_at > from)
 }
 

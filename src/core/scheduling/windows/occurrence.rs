@@ -79,8 +79,6 @@ impl Schedule<'_> {
         let horizon = if self.is_empty() { now } else { days_after(now, HORIZON_DAYS) };
         let (mut searched, mut step) = (now, STEP_DAYS.0);
         let steps = std::iter::from_fn(move || {
-            let last_instant =
-                |blackout: BlackoutPeriod| blackout.ends_at.checked_sub(SignedDuration::from_nanos(1)).ok();
             let from = self.blackout_at(searched).and_then(last_instant).unwrap_or(searched);
             if from >= horizon {
                 return None;
@@ -94,9 +92,6 @@ impl Schedule<'_> {
     /// Returns the occurrences that ended after `from` and at or before `to`, sorted by end time. A split occurrence
     /// is returned once, from the start of its first part to the end of its last.
     pub fn ended(&self, from: Timestamp, to: Timestamp) -> Vec<Occurrence> {
-        let join = |parts: Vec<Occurrence>| {
-            parts.into_iter().reduce(|first, later| Occurrence { ends_at: later.ends_at, ..first })
-        };
         let mut found: Vec<Occurrence> = self.parts(from, to).into_iter().filter_map(join).collect();
         found.retain(|occurrence| from < occurrence.ends_at && occurrence.ends_at <= to);
         found.sort_by(|a, b| (a.ends_at, &a.window).cmp(&(b.ends_at, &b.window)));
@@ -111,11 +106,8 @@ impl Schedule<'_> {
 
     /// The zone of the window to which an occurrence ID belongs, if that window is still configured.
     pub fn zone_of(&self, id: &str) -> Option<&Zone> {
-        let is_suffix = |rest: &str| {
-            let has_date = rest.get(1..="2026-11-30".len()).is_some_and(|day| day.parse::<Date>().is_ok());
-            has_date && ["-2026-11-30".len(), "-2026-11-30-1430".len()].contains(&rest.len())
-        };
-        let window = self.windows.iter().find(|window| id.strip_prefix(window.name.as_str()).is_some_and(is_suffix))?;
+        let window =
+            self.windows.iter().find(|window| id.strip_prefix(window.name.as_str()).is_some_and(is_suffix_of_id))?;
         Some(&window.zone)
     }
 
@@ -133,9 +125,25 @@ impl Schedule<'_> {
         let scheduled: Vec<Occurrence> = self.windows.iter().flat_map(|window| of_window(window, from, to)).collect();
         let first = scheduled.iter().map(|occurrence| occurrence.starts_at).min();
         let last = scheduled.iter().map(|occurrence| occurrence.ends_at).max();
-        let blackouts = first.zip(last).map_or_default(|(first, last)| self.blackouts_between(first, last));
+        let (Some(first), Some(last)) = (first, last) else { return Vec::new() };
+        let blackouts = self.blackouts_between(first, last);
         scheduled.into_iter().map(|occurrence| occurrence.without(&blackouts)).collect()
     }
+}
+
+fn last_instant(blackout: BlackoutPeriod) -> Option<Timestamp> {
+    blackout.ends_at.checked_sub(SignedDuration::from_nanos(1)).ok()
+}
+
+/// One occurrence from the start of the first part to the end of the last.
+fn join(parts: Vec<Occurrence>) -> Option<Occurrence> {
+    parts.into_iter().reduce(|first, later| Occurrence { ends_at: later.ends_at, ..first })
+}
+
+/// Whether this can follow the name of a window in [`Occurrence::id`].
+fn is_suffix_of_id(rest: &str) -> bool {
+    let has_date = rest.get(1..="2026-11-30".len()).is_some_and(|day| day.parse::<Date>().is_ok());
+    has_date && ["-2026-11-30".len(), "-2026-11-30-1430".len()].contains(&rest.len())
 }
 
 fn of_window(window: &Window, from: Timestamp, to: Timestamp) -> Vec<Occurrence> {

@@ -30,8 +30,15 @@ impl Schedule<'_> {
                 counted_from = blackout.starts_at;
             }
         }
+        since < before && (self.windows.iter().all(|window| window.is_weekly()) || since < self.last_chance(now))
+    }
+
+    /// When the occurrence that ended last began, or else how far back the search for one goes.
+    fn last_chance(&self, now: Timestamp) -> Timestamp {
         let [.., lookback] = LOOKBACK_DAYS;
-        let last_chance = || self.last_ended(now).map_or_else(|| days_after(now, -lookback), |last| last.starts_at);
-        since < before && (self.windows.iter().all(|window| window.is_weekly()) || since < last_chance())
+        match self.last_ended(now) {
+            Some(last) => last.starts_at,
+            None => days_after(now, -lookback),
+        }
     }
 }

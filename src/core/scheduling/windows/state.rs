@@ -89,7 +89,10 @@ impl Schedule<'_> {
         for next in self.upcoming(now).take(MAX_OCCURRENCES) {
             let is_same_period = next.starts_at <= open_until;
             open_until = open_until.max(next.ends_at);
-            let candidate = first.filter(|_| is_same_period).unwrap_or(next);
+            let candidate = match first {
+                Some(first) if is_same_period => first,
+                _ => next,
+            };
             if open_until.duration_since(candidate.starts_at) >= self.expected {
                 return self.latest_start(&candidate).map(|latest| (candidate, latest));
             }
