@@ -8,7 +8,7 @@ use super::model::current::current;
 use super::model::eviction::EvictionQueue;
 use super::model::surge_state::Surge;
 use super::model::view::{DatabaseBaseline, DrainInput, DrainView, PodEntry};
-use super::model::workloads::Workloads;
+use super::model::workloads::{Controller, Workloads};
 use super::order::{database, postponed, servers, surge};
 use super::placement::capacity::checks_capacity;
 use super::pod::classify::{DaemonSets, Disposition, StayReason, UnevictableReason, classify};
@@ -78,11 +78,13 @@ impl<'a> DrainView<'a> {
             let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
             let is_replaced = matches!(disposition, Disposition::Evict(_) | Disposition::Stays(StayReason::Returned))
                 && !pod.is_terminating();
-            let of_job = || facts.jobs.controlling(pod)?.node_name.as_deref();
-            let is_bound = controller.map_or_else(of_job, |set| set.node_name) == Some(input.node);
+            let is_bound = node_in_template(pod, controller, facts) == Some(input.node);
             let pinned = is_replaced && (is_bound || is_pinned(pod, input.node, facts));
-            let returns =
-                ReturnCause::for_pod(pod, is_bound, pinned).filter(|_| is_replaced && treatment.then == Then::Evict);
+            let returns = if is_replaced && treatment.then == Then::Evict {
+                ReturnCause::for_pod(pod, is_bound, pinned)
+            } else {
+                None
+            };
             let guarded = guarded::is_candidate(pod, &treatment, covering.iter().copied(), input.settings);
             let dns = guarded::is_dns(pod, &treatment, input.settings);
             let scalable = is_replaced
@@ -108,11 +110,11 @@ impl<'a> DrainView<'a> {
             });
         }
         let kubelet_unresponsive = facts.nodes.named(input.node).is_some_and(|node| !node.is_ready());
-        let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
+        let unscheduled = match current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds) {
+            Ok(_) => facts.unscheduled_pods.valid().filter(|pod| pod.unschedulable().is_some()).collect(),
             // Unscheduled pods only improve messages. They affect no decision.
-            |_| Vec::new(),
-            |_| facts.unscheduled_pods.valid().filter(|pod| pod.unschedulable().is_some()).collect(),
-        );
+            Err(_) => Vec::new(),
+        };
         let budgets_at = budgets.at;
         let mut view = Self {
             node: input.node,
@@ -177,21 +179,35 @@ impl<'a> Budgets<'a> {
     }
 }
 
-/// Returns the queue for a pod's eviction. Names replace UIDs if a dump has none.
+/// The `nodeName` in the template of the pod's ReplicaSet, StatefulSet or Job.
+fn node_in_template<'a>(pod: &Pod, controller: Option<Controller<'a>>, facts: &'a Facts) -> Option<&'a str> {
+    match controller {
+        Some(set) => set.node_name,
+        None => facts.jobs.controlling(pod)?.node_name.as_deref(),
+    }
+}
+
+/// Returns the queue for a pod's eviction.
 fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
-    let or_name = |uid: &str, namespace: &str, name: &str| {
-        if uid.is_empty() { format!("{namespace}/{name}") } else { uid.to_owned() }
-    };
     let metadata = &pod.metadata;
     if let Some(budget) = budgets.first() {
-        return EvictionQueue::Budget(or_name(&budget.metadata.uid, &budget.metadata.namespace, &budget.metadata.name));
+        return EvictionQueue::Budget(uid_or_name(
+            &budget.metadata.uid,
+            &budget.metadata.namespace,
+            &budget.metadata.name,
+        ));
     }
     match &pod.controller {
         Some(owner) if owner.kind == "StatefulSet" => {
-            EvictionQueue::StatefulSet(or_name(&owner.uid, &metadata.namespace, &owner.name))
+            EvictionQueue::StatefulSet(uid_or_name(&owner.uid, &metadata.namespace, &owner.name))
         }
-        _ => EvictionQueue::Pod(or_name(&metadata.uid, &metadata.namespace, &metadata.name)),
+        _ => EvictionQueue::Pod(uid_or_name(&metadata.uid, &metadata.namespace, &metadata.name)),
     }
+}
+
+/// Names replace UIDs if a dump has none.
+fn uid_or_name(uid: &str, namespace: &str, name: &str) -> String {
+    if uid.is_empty() { format!("{namespace}/{name}") } else { uid.to_owned() }
 }
 
 /// Why a pod that could be evicted is left running.
@@ -204,8 +220,10 @@ fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &Drai
         None
     } else if pod.is_own(&input.settings.namespace) && is_pinned(pod, input.node, facts) {
         Some(StayReason::Own)
+    } else if guarded::serves_dns(pod, input.settings) && is_only_node(facts) {
+        Some(StayReason::Dns)
     } else {
-        (guarded::serves_dns(pod, input.settings) && is_only_node(facts)).then_some(StayReason::Dns)
+        None
     }
 }
 

@@ -76,8 +76,10 @@ const MIN_TOLERATION_SECONDS: i64 = 120;
 
 /// Keeps each pod that a move would harm, or notes why it cannot stay.
 pub(super) fn decide(view: &mut DrainView<'_>, input: &DrainInput<'_, '_>) {
-    let decide = |entry| (decision(view, entry, input), is_one_of_several_members_with_state(view, entry));
-    let decisions: Vec<_> = view.entries.iter().map(decide).collect();
+    let mut decisions = Vec::new();
+    for entry in &view.entries {
+        decisions.push((decision(view, entry, input), is_one_of_several_members_with_state(view, entry)));
+    }
 
     for (entry, (decision, is_one_of_several)) in view.entries.iter_mut().zip(decisions) {
         match decision {
@@ -107,7 +109,10 @@ pub enum StateAtPowerOff {
 /// `None` if the pod has no such state, or cannot stay for it. Budgets and the action of a run do not matter when all nodes
 /// go off.
 pub fn state_at_power_off(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<StateAtPowerOff> {
-    let node = pod.node_name.as_deref().filter(|_| pod.would_move())?;
+    if !pod.would_move() {
+        return None;
+    }
+    let node = pod.node_name.as_deref()?;
     let state = move_cost::own_state(pod, facts, settings)?;
     if Treatment::for_pod(pod, &settings.drain).accepts_move
         || Operator::of_pod(pod).is_some()
@@ -159,11 +164,18 @@ fn obstacle<'a>(
     input: &DrainInput<'_, '_>,
     losses: &[Loss],
 ) -> Option<CannotStay> {
-    obstacle_of_maintenance(view, input)
+    let found = obstacle_of_maintenance(view, input)
         .or_else(|| obstacle_of_pod(view, entry, losses))
-        .or_else(|| reason_to_stay_up(view, entry, losses))
-        .or_else(|| stops_too_many_replicas(view, entry).then_some(CannotStay::Replicas))
-        .or_else(|| input.is_evicted_by_kured(entry.pod, view.facts).then_some(CannotStay::Kured))
+        .or_else(|| reason_to_stay_up(view, entry, losses));
+    if found.is_some() {
+        found
+    } else if stops_too_many_replicas(view, entry) {
+        Some(CannotStay::Replicas)
+    } else if input.is_evicted_by_kured(entry.pod, view.facts) {
+        Some(CannotStay::Kured)
+    } else {
+        None
+    }
 }
 
 /// A name that the pod's replacement has too. The members of a StatefulSet can differ in their volumes.
@@ -203,30 +215,40 @@ pub(super) fn address_of(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<N
 impl DrainView<'_> {
     /// How each single replica serves at the address of the node, whether it stays or not.
     pub fn served_at(&self) -> BTreeMap<WorkloadName, String> {
-        let address = |entry: &PodEntry<'_>| Some((entry.pod.workload_name()?, address_of(self, entry)?.to_string()));
-        self.entries.iter().filter_map(address).collect()
+        let mut addresses = BTreeMap::new();
+        for entry in &self.entries {
+            if let Some(workload) = entry.pod.workload_name()
+                && let Some(address) = address_of(self, entry)
+            {
+                addresses.insert(workload, address.to_string());
+            }
+        }
+        addresses
     }
 
     /// Whether each pod that depends on a node stays, for a run to store when it starts.
     pub fn stay_decisions(&self) -> BTreeMap<String, bool> {
-        let depends = |entry: &PodEntry<'_>| {
-            let pod = entry.pod;
-            entry.cannot_stay.is_some()
-                || move_cost::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
-                || !pod.node_content.system_data_paths.is_empty()
-                || !NodeDependencies::for_pod(pod, self.facts).is_empty()
-        };
-        let moving = self.to_evict().filter(|entry| depends(entry)).map(|entry| (key(entry.pod), false));
+        let moving =
+            self.to_evict().filter(|entry| depends_on_its_node(entry, self.facts)).map(|entry| (key(entry.pod), false));
         moving.chain(self.kept().map(|entry| (key(entry.pod), true))).collect()
     }
+}
+
+fn depends_on_its_node(entry: &PodEntry<'_>, facts: &Facts) -> bool {
+    let pod = entry.pod;
+    entry.cannot_stay.is_some()
+        || move_cost::deleted_volumes(pod).iter().any(|volume| volume.content != Content::Scratch)
+        || !pod.node_content.system_data_paths.is_empty()
+        || !NodeDependencies::for_pod(pod, facts).is_empty()
 }
 
 fn obstacle_of_maintenance(view: &DrainView<'_>, input: &DrainInput<'_, '_>) -> Option<CannotStay> {
     if let Some(scope) = input.stay.scope.filter(|scope| !scope.reboots || scope.name == POWER_OFF_SCOPE) {
         Some(CannotStay::Scope(scope.name.clone()))
+    } else if has_graceful_shutdown(view.node, input.stay.host, view.facts, view.settings) {
+        Some(CannotStay::GracefulShutdown)
     } else {
-        has_graceful_shutdown(view.node, input.stay.host, view.facts, view.settings)
-            .then_some(CannotStay::GracefulShutdown)
+        None
     }
 }
 
@@ -256,8 +278,10 @@ fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>, losses: &[Loss]) 
         Some(CannotStay::VolumeClient)
     } else if mounts_share_of_node(view, pod) {
         Some(CannotStay::OwnShare)
+    } else if serves_dns(pod, view.settings) {
+        Some(CannotStay::NeededByRun)
     } else {
-        serves_dns(pod, view.settings).then_some(CannotStay::NeededByRun)
+        None
     }
 }
 
@@ -272,22 +296,28 @@ fn obstacle_of_restart(pod: &Pod) -> Option<CannotStay> {
 
 /// Only a directory of the node and a network share are known to survive a reboot while they are mounted.
 fn obstacle_of_volumes(pod: &Pod, facts: &Facts, losses: &[Loss]) -> Option<CannotStay> {
-    let is_unattached = |claim: &String| {
-        let ephemeral = format!("{}-{claim}", pod.metadata.name);
-        let mut safe = facts.volumes_in_use(pod).filter(|volume| volume.is_file_share || volume.data_path.is_some());
-        safe.any(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim || *name == ephemeral))
-    };
-    let attached: Vec<&String> = pod.placement.claims.iter().filter(|claim| !is_unattached(claim)).collect();
-    let has_state =
-        |claim: &&String| losses.iter().any(|loss| matches!(loss, Loss::State(names) if names.contains(claim)));
+    let attached: Vec<&String> =
+        pod.placement.claims.iter().filter(|claim| !is_unattached(claim, pod, facts)).collect();
 
-    if attached.iter().any(has_state) {
+    if attached.iter().any(|claim| has_state(claim, losses)) {
         Some(CannotStay::EphemeralVolume)
     } else if !attached.is_empty() || pod.lasting_volumes.iter().any(|volume| volume.inline == Some(Storage::Block)) {
         Some(CannotStay::Volume)
     } else {
         None
     }
+}
+
+/// Whether the volume of this claim, or of this ephemeral volume, is a network share or a directory of the node.
+fn is_unattached(claim: &str, pod: &Pod, facts: &Facts) -> bool {
+    // Kubernetes names the claim of an ephemeral volume after its pod.
+    let ephemeral = format!("{}-{claim}", pod.metadata.name);
+    let mut safe = facts.volumes_in_use(pod).filter(|volume| volume.is_file_share || volume.data_path.is_some());
+    safe.any(|volume| volume.claim.as_ref().is_some_and(|(_, name)| name == claim || *name == ephemeral))
+}
+
+fn has_state(volume: &String, losses: &[Loss]) -> bool {
+    losses.iter().any(|loss| matches!(loss, Loss::State(names) if names.contains(volume)))
 }
 
 /// The host could not unmount such a volume after its server has stopped, and might not shut down.
@@ -334,8 +364,8 @@ fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, losses: &[L
         return Some(CannotStay::NeededByRun);
     }
 
-    let waits = |other: &&PodEntry<'a>| other.pinned || !move_cost::losses(view, other).is_empty();
-    let together: Vec<_> = view.to_evict().filter(|other| other.queue == entry.queue).filter(waits).collect();
+    let together: Vec<_> =
+        view.to_evict().filter(|other| other.queue == entry.queue && would_wait_for_node(view, other)).collect();
     let limit = exceeded_limit(view, entry.budgets.first()?, &together)?;
     if limit == 0 {
         // Only a surge gets the pod past this budget, and a surge accepts no loss of data.
@@ -345,4 +375,9 @@ fn reason_to_stay_up<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, losses: &[L
     // A budget that is too small for all pods that would wait for the node lets them move in turn.
     let members = together.iter().filter(|other| is_same_workload(entry.pod, other.pod));
     Some(if members.count() > 1 { CannotStay::Replicas } else { CannotStay::Budget })
+}
+
+/// Whether the pod is pinned, or would stay for what a move costs it.
+fn would_wait_for_node<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> bool {
+    entry.pinned || !move_cost::losses(view, entry).is_empty()
 }

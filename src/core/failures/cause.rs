@@ -17,7 +17,10 @@ pub(super) fn sentence(text: &str) -> String {
 
 /// What is known of a workload whose pods were not read.
 pub(super) fn recorded(name: &WorkloadName, entry: Option<&Regression>, state: State) -> String {
-    let stored = entry.map_or_else(|| format!("{name} was last seen failing"), |entry| entry.message.clone());
+    let stored = match entry {
+        Some(entry) => entry.message.clone(),
+        None => format!("{name} was last seen failing"),
+    };
     sentence(&if state == State::Unchecked { format!("{stored} (not checked again)") } else { stored })
 }
 
@@ -59,14 +62,15 @@ pub(super) fn describe(
 
     // Only the workloads of the run's node are known to have worked on its software, which explains no missing image.
     let may_explain = kind != Some(HarmKind::Bystander) && Fault::find(pod, now) != Some(Fault::Image);
-    let Some((run, host)) = run.zip(host).filter(|_| may_explain) else { return format!("{name} {problem}.") };
-    match host.software().difference_from(&run.software_before) {
-        Some(Difference { part, own, other, is_update }) => {
-            let place = if is_update { other } else { format!("{} with {other}", run.node) };
-            format!("{name} {problem}. {node} has {part} {own}; it worked on {place}.")
-        }
-        None => format!("{name} {problem}."),
+    if may_explain
+        && let Some(run) = run
+        && let Some(host) = host
+        && let Some(Difference { part, own, other, is_update }) = host.software().difference_from(&run.software_before)
+    {
+        let place = if is_update { other } else { format!("{} with {other}", run.node) };
+        return format!("{name} {problem}. {node} has {part} {own}; it worked on {place}.");
     }
+    format!("{name} {problem}.")
 }
 
 /// The pod's error, and its remedy unless the [`inspection`] is all there is to do.

@@ -67,12 +67,12 @@ impl<'a> Comparison<'a> {
     ) -> Vec<AwayFromData> {
         let (mut others, mut found) = (self.others.clone(), Vec::new());
         for place in &self.vacant {
-            let has_left = |pod: &&Pod| {
+            let position = others.iter().position(|pod| {
                 self.workload.may_replace(place.pod, &pod.metadata.name)
                     && !paths(place, pod).is_empty()
                     && !was_moved_by_user(pod, place.node, facts, settings)
-            };
-            let Some(at) = others.iter().position(has_left) else { continue };
+            });
+            let Some(at) = position else { continue };
 
             let pod = others.remove(at);
             found.push(AwayFromData {

@@ -11,11 +11,14 @@ use crate::text::quoted;
 /// `workloads` are the failing ones.
 pub(super) fn find(input: &Input<'_>, workloads: &[Failure]) -> Vec<Failure> {
     let down = input.facts.nodes.valid().filter(|node| node.is_down() && !node.is_ignored(input.settings));
-    let is_faulted =
-        |volume: &&Volume| volume.robustness == Robustness::Faulted && volume.metadata.deletion_timestamp.is_none();
+    let faulted = input.facts.longhorn_volumes.valid().filter(|volume| is_faulted(volume));
 
     let nodes = down.filter_map(|node| of_node(input, node, workloads));
-    nodes.chain(input.facts.longhorn_volumes.valid().filter(is_faulted).map(of_volume)).collect()
+    nodes.chain(faulted.map(of_volume)).collect()
+}
+
+fn is_faulted(volume: &Volume) -> bool {
+    volume.robustness == Robustness::Faulted && volume.metadata.deletion_timestamp.is_none()
 }
 
 /// `None` for a node in the course of its reboot, unless a workload suffers from its absence.
@@ -25,9 +28,8 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
         .runs
         .iter()
         .find(|run| run.node == *name && run.phase.is_in_flight() && run.is_committed && !run.has_returned);
-    let has_victim = |run: &str| workloads.iter().any(|one| one.is_of_run(run) && one.is_effect);
     let state = match awaiting {
-        Some(run) if run.phase != Phase::Held && !has_victim(&run.name) => return None,
+        Some(run) if run.phase != Phase::Held && !has_victim(&run.name, workloads) => return None,
         Some(_) => State::NotReturned,
         None if ready.status == TriState::False => State::NotReady,
         None => State::Unreachable,
@@ -45,6 +47,11 @@ fn of_node(input: &Input<'_>, node: &Node, workloads: &[Failure]) -> Option<Fail
         stops_reboots: !input.settings.is_parallel(),
         ..machine(Object::Node(name.clone()), state, cause, inspection(node))
     })
+}
+
+/// Whether a workload of the run with this name fails because a node is down.
+fn has_victim(run: &str, workloads: &[Failure]) -> bool {
+    workloads.iter().any(|one| one.is_of_run(run) && one.is_effect)
 }
 
 pub(super) fn inspection(node: &Node) -> NextStep {

@@ -12,7 +12,7 @@ use crate::api::v1alpha1::{Software, WorkloadStatus};
 use crate::api::{WorkloadName, after, names};
 use crate::facts::accepted::boot_accepted_at;
 use crate::facts::working::{is_in_crash_loop, is_proven, is_working, readiness_changed};
-use crate::facts::{DaemonSet, Facts, Node, Pod, RunRecord};
+use crate::facts::{Facts, Node, Pod, RunRecord};
 use crate::gates::accepted::covering;
 use crate::gates::recovery::{Key, Workload, live_pods};
 use crate::text::hash;
@@ -24,8 +24,9 @@ const REVISION_LABELS: [&str; 3] = [names::LABEL_TEMPLATE_HASH, names::LABEL_REL
 
 /// Decides whether a workload is watched, by the pods that it has before the run takes them down.
 pub(crate) fn begin(workload: &mut WorkloadStatus, pods: &[&Pod], now: Timestamp) {
-    let working = pods.iter().find(|pod| !is_in_crash_loop(pod, now));
-    if let Some(pod) = working.filter(|_| workload.ready > 0) {
+    if workload.ready > 0
+        && let Some(pod) = pods.iter().find(|pod| !is_in_crash_loop(pod, now))
+    {
         workload.images = images(pod);
         revision(pod).clone_into(&mut workload.revision);
     }
@@ -37,13 +38,17 @@ fn revision(pod: &Pod) -> &str {
 
 /// Whether the workload has a pod of another version than at the cordon.
 fn was_rolled_out(workload: &WorkloadStatus, facts: &Facts) -> bool {
-    let has_other_revision = |pod: &Pod| !workload.revision.is_empty() && revision(pod) != workload.revision;
-    live_pods(workload, facts).iter().any(|pod| images(pod) != workload.images || has_other_revision(pod))
+    live_pods(workload, facts).iter().any(|pod| is_of_other_version(pod, workload))
+}
+
+fn is_of_other_version(pod: &Pod, workload: &WorkloadStatus) -> bool {
+    images(pod) != workload.images || (!workload.revision.is_empty() && revision(pod) != workload.revision)
 }
 
 /// For how many seconds a workload had worked since the run, if its failure began too late to be put down to that.
 pub(crate) fn seconds_before_late_failure(run: &RunRecord, since: Option<Timestamp>) -> Option<i64> {
-    Some(since?.duration_since(run.ended?).as_secs()).filter(|seconds| *seconds > DAY_SECONDS)
+    let seconds = since?.duration_since(run.ended?).as_secs();
+    if seconds > DAY_SECONDS { Some(seconds) } else { None }
 }
 
 fn images(pod: &Pod) -> String {
@@ -116,13 +121,18 @@ pub(crate) fn unnoticed<'r>(run: &'r RunRecord, input: &Input<'_>) -> Option<&'r
 /// A DaemonSet runs on both versions at once, and so can show that the update is not to blame. A pod that was
 /// failing before the run shows nothing.
 fn is_daemon_set_failing_on_old_software(workload: &WorkloadStatus, run: &RunRecord, input: &Input<'_>) -> bool {
-    let is_on_old_software = |pod: &Pod| {
-        let node = pod.node_name.as_deref().and_then(|name| input.facts.nodes.named(name));
-        node.is_some_and(|node| node.is_ready() && !node.software().is_newer_than(&run.software_before))
-    };
-    let has_begun_to_fail = |pod: &Pod| !is_working(pod, input.now) && readiness_changed(pod) >= run.started;
-    workload.kind == "DaemonSet"
-        && live_pods(workload, input.facts).iter().any(|pod| is_on_old_software(pod) && has_begun_to_fail(pod))
+    if workload.kind != "DaemonSet" {
+        return false;
+    }
+    let pods = live_pods(workload, input.facts);
+    let mut on_old_software = pods.into_iter().filter(|pod| is_on_old_software(pod, run, input.facts));
+    on_old_software.any(|pod| !is_working(pod, input.now) && readiness_changed(pod) >= run.started)
+}
+
+/// Whether the pod's node is Ready, and has no newer software than the run's node had.
+fn is_on_old_software(pod: &Pod, run: &RunRecord, facts: &Facts) -> bool {
+    let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
+    node.is_some_and(|node| node.is_ready() && !node.software().is_newer_than(&run.software_before))
 }
 
 /// Whether a workload that has failed works again, or needs no pod. Neither a new image nor the end of the watch is enough.
@@ -156,9 +166,11 @@ fn has_daemon_set_recovered(workload: &WorkloadStatus, run: &RunRecord, input: &
         proven += 1;
     }
 
-    let is_it = |set: &&DaemonSet| set.metadata.namespace == workload.namespace && set.metadata.name == workload.name;
     let sets = &input.facts.daemon_sets;
-    sets.valid().find(is_it).map_or(sets.is_complete(), |set| proven >= set.desired)
+    match sets.valid().find(|set| set.metadata.namespace == workload.namespace && set.metadata.name == workload.name) {
+        Some(set) => proven >= set.desired,
+        None => sets.is_complete(),
+    }
 }
 
 /// Whether the node has booted again, so that a run or a post-check is examining its pods.
@@ -171,7 +183,7 @@ fn awaits_verification(node: &Node, input: &Input<'_>) -> bool {
 /// Whether the other run waits for the workload, or has seen it work more recently and watches it from there.
 fn takes_over(other: &RunRecord, run: &RunRecord, name: &WorkloadName) -> bool {
     let waits = other.harmed.iter().any(|one| one.workload == *name && one.kind.is_kept_current());
-    let is_later = other.started.zip(run.started).is_some_and(|(other, own)| other > own);
+    let is_later = matches!((other.started, run.started), (Some(other), Some(own)) if other > own);
     let has_disrupted = other.has_drained || other.has_rebooted;
     let watches = other.workloads.iter().any(|one| !one.images.is_empty() && one.to_string() == name.to_string());
     waits || (is_later && has_disrupted && watches)

@@ -15,11 +15,12 @@ const MAX_CORDONED: usize = 4;
 pub(super) fn next_step(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
     let Input { facts, settings, now, .. } = *input;
     let old = &run.software_before;
-    let is_unchanged = |node: &Node| node.software().difference_from(old).is_none();
-
+    let former = facts.nodes.named(&run.node)?;
     // A rollback is about to remove the cordon.
-    let takes_pods = |node: &Node| node.is_ready() && (!node.unschedulable || run.phase == Phase::BackingOut);
-    facts.nodes.named(&run.node).filter(|node| is_unchanged(node) && takes_pods(node) && !run.is_committed)?;
+    let takes_pods = former.is_ready() && (!former.unschedulable || run.phase == Phase::BackingOut);
+    if !has_old_software(former, run) || !takes_pods || run.is_committed {
+        return None;
+    }
 
     let difference = facts.nodes.named(pod.node_name.as_deref()?)?.software().difference_from(old)?;
     if Fault::find(pod, now) != Some(Fault::Crash) {
@@ -34,7 +35,7 @@ pub(super) fn next_step(workload: &WorkloadName, pod: &Pod, run: &RunRecord, inp
     // The other nodes are cordoned until the replacement is scheduled, and one that the user has cordoned stays so. A node
     // selector would last, and the next reboot would then break the workload again. The halt comes last, because it pauses
     // a rollback that has yet to remove its cordon.
-    let others = facts.nodes.valid().filter(|node| !is_unchanged(node) && !node.unschedulable);
+    let others = facts.nodes.valid().filter(|node| !has_old_software(node, run) && !node.unschedulable);
     let others: Vec<String> = others.map(|node| quoted(&node.metadata.name)).collect();
     if others.len() > MAX_CORDONED {
         return None;
@@ -51,4 +52,9 @@ pub(super) fn next_step(workload: &WorkloadName, pod: &Pod, run: &RunRecord, inp
         }
     };
     Some(NextStep::required("Move it back and stop reboots", command))
+}
+
+/// Whether the node has the software that the run's node had before the run.
+fn has_old_software(node: &Node, run: &RunRecord) -> bool {
+    node.software().difference_from(&run.software_before).is_none()
 }

@@ -8,8 +8,9 @@ use super::records::{self, Record, Suspect};
 use super::{Excuse, Failure, Input, Object, State, cause, machines, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
 use crate::command;
+use crate::config::Settings;
 use crate::facts::working::{Fault, is_stable, readiness_changed};
-use crate::facts::{DaemonSet, HarmKind, Node, Pod, RunRecord};
+use crate::facts::{Facts, HarmKind, Node, Pod, RunRecord};
 use crate::failures::host_data::was_moved_by_user;
 use crate::gates::accepted::{covering, daemon_pods, working_daemon_pods};
 use crate::gates::bystanders::has_only_standbys;
@@ -65,52 +66,48 @@ impl<'a> Cluster<'a> {
         let stored = facts.shutdown(settings);
         let Some(shutdown) = stored.active().filter(|shutdown| shutdown.is_starting) else { return Vec::new() };
 
-        let has_lasted = |pod: &Pod| pod.metadata.created.is_some_and(|at| now >= after(at, Fault::LASTING_SECONDS));
-        let is_stuck =
-            |pod: &&Pod| pod.is_live() && has_lasted(pod) && (pod.is_unscheduled() || Fault::find(pod, now).is_some());
-        let has_worked = |name: &WorkloadName| name.kind == "DaemonSet" || shutdown.workloads.of(&name.to_string()) > 0;
-
-        let names = facts.workload_pods.valid().filter(is_stuck).filter_map(|pod| recovery::key_of_pod(pod, facts));
-        let names = names.map(name_of).filter(has_worked);
-        names.map(|name| Suspect::new(name, Record::Shutdown, Some(shutdown.since))).collect()
+        let mut suspects = Vec::new();
+        for pod in facts.workload_pods.valid().filter(|pod| is_stuck(pod, now)) {
+            let Some(name) = recovery::key_of_pod(pod, facts).map(name_of) else { continue };
+            let has_worked = name.kind == "DaemonSet" || shutdown.workloads.of(&name.to_string()) > 0;
+            if has_worked {
+                suspects.push(Suspect::new(name, Record::Shutdown, Some(shutdown.since)));
+            }
+        }
+        suspects
     }
 
     /// `None` if they were not read. A large cluster lists only the pods that its runs wait for.
     fn pods_of(&self, suspect: &Suspect<'_>) -> Option<Pods<'a>> {
         let (Input { facts, settings, now, .. }, name) = (*self.input, &suspect.workload);
-        let none = |wanted| Pods {
-            name: name.clone(),
-            live: Vec::new(),
-            working: 0,
-            wanted,
-            lacks_primary: false,
-            is_rejected: false,
-        };
 
         if name.kind == "DaemonSet" {
             let set = facts.daemon_sets.valid().find(|set| set.metadata.full_name() == name.full_name());
-            let of_set = |set: &DaemonSet| Pods {
-                live: daemon_pods(set, facts).into_values().collect(),
-                working: working_daemon_pods(set, facts, now),
-                ..none(Some(set.desired))
+            return match set {
+                Some(set) => Some(Pods {
+                    live: daemon_pods(set, facts).into_values().collect(),
+                    working: working_daemon_pods(set, facts, now),
+                    ..Pods::none(name, Some(set.desired))
+                }),
+                None if facts.daemon_sets.is_complete() => Some(Pods::none(name, Some(0))),
+                None => None,
             };
-            return set.map(of_set).or_else(|| facts.daemon_sets.is_complete().then(|| none(Some(0))));
         }
 
         let is_listed = is_small_cluster(facts, settings) || kind_of(suspect).is_some_and(HarmKind::is_kept_current);
-        let all = self.workloads.as_ref().filter(|_| is_listed)?;
+        if !is_listed {
+            return None;
+        }
+        let all = self.workloads.as_ref()?;
         if name.kind == "Pod" {
             let live: Vec<&Pod> =
                 facts.workload_pods.valid().filter(|pod| pod.metadata.full_name() == name.full_name()).collect();
             let working = live.iter().map(|pod| i64::from(is_stable(pod, now))).sum();
-            return Some(Pods { live, working, ..none(None) });
+            return Some(Pods { live, working, ..Pods::none(name, None) });
         }
 
-        let is_it = |(namespace, kind, own): &Key<'_>| {
-            *namespace == name.namespace && *own == name.name && (name.kind.is_empty() || *kind == name.kind)
-        };
-        let Some((key, workload)) = all.iter().find(|(key, _)| is_it(key)) else {
-            return Some(none(Workload::default().wanted(&name.kind)));
+        let Some((key, workload)) = all.iter().find(|(key, _)| is_key_of(**key, name)) else {
+            return Some(Pods::none(name, Workload::default().wanted(&name.kind)));
         };
         let works = |pod: &Pod| is_stable(pod, now);
         Some(Pods {
@@ -131,8 +128,10 @@ impl<'a> Cluster<'a> {
         let name = pods.as_ref().map_or(&suspect.workload, |pods| &pods.name);
 
         let is_watched = suspect.entry.is_some_and(|entry| entry.software.is_some());
-        let worked =
-            suspect.run.filter(|_| is_watched).and_then(|run| watch::seconds_before_late_failure(run, suspect.since));
+        let worked = match suspect.run {
+            Some(run) if is_watched => watch::seconds_before_late_failure(run, suspect.since),
+            _ => None,
+        };
 
         let (cause, next) = match (state, suspect.entry, &pods) {
             (State::AwayFromData | State::LostAddress, Some(entry), _) => {
@@ -146,8 +145,12 @@ impl<'a> Cluster<'a> {
                 )
             }
             (.., Some(pods)) => {
-                let moved = pod.zip(suspect.run).filter(|_| kind != Some(HarmKind::Bystander));
-                let way_back = moved.and_then(|(pod, run)| way_back::next_step(name, pod, run, self.input));
+                let way_back = match (pod, suspect.run) {
+                    (Some(pod), Some(run)) if kind != Some(HarmKind::Bystander) => {
+                        way_back::next_step(name, pod, run, self.input)
+                    }
+                    _ => None,
+                };
                 let next = way_back.unwrap_or_else(|| cause::inspection(pods, pod, now));
                 (cause::describe(pods, pod, suspect.run, kind, facts, now), next)
             }
@@ -193,11 +196,11 @@ impl<'a> Cluster<'a> {
             object: Object::Workload(name.clone()),
             state,
             since: since(suspect, pod),
-            event: event(suspect, pod).filter(|_| worked.is_none()),
+            event: if worked.is_some() { None } else { event(suspect, pod) },
             is_late: worked.is_some(),
             cause,
             details: pod.map_or_default(|pod| cause::details(name, pod, suspect.run, now)),
-            accept: accept.filter(|_| accepted.is_none()),
+            accept: if accepted.is_some() { None } else { accept },
             accepted,
             next,
             stops_reboots,
@@ -205,12 +208,12 @@ impl<'a> Cluster<'a> {
             record: Some(suspect.record.clone()),
         };
 
-        let awaited = suspect.run.filter(|_| is_measured).map(|run| run.node.as_str());
+        let awaited = if is_measured { suspect.run.map(|run| run.node.as_str()) } else { None };
         let node = pod.and_then(|pod| pod.node_name.as_deref()).or(awaited).and_then(|name| facts.nodes.named(name));
         let has_moved = matches!(state, State::AwayFromData | State::LostAddress);
-        Some(match node.filter(|node| node.is_down() && !has_moved) {
-            Some(node) => as_effect_of(node, failure),
-            None => failure,
+        Some(match node {
+            Some(node) if node.is_down() && !has_moved => as_effect_of(node, failure),
+            _ => failure,
         })
     }
 
@@ -235,11 +238,8 @@ impl<'a> Cluster<'a> {
             };
         };
         if let (Some(HarmKind::LostAddress), Some(run)) = (kind, suspect.run) {
-            let is_away = |pod: &&Pod| {
-                pod.node_name.as_deref().is_some_and(|node| node != run.node)
-                    && !was_moved_by_user(pod, &run.node, facts, settings)
-            };
-            return pods.live.iter().any(is_away).then_some(State::LostAddress);
+            let is_away = pods.live.iter().any(|pod| is_displaced(pod, &run.node, facts, settings));
+            return is_away.then_some(State::LostAddress);
         }
 
         let failing = pods.failing(now);
@@ -275,6 +275,11 @@ impl<'a> Cluster<'a> {
 }
 
 impl<'a> Pods<'a> {
+    /// Those of a workload that has no pod.
+    fn none(name: &WorkloadName, wanted: Option<i64>) -> Self {
+        Self { name: name.clone(), live: Vec::new(), working: 0, wanted, lacks_primary: false, is_rejected: false }
+    }
+
     /// The pod that best explains the failure.
     fn failing(&self, now: jiff::Timestamp) -> Option<&'a Pod> {
         let failing = self.live.iter().copied().filter(|pod| !is_stable(pod, now));
@@ -288,10 +293,21 @@ fn as_effect_of(node: &Node, failure: Failure) -> Failure {
         since: node.condition("Ready").and_then(|ready| ready.last_transition),
         event: None,
         next: machines::inspection(node),
-        accept: failure.accept.filter(|_| !matches!(failure.state, State::Degraded { .. })),
+        accept: if matches!(failure.state, State::Degraded { .. }) { None } else { failure.accept },
         is_effect: true,
         ..failure
     }
+}
+
+/// Whether the pod has had its time to start, and still has no node or has a fault.
+fn is_stuck(pod: &Pod, now: Timestamp) -> bool {
+    let has_lasted = pod.metadata.created.is_some_and(|at| now >= after(at, Fault::LASTING_SECONDS));
+    pod.is_live() && has_lasted && (pod.is_unscheduled() || Fault::find(pod, now).is_some())
+}
+
+/// Whether the pod is on another node than its `former` one, and no user has chosen that.
+fn is_displaced(pod: &Pod, former: &str, facts: &Facts, settings: &Settings) -> bool {
+    pod.node_name.as_deref().is_some_and(|node| node != former) && !was_moved_by_user(pod, former, facts, settings)
 }
 
 const fn kind_of(suspect: &Suspect<'_>) -> Option<HarmKind> {
@@ -300,6 +316,11 @@ const fn kind_of(suspect: &Suspect<'_>) -> Option<HarmKind> {
 
 fn name_of((namespace, kind, name): Key<'_>) -> WorkloadName {
     WorkloadName { namespace: namespace.to_owned(), kind: kind.to_owned(), name: name.to_owned() }
+}
+
+/// A record can lack the kind, which then matches any.
+fn is_key_of((namespace, kind, name): Key<'_>, workload: &WorkloadName) -> bool {
+    namespace == workload.namespace && name == workload.name && (workload.kind.is_empty() || kind == workload.kind)
 }
 
 /// When the failure began, as far as that is known.

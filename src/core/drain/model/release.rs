@@ -61,7 +61,10 @@ impl LabelMove {
 
     /// Removes maint's label from a pod. `None` if it is not restored, or is terminating.
     pub fn remove(pod: &Pod) -> Option<Self> {
-        Some(Self::new(pod, pod.restored_hash().filter(|_| !pod.is_terminating())?, LabelAction::Remove))
+        if pod.is_terminating() {
+            return None;
+        }
+        Some(Self::new(pod, pod.restored_hash()?, LabelAction::Remove))
     }
 
     fn new(pod: &Pod, hash: &str, action: LabelAction) -> Self {
@@ -128,7 +131,10 @@ impl Leftover {
     /// Decides for a pod. `None` if it lacks maint's label, is terminating, or is about to be adopted.
     pub fn classify(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> Option<Self> {
         crate::mutant!(KeepsPodsReleased => return None);
-        let hash = pod.released_hash().or_else(|| pod.restored_hash()).filter(|_| !pod.is_terminating())?;
+        if pod.is_terminating() {
+            return None;
+        }
+        let hash = pod.released_hash().or_else(|| pod.restored_hash())?;
         if !pod.is_released() && pod.controller.is_some() {
             return LabelMove::remove(pod).map(Self::Restore);
         }
@@ -139,17 +145,11 @@ impl Leftover {
         let Metadata { namespace, name, uid, .. } = pod.metadata.clone();
         // ReplicaSets with the same hash have the same template, so any of them would select the pod.
         let suffix = format!("-{hash}");
-        let adopts = |set: &ReplicaSet| {
-            let metadata = &set.metadata;
-            metadata.namespace == namespace && metadata.name.ends_with(&suffix) && metadata.deletion_timestamp.is_none()
-        };
-        let may_adopt =
-            |item: &Item<ReplicaSet>| matches!(item, Item::Malformed(set) if set.object.may_be_in(&namespace));
         if !pod.is_finished() {
-            if replica_sets.valid().any(adopts) {
+            if replica_sets.valid().any(|set| would_adopt(set, &namespace, &suffix)) {
                 return LabelMove::restore(pod).map(Self::Restore);
             }
-            if replica_sets.known().is_none_or(|sets| sets.iter().any(may_adopt)) {
+            if may_have_unknown_set(replica_sets, &namespace) {
                 return Some(Self::Unknown);
             }
         }
@@ -158,9 +158,25 @@ impl Leftover {
     }
 }
 
+/// Whether the ReplicaSet would adopt a pod of this namespace. `suffix` is a dash and the pod's template hash.
+fn would_adopt(set: &ReplicaSet, namespace: &str, suffix: &str) -> bool {
+    let metadata = &set.metadata;
+    metadata.namespace == namespace && metadata.name.ends_with(suffix) && metadata.deletion_timestamp.is_none()
+}
+
+/// Whether the namespace may have a ReplicaSet that was not read, or is malformed.
+fn may_have_unknown_set(replica_sets: &Listed<ReplicaSet>, namespace: &str) -> bool {
+    let Some(sets) = replica_sets.known() else { return true };
+    sets.iter().any(|item| matches!(item, Item::Malformed(set) if set.object.may_be_in(namespace)))
+}
+
+fn is_controller_of(set: &ReplicaSet, pod: &Pod) -> bool {
+    pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
+}
+
 /// Whether the ReplicaSet is of the pod's Deployment and wants pods.
 pub(in crate::drain) fn creates_pods(set: &ReplicaSet, pod: &Pod) -> bool {
-    let is_own = pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
+    let is_own = is_controller_of(set, pod);
     let deployment = set.controller.as_ref().filter(|owner| owner.kind == "Deployment");
     set.metadata.namespace == pod.metadata.namespace
         && (is_own || deployment.is_some_and(|owner| pod.deployment() == Some(owner.name.as_str())))
@@ -171,9 +187,10 @@ pub(in crate::drain) fn creates_pods(set: &ReplicaSet, pod: &Pod) -> bool {
 /// Whether a released pod is the only one that can serve in a stuck rollout, even if it is not Ready just now. A
 /// Deployment does not count it, so it can scale the pod's ReplicaSet to zero, which would delete the pod on adoption.
 fn outlasts_rollout(pod: &Pod, replica_sets: &Listed<ReplicaSet>) -> bool {
-    let is_own = |set: &ReplicaSet| pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name);
     let mut sets = replica_sets.valid().filter(|set| creates_pods(set, pod)).peekable();
-    !pod.is_finished() && sets.peek().is_some() && sets.all(|set| !is_own(set) && set.available_replicas == 0)
+    !pod.is_finished()
+        && sets.peek().is_some()
+        && sets.all(|set| !is_controller_of(set, pod) && set.available_replicas == 0)
 }
 
 /// Decides for the released pods that no run in flight is responsible for. During a halt, none is evicted.
@@ -187,12 +204,15 @@ pub fn leftovers<'p>(
     if runs.known().is_none_or(|all| all.len() > runs.valid().count()) {
         return Vec::new();
     }
-    // A drain also takes over the pods that an earlier run has left on its node.
-    let surges = |run: &&MaintenanceSummary| run.in_flight() && (run.surges > 0 || run.phase == Phase::Draining);
-    let nodes: Vec<&String> = runs.valid().filter(surges).map(|run| &run.node_name).collect();
+    let nodes: Vec<&String> = runs.valid().filter(|run| handles_released_pods(run)).map(|run| &run.node_name).collect();
     let may_evict = facts.halt(settings, now).is_ok_and(|halt| !halt.is_set());
     let left = pods.valid().filter(|pod| pod.node_name.as_ref().is_none_or(|node| !nodes.contains(&node)));
     left.filter_map(|pod| Some((pod, Leftover::classify(pod, &facts.replica_sets)?)))
         .filter(|(_, leftover)| may_evict || !matches!(leftover, Leftover::Evict(_)))
         .collect()
+}
+
+/// Whether the run is responsible for the released pods on its node. A drain also takes over those of an earlier run.
+fn handles_released_pods(run: &MaintenanceSummary) -> bool {
+    run.in_flight() && (run.surges > 0 || run.phase == Phase::Draining)
 }

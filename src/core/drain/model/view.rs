@@ -218,8 +218,9 @@ impl<'a> DrainView<'a> {
     /// Returns the name and scheduler message of the first unschedulable pod, by name, with the same controller.
     pub(in crate::drain) fn unschedulable_sibling(&self, pod: &Pod) -> Option<(&'a str, &'a str)> {
         let owner = pod.controller.as_ref().filter(|owner| !owner.uid.is_empty())?;
-        let of_it = |pod: &&&'a Pod| pod.controller.as_ref().is_some_and(|other| other.uid == owner.uid);
-        let first = self.unscheduled.iter().filter(of_it).min_by_key(|pod| &pod.metadata.name)?;
+        let siblings =
+            self.unscheduled.iter().filter(|other| other.controller.as_ref().is_some_and(|its| its.uid == owner.uid));
+        let first = siblings.min_by_key(|pod| &pod.metadata.name)?;
         Some((first.metadata.name.as_str(), first.unschedulable()?))
     }
 

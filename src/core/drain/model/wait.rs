@@ -264,13 +264,12 @@ impl WaitReason {
 
     /// Returns the rest of the message, which can be empty.
     pub fn detail(&self) -> String {
-        let of = |finalizers: &[String]| format!("waiting for finalizers ({})", finalizers.join(", "));
         match self {
-            Self::Terminating { finalizers, .. } if !finalizers.is_empty() => of(finalizers),
+            Self::Terminating { finalizers, .. } if !finalizers.is_empty() => describe_finalizers(finalizers),
             Self::Stuck { finalizers, kubelet_unresponsive, .. } => {
                 let mut causes = Vec::new();
                 if !finalizers.is_empty() {
-                    causes.push(of(finalizers));
+                    causes.push(describe_finalizers(finalizers));
                 }
                 if *kubelet_unresponsive {
                     causes.push("the kubelet is not responding, so the pod might still be running".to_owned());
@@ -307,6 +306,10 @@ impl WaitReason {
             _ => None,
         }
     }
+}
+
+fn describe_finalizers(finalizers: &[String]) -> String {
+    format!("waiting for finalizers ({})", finalizers.join(", "))
 }
 
 impl std::fmt::Display for WaitReason {

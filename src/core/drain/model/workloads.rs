@@ -24,18 +24,20 @@ pub(in crate::drain) enum StatefulSetLookup<'a> {
     Found(&'a StatefulSet),
 }
 
-fn by_uid<'a, T>(
-    listed: &'a Listed<T>,
+/// `None` if the list is not current, or has a malformed object.
+fn by_uid<T>(
+    listed: &Listed<T>,
     now: Timestamp,
     max_age_seconds: i64,
     uid: fn(&T) -> &str,
-) -> Option<BTreeMap<&'a str, &'a T>> {
+) -> Option<BTreeMap<&str, &T>> {
     let (items, _) = current(listed, now, max_age_seconds).ok()?;
-    let valid = |item: &'a Item<T>| match item {
-        Item::Valid(found) => Some((uid(found), found)),
-        Item::Malformed(_) => None,
-    };
-    items.iter().map(valid).collect()
+    let mut found = BTreeMap::new();
+    for item in items {
+        let Item::Valid(object) = item else { return None };
+        found.insert(uid(object), object);
+    }
+    Some(found)
 }
 
 impl<'a> Workloads<'a> {
@@ -78,11 +80,13 @@ impl<'a> Workloads<'a> {
             }
             "ReplicaSet" => {
                 let sets = self.replica_sets.as_ref()?;
-                let is_named = |set: &&&ReplicaSet| {
-                    set.metadata.name == owner.name && set.metadata.namespace == pod.metadata.namespace
+                let set = if pod.is_released() {
+                    sets.values().copied().find(|set| {
+                        set.metadata.name == owner.name && set.metadata.namespace == pod.metadata.namespace
+                    })?
+                } else {
+                    sets.get(owner.uid.as_str()).copied()?
                 };
-                let set = if pod.is_released() { sets.values().find(is_named) } else { sets.get(owner.uid.as_str()) };
-                let set = set.copied()?;
                 Some(Controller {
                     metadata: &set.metadata,
                     replicas: set.replicas,

@@ -89,7 +89,7 @@ fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>,
     }
     let (desired, healthy) = (budget.desired_healthy, budget.current_healthy);
     // A budget that merely lacks healthy pods waits for them, regardless of its operator.
-    let operator = operator.filter(|_| budget.requires_all());
+    let operator = if budget.requires_all() { operator } else { None };
     Some(Refusal::NoneAllowed { budget: name.to_owned(), desired, healthy, operator, unready })
 }
 

@@ -133,24 +133,28 @@ fn switches_although_failing(view: &DrainView<'_>, database: &Database<'_>) -> b
 
 /// Whether the cluster goes down with the node: no instance elsewhere can take over, and that is no surprise.
 fn goes_down(view: &DrainView<'_>, database: &Database<'_>) -> bool {
-    let cannot_take_over = |pod: &Pod| match pod.node_name.as_deref() {
-        Some(node) => node == view.node || view.facts.nodes.named(node).is_some_and(|node| !is_fit(node)),
-        None => pod.unschedulable().is_some(),
-    };
     let is_expected = view.databases.outages.contains(&database.cluster.metadata.full_name())
         || database.standbys().all(|pod| is_pinned(pod, view.node, view.facts));
     is_expected
         && database.has_primary_on(view.node)
         && database.has_all_pods()
-        && database.standbys().all(cannot_take_over)
+        && database.standbys().all(|pod| cannot_take_over(view, pod))
+}
+
+/// Whether the standby is on the drained node, is on one where the operator promotes none, or cannot be scheduled.
+fn cannot_take_over(view: &DrainView<'_>, standby: &Pod) -> bool {
+    match standby.node_name.as_deref() {
+        Some(node) => node == view.node || view.facts.nodes.named(node).is_some_and(|node| !is_fit(node)),
+        None => standby.unschedulable().is_some(),
+    }
 }
 
 fn instance_wait(view: &DrainView<'_>, pod: &Pod, database: &Database<'_>) -> Option<DatabaseWait> {
     let cluster = database.cluster.metadata.full_name();
-    let is_standby_here =
-        |other: &Pod| !database.is_primary(other) && cluster_of_instance(other).is_some_and(|of| of == cluster);
-    let standby = view.to_evict().map(|entry| entry.pod).find(|other| is_standby_here(other));
-    if let Some(standby) = standby.filter(|_| database.is_primary(pod)) {
+    // The operator does not switch over while a standby shares the primary's node.
+    if database.is_primary(pod)
+        && let Some(standby) = standby_to_evict(view, database, &cluster)
+    {
         return Some(DatabaseWait::Instances { why: format!("{} leaves first", standby.metadata.name), cluster });
     }
     let is_awaited =
@@ -162,6 +166,12 @@ fn instance_wait(view: &DrainView<'_>, pod: &Pod, database: &Database<'_>) -> Op
         return Some(DatabaseWait::Switchover { cluster, why: primary_state(database) });
     }
     missing_instances(view, pod, database).map(|why| DatabaseWait::Instances { cluster, why })
+}
+
+/// The first standby that has yet to leave the node. `cluster` is the database's `namespace/name`.
+fn standby_to_evict<'a>(view: &DrainView<'a>, database: &Database<'_>, cluster: &str) -> Option<&'a Pod> {
+    let mut pods = view.to_evict().map(|entry| entry.pod);
+    pods.find(|pod| !database.is_primary(pod) && cluster_of_instance(pod).is_some_and(|of| of == cluster))
 }
 
 fn primary_state(database: &Database<'_>) -> String {
@@ -177,17 +187,22 @@ fn primary_state(database: &Database<'_>) -> String {
     }
 }
 
-/// A standby leaves while the other instances are Ready. One that is not Ready itself ignores the others on the node,
-/// and an instance that waits for the node cannot return before the drain ends.
+/// A standby leaves while the other instances are Ready.
 fn missing_instances(view: &DrainView<'_>, pod: &Pod, database: &Database<'_>) -> Option<String> {
-    let is_excused = |other: &Pod| match other.node_name.as_deref() {
-        Some(node) => node == view.node && !pod.is_ready(),
-        None => is_pinned(other, view.node, view.facts),
-    };
     let mut others = database.instances.iter().filter(|other| other.metadata.name != pod.metadata.name);
-    match others.find(|other| !other.is_ready() && !is_excused(other)) {
+    match others.find(|other| !other.is_ready() && !is_excused(view, other, pod)) {
         Some(other) => Some(format!("{} is not Ready ({})", other.metadata.name, other.not_ready_reason())),
-        None => (!database.has_all_pods()).then(|| "the operator has not created all of them".to_owned()),
+        None if database.has_all_pods() => None,
+        None => Some("the operator has not created all of them".to_owned()),
+    }
+}
+
+/// Whether the standby may leave although the other instance is not Ready. One that is not Ready itself ignores the
+/// others on the node, and an instance that waits for the node cannot return before the drain ends.
+fn is_excused(view: &DrainView<'_>, other: &Pod, standby: &Pod) -> bool {
+    match other.node_name.as_deref() {
+        Some(node) => node == view.node && !standby.is_ready(),
+        None => is_pinned(other, view.node, view.facts),
     }
 }
 
@@ -195,16 +210,17 @@ fn operator_wait(view: &DrainView<'_>) -> Option<String> {
     if let Some(instance) = view.to_evict().find(|entry| is_instance(entry.pod)) {
         return Some(format!("{} leaves first", instance.pod.metadata.full_name()));
     }
-    Database::all(view.facts).filter(|database| is_managed(view, database.cluster)).find_map(|database| {
+    for database in Database::all(view.facts).filter(|database| is_managed(view, database.cluster)) {
         let name = database.cluster.metadata.full_name();
         if !database.has_all_pods() {
             return Some(format!("an instance of {name} has no pod yet"));
         }
-        let is_down = |pod: &&Pod| pod.unschedulable().is_some();
-        let can_serve = !database.instances.iter().all(is_down);
-        (can_serve && database.serving_primary().is_none())
-            .then(|| format!("{name} has no primary: {}", primary_state(&database)))
-    })
+        let can_serve = database.instances.iter().any(|pod| pod.unschedulable().is_none());
+        if can_serve && database.serving_primary().is_none() {
+            return Some(format!("{name} has no primary: {}", primary_state(&database)));
+        }
+    }
+    None
 }
 
 /// Whether the pod is a primary that its operator is expected to replace with another instance. `None` if its cluster

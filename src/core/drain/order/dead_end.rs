@@ -30,7 +30,8 @@ pub(in crate::drain) fn find(
     now: Timestamp,
 ) -> Vec<DeadEnd> {
     let budgets = if waiting.iter().any(|(_, why)| why.is_budget()) { summaries(view) } else { Vec::new() };
-    let dead_end = |&(entry, why): &(&PodEntry<'_>, &WaitReason)| {
+    let mut found = Vec::new();
+    for &(entry, why) in waiting {
         let gate = match why {
             WaitReason::Returned { is_lasting: true, .. } => GateId::Workloads,
             WaitReason::Kept { is_lasting: true, .. } => GateId::DisruptionBudgets,
@@ -38,7 +39,7 @@ pub(in crate::drain) fn find(
             WaitReason::Unevictable(_) if entry.pod.restarts_always => GateId::Workloads,
             WaitReason::Budget(Refusal::TwoBudgets(_)) => GateId::DisruptionBudgets,
             WaitReason::Budget(_) if has_permanent_budget(entry, &budgets) => GateId::DisruptionBudgets,
-            WaitReason::Unscheduled { .. } if entry.budgets.iter().copied().any(csi::is_of_sidecar) => return None,
+            WaitReason::Unscheduled { .. } if entry.budgets.iter().copied().any(csi::is_of_sidecar) => continue,
             // The replacement has the same template, so it waits for the uncordon.
             WaitReason::Unscheduled { .. } if entry.pinned && entry.pod.is_controlled_by("ReplicaSet") => {
                 GateId::DisruptionBudgets
@@ -46,11 +47,11 @@ pub(in crate::drain) fn find(
             WaitReason::Stuck { due, .. } if now.duration_since(*due).as_secs() >= PERMANENTLY_STUCK_SECONDS => {
                 GateId::DisruptionBudgets
             }
-            _ => return None,
+            _ => continue,
         };
-        Some(DeadEnd { gate, why: format!("{} {why}", entry.pod.metadata.full_name()) })
-    };
-    waiting.iter().filter_map(dead_end).collect()
+        found.push(DeadEnd { gate, why: format!("{} {why}", entry.pod.metadata.full_name()) });
+    }
+    found
 }
 
 fn has_permanent_budget(entry: &PodEntry<'_>, summaries: &[BudgetSummary]) -> bool {

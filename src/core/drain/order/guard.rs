@@ -40,11 +40,8 @@ pub(in crate::drain) fn is_replaceable(view: &DrainView<'_>, entry: &PodEntry<'_
 
 /// The workload's pods among `pods` that are not on the node and are neither finished nor terminating.
 fn elsewhere<'p>(view: &DrainView<'_>, pod: &Pod, pods: impl Iterator<Item = &'p Pod>) -> Vec<&'p Pod> {
-    let is_active = |other: &Pod| other.is_live();
-    pods.filter(|other| {
-        other.node_name.as_deref() != Some(view.node) && is_active(other) && is_same_workload(pod, other)
-    })
-    .collect()
+    let on_other_nodes = pods.filter(|other| other.node_name.as_deref() != Some(view.node));
+    on_other_nodes.filter(|other| other.is_live() && is_same_workload(pod, other)).collect()
 }
 
 /// The pod's node, if another run may stop the pods there without waiting for this one.
@@ -82,20 +79,30 @@ fn total_loss(workload: &str, replicas: i64) -> String {
 /// would then wait in vain for one on another node.
 pub(in crate::drain) fn predicted_loss(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     let pod = entry.pod;
-    let desired = view.workloads.replicas(pod).filter(|desired| *desired > 1 && is_replaceable(view, entry))?;
-    let here = || view.to_evict().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
-    let all_return = here().all(|other| other.returns.is_some())
-        && i64::try_from(here().count()).is_ok_and(|count| count >= desired);
-    // During a rollout, another ReplicaSet can have a pod elsewhere.
-    let others = || elsewhere(view, pod, listed_pods(view));
+    let desired = view.workloads.replicas(pod)?;
+    if desired < 2 || !is_replaceable(view, entry) {
+        return None;
+    }
+
+    let here: Vec<_> =
+        view.to_evict().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod)).collect();
+    let all_return = here.iter().all(|other| other.returns.is_some())
+        && i64::try_from(here.len()).is_ok_and(|count| count >= desired);
     let name = workload_name(pod)?;
-    (all_return && !others().iter().any(|other| other.is_ready())).then(|| total_loss(name, desired))
+    // During a rollout, another ReplicaSet can have a pod elsewhere.
+    if !all_return || elsewhere(view, pod, listed_pods(view)).iter().any(|other| other.is_ready()) {
+        return None;
+    }
+    Some(total_loss(name, desired))
 }
 
 /// Before a drain: the wait of [`wait`]. The pods of other nodes may not be listed, so the ReplicaSet's status must also
 /// show that none of them is Ready.
 pub(in crate::drain) fn predicted_wait(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<WaitReason> {
-    let ready = view.workloads.ready_replicas(entry.pod).filter(|_| entry.guarded)?;
+    if !entry.guarded {
+        return None;
+    }
+    let ready = view.workloads.ready_replicas(entry.pod)?;
     let here = view.entries.iter().filter(|other| other.pod.controller == entry.pod.controller && other.pod.is_ready());
     if i64::try_from(here.count()).is_ok_and(|here| here < ready) {
         return None;
@@ -128,8 +135,9 @@ fn wait_among<'p>(
     now: Timestamp,
 ) -> Option<WaitReason> {
     let pod = entry.pod;
-    let stays = |other: &&PodEntry<'_>| other.guarded && is_same_workload(pod, other.pod) && !is_leaving(other);
-    if !is_replaceable(view, entry) || view.entries.iter().rfind(stays)?.pod.metadata != pod.metadata {
+    let mut staying =
+        view.entries.iter().filter(|other| other.guarded && is_same_workload(pod, other.pod) && !is_leaving(other));
+    if !is_replaceable(view, entry) || staying.next_back()?.pod.metadata != pod.metadata {
         return None;
     }
     let name = workload_name(pod)?;
@@ -152,29 +160,20 @@ fn wait_among<'p>(
     } else if others.is_empty() && i64::try_from(returned.count()).is_ok_and(|count| count >= desired) {
         return Some(WaitReason::Returned { why: total_loss(name, desired), is_lasting: true });
     }
-    let is_drained = |other: &Pod| preceding_node(view, other).is_some();
-    let has_no_place = |other: &&Pod| {
-        let is_old = |created: Timestamp| now.duration_since(created).as_secs() >= UNSCHEDULABLE_SECONDS;
-        other.unschedulable().is_some() && other.metadata.created.is_some_and(is_old)
-    };
-    if others.iter().any(|other| other.is_ready() && !is_drained(other)) {
+    if others.iter().any(|other| other.is_ready() && preceding_node(view, other).is_none()) {
         return None;
     }
-    match others.iter().filter(|other| !has_no_place(other)).min_by_key(|other| &other.metadata.name) {
+    match others.iter().filter(|other| !has_no_place(other, now)).min_by_key(|other| &other.metadata.name) {
         Some(other) if other.is_ready() => {
             wait(format!("the node of pod {} is also being drained", other.metadata.name))
         }
         Some(other) => {
-            let is_crashing = |pod: &&Pod| {
-                Fault::find(pod, now).is_some_and(|fault| fault != Fault::Unready)
-                    && is_unready_for(pod, CRASHING_SECONDS, now)
-            };
             // A replacement that does not exist yet may still succeed.
             let all_exist = i64::try_from(others.len()).is_ok_and(|count| count >= desired - 1);
             Some(WaitReason::LastReplica {
                 workload: name.to_owned(),
                 why: format!("pod {} is not Ready ({})", other.metadata.name, other.not_ready_reason()),
-                is_hopeless: all_exist && others.iter().all(is_crashing),
+                is_hopeless: all_exist && others.iter().all(|other| keeps_crashing(other, now)),
             })
         }
         None if others.is_empty() => wait("no replacement exists yet".to_owned()),
@@ -182,17 +181,29 @@ fn wait_among<'p>(
     }
 }
 
+/// Whether the replacement is unschedulable, and has had its time to find a node.
+fn has_no_place(pod: &Pod, now: Timestamp) -> bool {
+    pod.unschedulable().is_some()
+        && pod.metadata.created.is_some_and(|created| now.duration_since(created).as_secs() >= UNSCHEDULABLE_SECONDS)
+}
+
+/// Whether the replica crashes or cannot start, and has had its time to recover.
+fn keeps_crashing(pod: &Pod, now: Timestamp) -> bool {
+    Fault::find(pod, now).is_some_and(|fault| fault != Fault::Unready) && is_unready_for(pod, CRASHING_SECONDS, now)
+}
+
 /// Returns a replica on another node that the drain would wait for in vain. That is the case if this pod is the
 /// workload's only one on the node, and all others have been failing for a long time.
 pub fn failing_sibling<'a>(view: &DrainView<'a>, entry: &PodEntry<'_>, now: Timestamp) -> Option<&'a Pod> {
     let pod = entry.pod;
-    let here = || view.disrupted().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
-    if !is_replaceable(view, entry) || here().count() > 1 {
+    let here = view.disrupted().filter(|other| !other.pod.is_terminating() && is_same_workload(pod, other.pod));
+    if !is_replaceable(view, entry) || here.count() > 1 {
         return None;
     }
     let others = elsewhere(view, pod, listed_pods(view));
-    let is_replica = |other: &&Pod| other.controller == pod.controller && other.node_name.is_some();
-    others.iter().copied().find(is_replica).filter(|_| others.iter().all(|other| is_failing(other, now)))
+    let replica =
+        others.iter().copied().find(|other| other.controller == pod.controller && other.node_name.is_some())?;
+    others.iter().all(|other| is_failing(other, now)).then_some(replica)
 }
 
 #[cfg(test)]

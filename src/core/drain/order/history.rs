@@ -56,6 +56,26 @@ struct LastResponse {
     sequence: u64,
 }
 
+impl LastResponse {
+    /// The record of a result that follows the `previous` one of its pod or queue.
+    fn new(result: &EvictionResult, previous: Option<&Self>, sequence: u64) -> Self {
+        let category = result.response.category();
+        let times = match previous {
+            Some(previous) if previous.result.response.category() == category => previous.times.saturating_add(1),
+            _ => 1,
+        };
+        let mut totals = previous.map_or_default(|previous| previous.totals.clone());
+        totals.entry(category).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
+        Self { result: result.clone(), times, totals, sequence }
+    }
+
+    /// Whether it is an eviction of this queue that was accepted at or after `since`.
+    fn is_accepted_since(&self, queue: &EvictionQueue, since: Timestamp) -> bool {
+        let EvictionResult { eviction, response, at } = &self.result;
+        *response == EvictionResponse::Accepted && eviction.queue == *queue && *at >= since
+    }
+}
+
 /// Returns the delay after the `times`th response. It doubles each time, up to the maximum.
 fn delay(backoff: Backoff, times: u32) -> SignedDuration {
     let factor = 1_i64.checked_shl(times.saturating_sub(1).min(20)).unwrap_or(1);
@@ -92,16 +112,9 @@ impl EvictionHistory {
             }
             _ => None,
         };
-        let record = |known: Option<&LastResponse>| {
-            let same = known.filter(|known| known.result.response.category() == response.category());
-            let times = same.map_or(1, |known| known.times.saturating_add(1));
-            let mut totals = known.map_or_default(|known| known.totals.clone());
-            totals.entry(response.category()).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
-            LastResponse { result: result.clone(), times, totals, sequence: self.count }
-        };
         match response {
             EvictionResponse::RefusedByBudget { .. } => {
-                let record = record(self.queues.get(queue));
+                let record = LastResponse::new(&result, self.queues.get(queue), self.count);
                 self.queues.insert(queue.clone(), record);
             }
             EvictionResponse::Accepted => {
@@ -110,7 +123,7 @@ impl EvictionHistory {
             }
             _ => {}
         }
-        let record = record(self.pods.get(uid));
+        let record = LastResponse::new(&result, self.pods.get(uid), self.count);
         self.pods.insert(uid.clone(), record);
         self.enforce_limit();
     }
@@ -160,12 +173,9 @@ impl EvictionHistory {
     /// Counts the queue's evictions that are in flight or were accepted since the budget was read. The budget might not
     /// reflect them yet.
     pub(in crate::drain) fn taken_since(&self, queue: &EvictionQueue, at: Timestamp) -> i64 {
-        let newer = |record: &&LastResponse| {
-            let EvictionResult { eviction, response, at: responded_at } = &record.result;
-            *response == EvictionResponse::Accepted && eviction.queue == *queue && *responded_at >= at
-        };
+        let accepted = self.pods.values().filter(|record| record.is_accepted_since(queue, at)).count();
         let in_flight = self.in_flight.values().filter(|eviction| eviction.queue == *queue).count();
-        i64::try_from(self.pods.values().filter(newer).count().saturating_add(in_flight)).unwrap_or(i64::MAX)
+        i64::try_from(accepted.saturating_add(in_flight)).unwrap_or(i64::MAX)
     }
 
     /// Returns an error that retries cannot fix: a missing permission or an invalid request. Only a repeated refusal
@@ -221,30 +231,29 @@ impl EvictionHistory {
     pub(in crate::drain) fn pod_wait(&self, uid: &str, listed_at: Timestamp, now: Timestamp) -> Option<WaitReason> {
         let record = self.pods.get(uid)?;
         let EvictionResult { response, at, .. } = &record.result;
-        let failed = |lead: &str, message: &str, backoff: Backoff| {
-            let until = *at + delay(backoff, record.totals.get(response.category()).copied().unwrap_or(1));
-            let wait = WaitReason::Failed { summary: lead.to_owned(), message: message.to_owned(), until };
-            mutant!(AsksAgainAtOnce => return None);
-            (now < until).then_some(wait)
-        };
-        match response {
+        let (summary, message, backoff) = match response {
             EvictionResponse::Accepted | EvictionResponse::Gone => {
                 let lags = listed_at <= *at || now < *at + delay(LAG, 1);
-                lags.then_some(WaitReason::Accepted)
+                return lags.then_some(WaitReason::Accepted);
             }
-            EvictionResponse::NamespaceTerminating => Some(WaitReason::NamespaceTerminating),
+            EvictionResponse::NamespaceTerminating => return Some(WaitReason::NamespaceTerminating),
             EvictionResponse::TwoBudgets { message } => {
-                failed("is blocked by more than one budget", message, TWO_BUDGETS)
+                ("is blocked by more than one budget", message.as_str(), TWO_BUDGETS)
             }
-            EvictionResponse::WebhookDenied { message } => failed("was denied by a webhook", message, WEBHOOK),
-            EvictionResponse::UidConflict => failed("was not evicted", "it was modified concurrently", CONFLICT),
+            EvictionResponse::WebhookDenied { message } => ("was denied by a webhook", message.as_str(), WEBHOOK),
+            EvictionResponse::UidConflict => ("was not evicted", "it was modified concurrently", CONFLICT),
             EvictionResponse::Transient { message } | EvictionResponse::Unknown { message } => {
-                failed("was not evicted", message, TRANSIENT)
+                ("was not evicted", message.as_str(), TRANSIENT)
             }
-            EvictionResponse::Forbidden { message } => failed("was not evicted", message, FORBIDDEN),
+            EvictionResponse::Forbidden { message } => ("was not evicted", message.as_str(), FORBIDDEN),
             EvictionResponse::RefusedByBudget { .. }
             | EvictionResponse::Throttled { .. }
-            | EvictionResponse::Invalid { .. } => None,
-        }
+            | EvictionResponse::Invalid { .. } => return None,
+        };
+
+        let until = *at + delay(backoff, record.totals.get(response.category()).copied().unwrap_or(1));
+        let wait = WaitReason::Failed { summary: summary.to_owned(), message: message.to_owned(), until };
+        mutant!(AsksAgainAtOnce => return None);
+        (now < until).then_some(wait)
     }
 }

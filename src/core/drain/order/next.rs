@@ -84,8 +84,8 @@ impl DrainStep {
     }
 
     fn evicts(&self, view: &DrainView<'_>, of: fn(Wave) -> bool) -> bool {
-        let is_sent = |entry: &PodEntry<'_>| self.send.iter().any(|eviction| eviction.uid == uid(entry));
-        view.to_evict().any(|entry| of(entry.position()) && is_sent(entry))
+        let mut entries = view.to_evict().filter(|entry| of(entry.position()));
+        entries.any(|entry| self.send.iter().any(|eviction| eviction.uid == uid(entry)))
     }
 }
 
@@ -227,9 +227,10 @@ fn eligibility<'v, 'a>(
         return Eligibility::Waiting(WaitReason::Budget(why));
     }
     // A budget can allow too much while it counts a released pod, so that pod goes first.
-    let is_released = |other: &PodEntry<'_>| other.surge.is_released() && other.queue == entry.queue;
-    if let Some(budget) = entry.budgets.first().filter(|_| check == EvictionCheck::UsesBudget && !is_released(entry))
-        && view.to_evict().any(is_released)
+    if check == EvictionCheck::UsesBudget
+        && !entry.surge.is_released()
+        && let Some(budget) = entry.budgets.first()
+        && view.to_evict().any(|other| other.surge.is_released() && other.queue == entry.queue)
     {
         return Eligibility::Waiting(WaitReason::Budget(Refusal::Spent(budget.metadata.full_name())));
     }
@@ -251,6 +252,11 @@ fn outdated_claims(pod: &Pod, view: &DrainView<'_>, now: Timestamp) -> Option<St
 
 fn unscheduled(held_by: BlockedBy, replacement: &str, message: &str) -> WaitReason {
     WaitReason::Unscheduled { blocked_by: held_by, replacement: replacement.to_owned(), message: message.to_owned() }
+}
+
+/// The wait of a pod that is kept or has returned, and with which the node cannot go down.
+const fn staying_wait(entry: &PodEntry<'_>, why: String, is_lasting: bool) -> WaitReason {
+    if entry.is_kept() { WaitReason::Kept { why, is_lasting } } else { WaitReason::Returned { why, is_lasting } }
 }
 
 fn termination_wait(pod: &Pod, due: Timestamp, kubelet_silent: bool, now: Timestamp) -> WaitReason {
@@ -358,8 +364,8 @@ impl<'v, 'a> Queues<'v, 'a> {
         if entry.dns && self.moving_dns {
             return Err(WaitReason::Dns);
         }
-        let leaves = |other: &PodEntry<'_>| is_leaving(other, self.view, self.history, self.now);
-        if let Some(why) = guard::wait(self.view, entry, leaves, self.now) {
+        let Self { view, history, now, .. } = *self;
+        if let Some(why) = guard::wait(view, entry, |other| is_leaving(other, view, history, now), now) {
             return Err(why);
         }
         let database = database_cluster(entry.pod);
@@ -369,8 +375,10 @@ impl<'v, 'a> Queues<'v, 'a> {
             return Err(WaitReason::Database { first: first.clone() });
         }
         let instance = cluster_of_instance(entry.pod);
-        if let Some(cluster) = instance.clone().filter(|cluster| self.moving_instances.contains(cluster)) {
-            let why = "another one is leaving".to_owned();
+        if let Some(cluster) = &instance
+            && self.moving_instances.contains(cluster)
+        {
+            let (cluster, why) = (cluster.clone(), "another one is leaving".to_owned());
             return Err(WaitReason::DatabaseOrder(DatabaseWait::Instances { cluster, why }));
         }
         if self.count >= MAX_EVICTIONS_PER_STEP {
@@ -406,17 +414,13 @@ impl<'v, 'a> Queues<'v, 'a> {
             return None;
         }
 
-        let wait = |why, is_lasting| match entry.is_kept() {
-            true => Some(WaitReason::Kept { why, is_lasting }),
-            false => Some(WaitReason::Returned { why, is_lasting }),
-        };
         if let Some(why) = returns::lasting_harm(self.view, entry) {
-            return wait(why, true);
+            return Some(staying_wait(entry, why, true));
         }
-        if let Some(conflict) =
-            returns::budget_conflict(self.view, entry).filter(|conflict| conflict.is_lasting || is_drained)
+        if let Some(conflict) = returns::budget_conflict(self.view, entry)
+            && (conflict.is_lasting || is_drained)
         {
-            return wait(format!("it {}", conflict.why), conflict.is_lasting);
+            return Some(staying_wait(entry, format!("it {}", conflict.why), conflict.is_lasting));
         }
         if !is_drained {
             return None;
@@ -427,12 +431,13 @@ impl<'v, 'a> Queues<'v, 'a> {
     /// Returns the `resourceVersion` of the queue's budget or StatefulSet, which must change before a waiting queue
     /// continues.
     fn basis(&self, entry: &PodEntry<'_>) -> String {
-        let budget = entry.budgets.first().map(|budget| &budget.metadata);
-        let set = || match (&entry.queue, self.view.workloads.stateful_set(entry.pod)) {
-            (EvictionQueue::StatefulSet(_), StatefulSetLookup::Found(set)) => Some(&set.metadata),
-            _ => None,
-        };
-        budget.or_else(set).map_or_else(String::new, |metadata| metadata.resource_version.clone())
+        if let Some(budget) = entry.budgets.first() {
+            return budget.metadata.resource_version.clone();
+        }
+        match (&entry.queue, self.view.workloads.stateful_set(entry.pod)) {
+            (EvictionQueue::StatefulSet(_), StatefulSetLookup::Found(set)) => set.metadata.resource_version.clone(),
+            _ => String::new(),
+        }
     }
 
     /// Uses one of the budget's disruptions. The budget might not yet reflect evictions that are in flight or were
@@ -440,8 +445,10 @@ impl<'v, 'a> Queues<'v, 'a> {
     fn spend(&mut self, entry: &PodEntry<'_>) -> Result<(), WaitReason> {
         let Some(budget) = entry.budgets.first() else { return Ok(()) };
         let since = self.view.budgets_at.unwrap_or(Timestamp::MIN);
-        let taken = || self.history.taken_since(&entry.queue, since);
-        let left = self.allowed.entry(entry.queue.clone()).or_insert_with(|| budget.disruptions_allowed - taken());
+        let left = self
+            .allowed
+            .entry(entry.queue.clone())
+            .or_insert_with(|| budget.disruptions_allowed - self.history.taken_since(&entry.queue, since));
         if *left < 1 {
             return Err(WaitReason::Budget(Refusal::Spent(budget.metadata.full_name())));
         }
@@ -472,10 +479,14 @@ impl<'v, 'a> Queues<'v, 'a> {
             }
             StatefulSetLookup::Found(set) => {
                 // A member that stays counts as one on another node until it is the one to go down.
-                let returned = self.view.stopping_in_place().filter(|_| entry.stops_in_place());
-                let here = self.view.to_evict().chain(returned).filter(|other| other.queue == entry.queue);
-                let (count, ready) =
-                    here.fold((0, 0), |(count, ready), other| (count + 1, ready + i64::from(other.pod.is_ready())));
+                let mut here: Vec<_> = self.view.to_evict().collect();
+                if entry.stops_in_place() {
+                    here.extend(self.view.stopping_in_place());
+                }
+                here.retain(|other| other.queue == entry.queue);
+                let (count, ready) = here
+                    .iter()
+                    .fold((0, 0), |(count, ready), other| (count + 1, ready + i64::from(other.pod.is_ready())));
                 let healthy = set.ready_replicas.min(set.non_terminating_replicas);
                 let (expected, mut found) = (set.replicas - count, healthy - ready);
                 match guard::count_during_other_runs(self.view, entry.pod, self.now) {

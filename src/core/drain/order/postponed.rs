@@ -16,8 +16,7 @@ pub(in crate::drain) fn order(view: &mut DrainView<'_>) {
     if view.is_only_node() {
         return;
     }
-    let is_postponed = |entry: &PodEntry<'_>| stays_down(view, entry) && !holds_volume_of_moving_pod(view, entry);
-    let postponed: Vec<bool> = view.entries.iter().map(is_postponed).collect();
+    let postponed: Vec<bool> = view.entries.iter().map(|entry| is_postponed(view, entry)).collect();
     for (entry, is_postponed) in view.entries.iter_mut().zip(postponed) {
         if let Disposition::Evict(wave) = &mut entry.disposition {
             wave.pinned = is_postponed;
@@ -26,11 +25,18 @@ pub(in crate::drain) fn order(view: &mut DrainView<'_>) {
     advance_standby(view);
 }
 
+fn is_postponed(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    stays_down(view, entry) && !holds_volume_of_moving_pod(view, entry)
+}
+
 /// Lets maint's pod leave just before the pinned pods, which would be down while it terminates. Only with `allow_self` can
 /// it be the one that drains the node.
 fn advance_standby(view: &mut DrainView<'_>) {
+    if view.settings.run.allow_self {
+        return;
+    }
     let first_pinned = view.entries.iter().filter_map(PodEntry::wave).filter(|wave| wave.pinned).min();
-    let Some(first_pinned) = first_pinned.filter(|_| !view.settings.run.allow_self) else { return };
+    let Some(first_pinned) = first_pinned else { return };
     for entry in &mut view.entries {
         if let Disposition::Evict(wave) = &mut entry.disposition
             && wave.own
@@ -43,9 +49,14 @@ fn advance_standby(view: &mut DrainView<'_>) {
 fn stays_down(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
     let is_evicted =
         entry.treatment.then == Then::Evict && entry.wave().is_some_and(|wave| wave.kind < WaveKind::Storage);
+    if !is_evicted || entry.returns.is_some() {
+        return false;
+    }
+    if view.destination(entry) != Destination::OtherNode {
+        return true;
+    }
     // A terminating pod keeps its wave, so that the rest of that wave does not wait for it.
-    let was_pinned = || entry.pod.is_terminating() && is_pinned(entry.pod, view.node, view.facts);
-    is_evicted && entry.returns.is_none() && (view.destination(entry) != Destination::OtherNode || was_pinned())
+    entry.pod.is_terminating() && is_pinned(entry.pod, view.node, view.facts)
 }
 
 /// Whether the replacement of another pod cannot mount its volume until this pod has left.
@@ -77,7 +88,7 @@ impl Replacements {
     /// The earlier wave that this one waits for. A surge also keeps the order of the rules.
     pub(in crate::drain) fn before(&self, wave: Wave) -> Option<Wave> {
         let surge = self.of_surge.filter(|first| wave.pinned || first.order < wave.order);
-        let budget = self.of_budget.filter(|_| wave.pinned);
+        let budget = if wave.pinned { self.of_budget } else { None };
         surge.into_iter().chain(budget).filter(|first| *first < wave).min()
     }
 }

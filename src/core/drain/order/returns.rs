@@ -39,13 +39,13 @@ pub struct BudgetConflict {
 
 /// Checks that the pod's budget allows the eviction of all its pods that are left running. They go down together.
 pub fn budget_conflict(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<BudgetConflict> {
-    let together = || peers(view, entry).filter(|other| other.is_left_running());
     let refusal = match check_eviction(entry) {
         EvictionCheck::Unrestricted | EvictionCheck::Unhealthy => return None,
         EvictionCheck::UsesBudget => None,
         EvictionCheck::Refused(why) => Some(why),
     };
-    if let Some(why) = exceeds_budget(view, entry, &together().collect::<Vec<_>>()) {
+    let together: Vec<_> = peers(view, entry).filter(|other| other.is_left_running()).collect();
+    if let Some(why) = exceeds_budget(view, entry, &together) {
         let is_lasting = entry.budgets.iter().all(|budget| is_static(budget, entry));
         return Some(BudgetConflict { why: format!("cannot go down with the node: {why}"), is_lasting });
     }
@@ -53,7 +53,8 @@ pub fn budget_conflict(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<Bud
         format!("{}: {}", refusal.summary(), refusal.detail())
     } else {
         let budget = entry.budgets.first()?;
-        let healthy: Vec<_> = together().filter(|other| check_eviction(other) == EvictionCheck::UsesBudget).collect();
+        let healthy: Vec<_> =
+            together.into_iter().filter(|other| check_eviction(other) == EvictionCheck::UsesBudget).collect();
         let needed = count_disruptions(&healthy);
         if needed <= budget.disruptions_allowed {
             return None;
@@ -80,36 +81,50 @@ fn exceeds_budget(view: &DrainView<'_>, entry: &PodEntry<'_>, down: &[&PodEntry<
 fn exceeds_stateful_set(view: &DrainView<'_>, entry: &PodEntry<'_>, down: usize) -> Option<String> {
     let one_at_a_time =
         matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force && !view.is_only_node();
-    let owner = entry.pod.controller.as_ref().filter(|_| one_at_a_time && down > 1)?;
+    if !one_at_a_time || down < 2 {
+        return None;
+    }
+    let owner = entry.pod.controller.as_ref()?;
     Some(format!("the reboot would stop {down} pods of StatefulSet {} together", owner.name))
 }
 
 /// Describes the pod's Longhorn volume if it keeps the instance manager on the node. Longhorn removes that pod's budget
 /// only when it runs no engine. The engine of a shared volume runs with its share manager instead.
 fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
-    let is_manager = |other: &PodEntry<'_>| {
-        other.operator == Some(Operator::Longhorn) && other.wave().is_some_and(|wave| wave.kind == WaveKind::Storage)
-    };
     let volume = view
         .facts
         .volumes_in_use(entry.pod)
         .find(|volume| volume.exclusive && volume.csi_driver.as_deref() == Some(PersistentVolume::LONGHORN_DRIVER))?;
-    view.to_evict().any(is_manager).then(|| {
-        format!("its Longhorn volume {} would stay attached, so the instance manager could not be evicted", volume.name)
-    })
+    if !view.to_evict().any(is_instance_manager) {
+        return None;
+    }
+    Some(format!(
+        "its Longhorn volume {} would stay attached, so the instance manager could not be evicted",
+        volume.name
+    ))
+}
+
+fn is_instance_manager(entry: &PodEntry<'_>) -> bool {
+    entry.operator == Some(Operator::Longhorn) && entry.wave().is_some_and(|wave| wave.kind == WaveKind::Storage)
 }
 
 /// Before a drain: why the run could not finish if the pod returns, and all others that can. The scheduler's choice is
 /// not known in advance, but it favors an emptied node.
 pub(in crate::drain) fn predicted_harm(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     entry.returns?;
+    if let Some(why) = holds_instance_manager(view, entry) {
+        return Some(why);
+    }
+
     let down: Vec<_> = peers(view, entry).filter(|other| other.returns.is_some() || other.waits_for_node()).collect();
     // Pinned pods are down in any case, and a single pod needs only its own eviction. Both have their own checks.
     let is_crowded = !entry.pinned && down.len() > 1;
-    let crowding = || exceeds_budget(view, entry, &down).or_else(|| exceeds_stateful_set(view, entry, down.len()));
-    holds_instance_manager(view, entry)
-        .or_else(|| is_crowded.then(crowding).flatten())
-        .or_else(|| guard::predicted_loss(view, entry))
+    if is_crowded
+        && let Some(why) = exceeds_budget(view, entry, &down).or_else(|| exceeds_stateful_set(view, entry, down.len()))
+    {
+        return Some(why);
+    }
+    guard::predicted_loss(view, entry)
 }
 
 /// During a drain: why the run cannot finish with this pod that has returned, other than because of its budget.

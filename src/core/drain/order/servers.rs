@@ -71,8 +71,8 @@ pub(crate) fn volume_clients(pods: &[&Pod], facts: &Facts, node: &str) -> BTreeS
     let running = || pods.iter().copied().enumerate().filter(|(_, pod)| !pod.is_finished());
     let shares: Vec<(usize, &String)> =
         running().filter_map(|(at, pod)| Some((at, pod.metadata.labels.get(SHARE_MANAGER_LABEL)?))).collect();
-    let is_served = |volume: &&PersistentVolume| !volume.servers.is_empty() || !shares.is_empty();
-    let volumes: Vec<&PersistentVolume> = facts.persistent_volumes.valid().filter(is_served).collect();
+    let volumes: Vec<&PersistentVolume> =
+        facts.persistent_volumes.valid().filter(|volume| !volume.servers.is_empty() || !shares.is_empty()).collect();
     let mut found = BTreeSet::new();
     for (client, pod) in running() {
         let mounted = || volumes.iter().filter(|volume| volume.is_used_by(pod));
@@ -97,26 +97,28 @@ pub fn remote_clients<'v, 'a>(
     if running().next().is_none() {
         return Vec::new();
     }
-    let servers_at = |address: &VolumeServer, namespace: &str| -> Vec<usize> {
-        let backends = Backends::find(address, namespace, view.facts, view.node);
-        let here = view.entries.iter().map(|entry| entry.pod).enumerate();
-        here.filter(|(_, pod)| !pod.is_finished() && backends.include(pod)).map(|(at, _)| at).collect()
-    };
     let mut found: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
     for volume in view.facts.persistent_volumes.valid() {
         let Some((namespace, _)) = &volume.claim else { continue };
-        for server in volume.servers.iter().flat_map(|address| servers_at(address, namespace)) {
+        for server in volume.servers.iter().flat_map(|address| servers_at(view, address, namespace)) {
             let clients = running().filter(|pod| volume.is_used_by(pod));
             found.entry(server).or_default().extend(clients.map(|pod| pod.metadata.full_name()));
         }
     }
     for pod in running() {
-        for server in pod.volume_servers.iter().flat_map(|address| servers_at(address, &pod.metadata.namespace)) {
+        for server in pod.volume_servers.iter().flat_map(|address| servers_at(view, address, &pod.metadata.namespace)) {
             found.entry(server).or_default().insert(pod.metadata.full_name());
         }
     }
     let served = found.into_iter().filter(|(_, clients)| !clients.is_empty());
     served.map(|(server, clients)| (&view.entries[server], clients)).collect()
+}
+
+/// The positions of the node's pods that serve at this address, for a client in this namespace.
+fn servers_at(view: &DrainView<'_>, address: &VolumeServer, namespace: &str) -> Vec<usize> {
+    let backends = Backends::find(address, namespace, view.facts, view.node);
+    let here = view.entries.iter().map(|entry| entry.pod).enumerate();
+    here.filter(|(_, pod)| !pod.is_finished() && backends.include(pod)).map(|(at, _)| at).collect()
 }
 
 /// Returns the pods, on any node, that mount a volume from the node itself: its server has the node's address, and no
@@ -126,24 +128,32 @@ pub fn clients_of_node<'a>(view: &DrainView<'a>) -> Vec<&'a Pod> {
         return Vec::new();
     }
 
-    let is_share = |volume: &&PersistentVolume| is_share_of_node(view, volume);
-    let shares: Vec<&PersistentVolume> = view.facts.persistent_volumes.valid().filter(is_share).collect();
+    let shares: Vec<&PersistentVolume> =
+        view.facts.persistent_volumes.valid().filter(|volume| is_share_of_node(view, volume)).collect();
+    let here = view.entries.iter().map(|entry| entry.pod);
+    let elsewhere =
+        view.facts.other_pods.valid().filter(|pod| pod.node_name.as_deref().is_some_and(|node| node != view.node));
 
-    let is_client = |pod: &&Pod| {
-        is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
+    let mut clients = Vec::new();
+    for pod in here.chain(elsewhere).filter(|pod| pod.is_live()) {
+        if is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
             || shares.iter().any(|share| share.is_used_by(pod))
-    };
-    let is_elsewhere = |pod: &&Pod| pod.node_name.as_deref().is_some_and(|node| node != view.node);
-    let elsewhere = view.facts.other_pods.valid().filter(is_elsewhere);
-    view.entries.iter().map(|entry| entry.pod).chain(elsewhere).filter(|pod| pod.is_live()).filter(is_client).collect()
+        {
+            clients.push(pod);
+        }
+    }
+    clients
 }
 
 /// Whether one of the node's pods is such a client. The host could not unmount the share after its server has stopped.
 pub(in crate::drain) fn mounts_share_of_node(view: &DrainView<'_>, pod: &Pod) -> bool {
-    let has_loopback = |servers: &[VolumeServer]| servers.iter().any(|server| server.host.is_loopback());
     has_loopback(&pod.volume_servers)
         || is_exported(view, &pod.volume_servers, &pod.metadata.namespace)
         || view.facts.volumes_in_use(pod).any(|volume| has_loopback(&volume.servers) || is_share_of_node(view, volume))
+}
+
+fn has_loopback(servers: &[VolumeServer]) -> bool {
+    servers.iter().any(|server| server.host.is_loopback())
 }
 
 fn is_share_of_node(view: &DrainView<'_>, volume: &PersistentVolume) -> bool {
@@ -152,9 +162,11 @@ fn is_share_of_node(view: &DrainView<'_>, volume: &PersistentVolume) -> bool {
 
 /// Whether one of these servers has the node's address, and no pod listens there.
 fn is_exported(view: &DrainView<'_>, servers: &[VolumeServer], namespace: &str) -> bool {
-    let here = || view.entries.iter().map(|entry| entry.pod).filter(|pod| !pod.is_finished());
     let mut backends = servers.iter().map(|address| Backends::find(address, namespace, view.facts, view.node));
-    backends.any(|backends| backends.is_at_node() && !here().any(|pod| backends.include(pod)))
+    backends.any(|backends| {
+        backends.is_at_node()
+            && !view.entries.iter().any(|entry| !entry.pod.is_finished() && backends.include(entry.pod))
+    })
 }
 
 /// The pods behind the address of a volume's server.
@@ -170,12 +182,8 @@ struct Backends<'a> {
 impl<'a> Backends<'a> {
     fn find(address: &'a VolumeServer, client_namespace: &str, facts: &'a Facts, node: &str) -> Self {
         let host = &address.host;
-        let is_node = |host: &Host| {
-            *host == Host::from_name(node)
-                || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()))
-        };
         let labels: Vec<&str> = match host {
-            Host::Name(name) if !is_node(host) => name.split('.').collect(),
+            Host::Name(name) if !is_node(host, node, facts) => name.split('.').collect(),
             _ => Vec::new(),
         };
         let named = match labels[..] {
@@ -184,30 +192,30 @@ impl<'a> Backends<'a> {
             [pod, name, namespace] | [pod, name, namespace, "svc", ..] => Some((Some(pod), name, namespace)),
             _ => None,
         };
-        let matching = |service: &'a Service| {
-            // Several Services can share an external address, which can also be that of a node.
-            let is_external = host.is_among(&service.external_addresses)
-                && (service.ports.is_empty() || address.may_use(&service.ports));
-            if is_external || host.is_among(&service.cluster_ips) {
-                return Some((service, None));
+        let mut services = Vec::new();
+        for service in facts.volume_services.valid() {
+            if has_address(service, address) {
+                services.push((service, None));
+            } else if let Some((pod, name, namespace)) = named
+                && service.metadata.name == name
+                && service.metadata.namespace == namespace
+            {
+                services.push((service, pod));
             }
-            let (pod, name, namespace) = named?;
-            (service.metadata.name == name && service.metadata.namespace == namespace).then_some((service, pod))
-        };
-        let services: Vec<_> = facts.volume_services.valid().filter_map(matching).collect();
+        }
 
         // `nas.lan` is node `nas`, unless it names a Service or another node.
         let is_alias = services.is_empty()
             && !labels.contains(&"svc")
             && facts.nodes.named(node).is_some_and(|node| node.host_names().any(|name| host.is_form_of(name)))
             && !facts.nodes.valid().any(|other| *host == Host::from_name(&other.metadata.name));
-        let mut hosts = vec![(host.clone(), is_node(host) || is_alias)];
+        let mut hosts = vec![(host.clone(), is_node(host, node, facts) || is_alias)];
         for (service, _) in services.iter().filter(|(service, _)| service.selector.is_empty()) {
             let Metadata { namespace, name, .. } = &service.metadata;
             let slices = facts.volume_endpoints.valid().filter(|slice| slice.belongs_to(namespace, name));
             for text in slices.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses) {
                 let host = Host::from_name(text);
-                let is_own = is_node(&host);
+                let is_own = is_node(&host, node, facts);
                 hosts.push((host, is_own));
             }
         }
@@ -222,20 +230,39 @@ impl<'a> Backends<'a> {
         let is_direct = self.hosts.iter().any(|(host, is_node)| {
             if *is_node { self.address.may_use(&pod.host_ports) } else { host.is_among(&pod.ips) }
         });
-        // The host name of a StatefulSet's pod is its name. Other pods set their own.
-        let is_named = |name: &str| name == pod.metadata.name || !pod.is_controlled_by("StatefulSet");
         is_direct
             || self.services.iter().any(|(service, name)| {
                 service.metadata.namespace == pod.metadata.namespace
                     && service.selects(&pod.metadata.labels)
-                    && name.is_none_or(is_named)
+                    && name.is_none_or(|name| may_have_host_name(pod, name))
             })
     }
 }
 
+/// Whether the host is the node's name or one of its addresses.
+fn is_node(host: &Host, node: &str, facts: &Facts) -> bool {
+    *host == Host::from_name(node) || facts.nodes.named(node).is_some_and(|node| host.is_among(&node.addresses()))
+}
+
+/// Whether the server's address is a cluster IP or an external address of the Service.
+fn has_address(service: &Service, server: &VolumeServer) -> bool {
+    // Several Services can share an external address, which can also be that of a node.
+    let is_external = server.host.is_among(&service.external_addresses)
+        && (service.ports.is_empty() || server.may_use(&service.ports));
+    is_external || server.host.is_among(&service.cluster_ips)
+}
+
+/// The host name of a StatefulSet's pod is its name. Other pods set their own.
+fn may_have_host_name(pod: &Pod, name: &str) -> bool {
+    name == pod.metadata.name || !pod.is_controlled_by("StatefulSet")
+}
+
+const fn stays(entry: &PodEntry<'_>) -> bool {
+    matches!(entry.disposition, Disposition::Stays(_))
+}
+
 /// Whether the client leaves, and does not have to wait for the server in turn.
 fn can_precede(client: &PodEntry<'_>, server: &PodEntry<'_>) -> bool {
-    let stays = |entry: &PodEntry<'_>| matches!(entry.disposition, Disposition::Stays(_));
     let is_last = matches!(client.position().kind, WaveKind::Storage | WaveKind::Own);
     let is_sibling = client.pod.controller.is_some() && client.pod.controller == server.pod.controller;
     // The budget would wait for the client's replacement, which needs the node.

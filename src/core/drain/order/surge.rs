@@ -109,8 +109,8 @@ pub(in crate::drain) fn assess(view: &mut DrainView<'_>, input: &DrainInput<'_, 
     if !view.entries.iter().any(|entry| is_candidate(entry.pod, &entry.treatment)) {
         return;
     }
-    let decide = |entry: &PodEntry<'_>| decide(view, entry, input.now).unwrap_or_else(Surge::Unknown);
-    let mut found: Vec<Surge> = view.entries.iter().map(decide).collect();
+    let mut found: Vec<Surge> =
+        view.entries.iter().map(|entry| decide(view, entry, input.now).unwrap_or_else(Surge::Unknown)).collect();
     check_room(view, input, &mut found);
     let released = found.iter().filter(|surge| **surge == Surge::Released).count();
     for surge in found.iter_mut().filter(|surge| **surge == Surge::Possible).skip(MAX_SURGES.saturating_sub(released)) {
@@ -140,8 +140,10 @@ fn decide(view: &DrainView<'_>, entry: &PodEntry<'_>, now: Timestamp) -> Result<
     if !view.workloads.has_replica_sets() {
         return Err("cannot read ReplicaSets".to_owned());
     }
-    let deployment = deployment_of(pod, facts, now)?.filter(|found| found.metadata.deletion_timestamp.is_none());
-    let Some(deployment) = deployment.filter(|_| replicas.is_some()) else { return Ok(NoSurge::Deleted.into()) };
+    let deployment = match deployment_of(pod, facts, now)? {
+        Some(found) if found.metadata.deletion_timestamp.is_none() && replicas.is_some() => found,
+        _ => return Ok(NoSurge::Deleted.into()),
+    };
     if deployment.replicas != 1 {
         return Ok(Surge::NotNeeded);
     }
@@ -193,12 +195,22 @@ fn avoided_nodes<'a>(pod: &Pod, facts: &'a Facts, now: Timestamp) -> Result<BTre
     if !pod.placement.has_anti_affinity() {
         return Ok(BTreeSet::new());
     }
-    let is_avoided = |other: &&Pod| {
-        other.metadata.namespace == pod.metadata.namespace
+    let mut avoided = BTreeSet::new();
+    for other in read(&facts.other_pods, pod, now)? {
+        if other.metadata.namespace == pod.metadata.namespace
             && other.is_live()
             && pod.placement.avoids(&other.metadata.labels)
-    };
-    Ok(read(&facts.other_pods, pod, now)?.filter(is_avoided).filter_map(|other| other.node_name.as_ref()).collect())
+            && let Some(node) = &other.node_name
+        {
+            avoided.insert(node);
+        }
+    }
+    Ok(avoided)
+}
+
+/// Whether the pod's anti-affinity is known to allow the node.
+fn anti_affinity_allows(pod: &Pod, node: &Node, facts: &Facts, now: Timestamp) -> bool {
+    avoided_nodes(pod, facts, now).is_ok_and(|avoided| !avoided.contains(&node.metadata.name))
 }
 
 fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
@@ -227,12 +239,14 @@ fn obstacle_of_pod(entry: &PodEntry<'_>, facts: &Facts) -> Option<NoSurge> {
 }
 
 fn obstacle_of_deployment(deployment: &Deployment) -> Result<Option<NoSurge>, String> {
-    let generations = deployment.observed_generation.zip(deployment.metadata.generation);
     if deployment.rollout == Rollout::OnePod {
         Ok(Some(NoSurge::Strategy))
     } else if deployment.is_paused {
         Ok(Some(NoSurge::Paused))
-    } else if generations.is_some_and(|(observed, latest)| observed < latest) {
+    } else if let Some(observed) = deployment.observed_generation
+        && let Some(latest) = deployment.metadata.generation
+        && observed < latest
+    {
         Err("the status of its Deployment is not up to date yet".to_owned())
     } else {
         Ok((deployment.updated_replicas < deployment.current_replicas).then_some(NoSurge::Rollout))
@@ -251,10 +265,8 @@ fn check_room(view: &DrainView<'_>, input: &DrainInput<'_, '_>, found: &mut [Sur
         Err(why) => (wanted, Surge::Unknown(format!("cannot read the pods of other nodes: {why}"))),
         Ok(_) => {
             let Some(mut free) = FreeCapacity::observed(view) else { return };
-            let may_use = |pod: &Pod, node: &Node| {
-                avoided_nodes(pod, facts, input.now).is_ok_and(|avoided| !avoided.contains(&node.metadata.name))
-            };
-            (free.place_if(wanted, facts, may_use), NoSurge::NoRoom.into())
+            let left = free.place_if(wanted, facts, |pod, node| anti_affinity_allows(pod, node, facts, input.now));
+            (left, NoSurge::NoRoom.into())
         }
     };
     for (entry, surge) in view.entries.iter().zip(found) {

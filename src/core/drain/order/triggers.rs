@@ -85,16 +85,20 @@ impl DrainTriggers {
                 current_wave = Some(*first);
             }
         }
-        let leaving = || waiting.iter().filter(|(_, why)| why.is_leaving()).map(|(entry, _)| *entry);
-        let uid = |entry: &PodEntry<'_>| entry.pod.metadata.uid.clone();
-        let before = |entry: &&PodEntry<'_>| {
-            current_wave.is_some_and(|current_wave| entry.wave().is_none_or(|wave| wave <= current_wave))
-        };
-        let one_by_one = |entry: &&PodEntry<'_>| {
-            matches!(entry.queue, EvictionQueue::StatefulSet(_)) || entry.dns || database_cluster(entry.pod).is_some()
-        };
-        triggers.groups.push(leaving().filter(before).map(uid).collect());
-        triggers.groups.extend(leaving().filter(one_by_one).map(|entry| BTreeSet::from([uid(entry)])));
+        let (mut before_next_wave, mut single_pods) = (BTreeSet::new(), Vec::new());
+        for (entry, _) in waiting.iter().filter(|(_, why)| why.is_leaving()) {
+            let uid = &entry.pod.metadata.uid;
+            if let Some(current_wave) = current_wave
+                && entry.wave().is_none_or(|wave| wave <= current_wave)
+            {
+                before_next_wave.insert(uid.clone());
+            }
+            if leaves_one_at_a_time(entry) {
+                single_pods.push(BTreeSet::from([uid.clone()]));
+            }
+        }
+        triggers.groups.push(before_next_wave);
+        triggers.groups.extend(single_pods);
         for (server, _) in waiting.iter().filter(|(_, why)| matches!(why, WaitReason::Clients(_))) {
             let clients = server.awaited_clients().map(|pod| &pod.metadata.uid);
             triggers.groups.push(clients.filter(|uid| triggers.leaving.contains(*uid)).cloned().collect());
@@ -102,6 +106,11 @@ impl DrainTriggers {
         triggers.groups.retain(|group| !group.is_empty());
         triggers
     }
+}
+
+/// Whether another pod may wait for this one alone.
+fn leaves_one_at_a_time(entry: &PodEntry<'_>) -> bool {
+    matches!(entry.queue, EvictionQueue::StatefulSet(_)) || entry.dns || database_cluster(entry.pod).is_some()
 }
 
 #[cfg(test)]

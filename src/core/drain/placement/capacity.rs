@@ -41,12 +41,18 @@ pub fn memory_in_use<'p>(view: &DrainView<'_>, pods: &[&'p Pod]) -> Vec<(&'p Pod
     let running: u64 = view.entries.iter().map(|entry| u64::from(!entry.pod.is_finished())).sum();
     let node = view.facts.node_metrics.valid().find(|node| node.name == view.node);
 
-    let with_memory = |pod: &'p Pod| {
-        let key = (pod.metadata.namespace.as_str(), pod.metadata.name.as_str());
-        let bytes = if measured.is_empty() { node?.bytes.checked_div(running)? } else { *measured.get(&key)? };
-        Some((pod, Resources { millicores: 0, bytes }))
-    };
-    pods.iter().copied().filter_map(with_memory).collect()
+    let mut found = Vec::new();
+    for &pod in pods {
+        let bytes = if measured.is_empty() {
+            node.and_then(|node| node.bytes.checked_div(running))
+        } else {
+            measured.get(&(pod.metadata.namespace.as_str(), pod.metadata.name.as_str())).copied()
+        };
+        if let Some(bytes) = bytes {
+            found.push((pod, Resources { millicores: 0, bytes }));
+        }
+    }
+    found
 }
 
 /// The other Ready, schedulable nodes with their unrequested resources.
@@ -64,7 +70,9 @@ impl<'a> FreeCapacity<'a> {
     /// What the pods of the other nodes leave free. `None` if that is unknown or not checked.
     pub fn observed(view: &DrainView<'a>) -> Option<Self> {
         let facts = view.facts;
-        facts.other_pods.known().filter(|_| view.checks_capacity)?;
+        if facts.other_pods.known().is_none() || !view.checks_capacity {
+            return None;
+        }
         Self::on_other_nodes(facts.nodes.valid(), view.node)?.without(facts.other_pods.valid())
     }
 
@@ -89,8 +97,10 @@ impl<'a> FreeCapacity<'a> {
     /// Subtracts the pods that are on the nodes. `None` if the requests of one are unknown.
     pub fn without<'p>(mut self, pods: impl IntoIterator<Item = &'p Pod>) -> Option<Self> {
         for pod in pods {
-            let node = pod.node_name.as_deref().filter(|_| !pod.is_finished());
-            if let Some((_, left)) = node.and_then(|node| self.0.get_mut(node)) {
+            if !pod.is_finished()
+                && let Some(node) = pod.node_name.as_deref()
+                && let Some((_, left)) = self.0.get_mut(node)
+            {
                 left.take(pod.requests?);
             }
         }
@@ -124,7 +134,11 @@ impl<'a> FreeCapacity<'a> {
     /// The pod with its requests, if its room is in question. One without requests needs only a place among the pods of
     /// a node that admits it.
     pub fn demand<'p>(&self, pod: &'p Pod, facts: &Facts) -> Option<(&'p Pod, Resources)> {
-        with_requests(pod).or_else(|| Some(pod).zip(pod.requests).filter(|_| self.admits(pod, facts)))
+        let requests = pod.requests?;
+        if requests == Resources::default() && !self.admits(pod, facts) {
+            return None;
+        }
+        Some((pod, requests))
     }
 
     /// Whether a node that admits the pod has the resources for it, even if it may run no more pods.

@@ -8,7 +8,7 @@ use crate::drain::model::workloads::Workloads;
 use crate::drain::pod::classify::DaemonSets;
 use crate::drain::pod::obstacle::{EvictionHarm, pod_security, unknown_claims};
 use crate::drain::pod::rules::Treatment;
-use crate::facts::{Constraints, Facts, Node, Pod, Taints};
+use crate::facts::{Constraints, Facts, Pod, Taints};
 use crate::text::excerpt;
 
 /// Applies the checks to any pod of the cluster.
@@ -78,16 +78,23 @@ impl<'a> DeletionCheck<'a> {
 
     /// Why the pod's replacement may not be created.
     pub fn rejection(&self, pod: &Pod) -> Option<Rejection> {
-        let owner = pod.controller.as_ref().filter(|_| pod.is_recreated())?;
+        if !pod.is_recreated() {
+            return None;
+        }
+        let owner = pod.controller.as_ref()?;
         let failing = self.facts.replica_sets.valid().filter(|set| set.failure.is_some() && !set.exceeds_quota());
         let failure = failing.filter(|set| set.metadata.uid == owner.uid).find_map(|set| set.failure.clone());
+        if let Some(cause) = failure {
+            return Some(Rejection::ReplicaFailure(cause));
+        }
 
-        let node = pod.node_name.as_deref().and_then(|name| self.facts.nodes.named(name));
-        let is_left_out = |node: &&Node| !Constraints::for_pod(pod, self.facts).allow(node, Taints::Lasting);
-        let tainted = node.filter(|_| pod.is_controlled_by("DaemonSet")).filter(is_left_out);
-        failure
-            .map(Rejection::ReplicaFailure)
-            .or_else(|| tainted.map(|node| Rejection::Tainted(node.metadata.name.clone())))
-            .or_else(|| pod_security(self.facts, pod, false).map(Rejection::PodSecurity))
+        if pod.is_controlled_by("DaemonSet")
+            && let Some(name) = &pod.node_name
+            && let Some(node) = self.facts.nodes.named(name)
+            && !Constraints::for_pod(pod, self.facts).allow(node, Taints::Lasting)
+        {
+            return Some(Rejection::Tainted(node.metadata.name.clone()));
+        }
+        pod_security(self.facts, pod, false).map(Rejection::PodSecurity)
     }
 }

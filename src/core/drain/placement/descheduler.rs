@@ -10,11 +10,14 @@ pub const DESCHEDULER_RISK: &str = "can be evicted by the descheduler while its 
 
 /// Whether it runs in the cluster, as a Deployment or from a CronJob.
 pub fn has_descheduler(facts: &Facts) -> bool {
-    let is_it = |metadata: &Metadata| metadata.name.split('-').any(|word| word == NAME);
     let mut pods = facts.target_pods.valid().chain(facts.other_pods.valid());
 
-    facts.jobs.valid().any(|job| is_it(&job.metadata))
-        || facts.replica_sets.valid().any(|set| set.replicas > 0 && is_it(&set.metadata))
+    facts.jobs.valid().any(|job| is_named_after_it(&job.metadata))
+        || facts.replica_sets.valid().any(|set| set.replicas > 0 && is_named_after_it(&set.metadata))
         || pods
             .any(|pod| pod.node_content.all_images().any(|image| image.split(['/', ':', '@']).any(|part| part == NAME)))
+}
+
+fn is_named_after_it(metadata: &Metadata) -> bool {
+    metadata.name.split('-').any(|word| word == NAME)
 }

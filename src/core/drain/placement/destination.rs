@@ -48,10 +48,7 @@ impl<'a> DrainView<'a> {
             return Destination::OtherNode;
         }
         let constraints = Constraints::for_pod(pod, self.facts);
-        let admits = |node: &Node| {
-            constraints.allow(node, Taints::Lasting)
-                && pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
-        };
+        let admits = |node: &Node| constraints.allow(node, Taints::Lasting) && has_devices_for(node, pod);
         let mut others = nodes.valid().filter(|node| node.metadata.name != self.node);
         if !entry.pinned && (nodes.known().is_none() || others.any(admits)) {
             Destination::OtherNode
@@ -61,6 +58,11 @@ impl<'a> DrainView<'a> {
             Destination::NoNode
         }
     }
+}
+
+/// Whether the node offers each device that the pod requests.
+pub(super) fn has_devices_for(node: &Node, pod: &Pod) -> bool {
+    pod.devices.iter().all(|name| node.devices.allocatable(name) > 0)
 }
 
 /// What every node lacks for a Ready pod to start again, as after the removal of a label or the renaming of a device. The
@@ -73,22 +75,23 @@ pub fn missing_for_start(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<S
     }
 
     let constraints = Constraints::for_pod(pod, facts);
-    let is_candidate = |node: &&Node| {
-        if node.metadata.name == view.node {
-            constraints.select(node)
-        } else {
-            pod.would_move() && constraints.allow(node, Taints::Lasting)
-        }
-    };
-    let has_devices = |node: &Node| pod.devices.iter().all(|name| node.devices.allocatable(name) > 0);
-    let mut candidates = facts.nodes.valid().filter(is_candidate).peekable();
+    let mut candidates = facts.nodes.valid().filter(|node| may_start_on(view, pod, &constraints, node)).peekable();
 
     if candidates.peek().is_none() {
         Some(unmet_selector(pod, facts))
-    } else if candidates.any(has_devices) {
+    } else if candidates.any(|node| has_devices_for(node, pod)) {
         None
     } else {
         Some(format!("{} for it", list(pod.devices.iter(), usize::MAX)))
+    }
+}
+
+/// Whether the pod may restart on its own node, or its replacement may start on another. Devices do not count.
+fn may_start_on(view: &DrainView<'_>, pod: &Pod, constraints: &Constraints<'_>, node: &Node) -> bool {
+    if node.metadata.name == view.node {
+        constraints.select(node)
+    } else {
+        pod.would_move() && constraints.allow(node, Taints::Lasting)
     }
 }
 
@@ -108,12 +111,12 @@ pub(in crate::drain) fn excluding_taint<'a>(view: &DrainView<'a>, entry: &PodEnt
         return None;
     }
     let node = view.facts.nodes.named(view.node)?;
-    let excludes = |taint: &&Taint| {
-        taint.effect == TaintEffect::NoSchedule
-            && Taints::Lasting.includes(taint)
-            && !entry.pod.placement.tolerates(taint)
-    };
-    node.taints.iter().find(excludes).filter(|_| Constraints::for_pod(entry.pod, view.facts).select(node))
+    let taint = node.taints.iter().find(|taint| excludes_replacement(taint, entry.pod))?;
+    Constraints::for_pod(entry.pod, view.facts).select(node).then_some(taint)
+}
+
+fn excludes_replacement(taint: &Taint, pod: &Pod) -> bool {
+    taint.effect == TaintEffect::NoSchedule && Taints::Lasting.includes(taint) && !pod.placement.tolerates(taint)
 }
 
 /// Those of `nodes`, other than its own, on which the scheduler may place the pod's replacement now.

@@ -45,12 +45,17 @@ pub(in crate::drain) fn labels_for_rule<'p>(view: &DrainView<'_>, pod: &'p Pod) 
 fn unique_labels<'p>(view: &DrainView<'_>, pod: &'p Pod, is_used: impl Fn(&str) -> bool) -> Option<Selector<'p>> {
     let all = pod.metadata.labels.entries().map(|(key, value)| (key.as_str(), value));
     let labels: Selector<'p> = all.filter(|(key, _)| is_used(key)).collect();
-    let is_mistaken = |other: &Pod| {
-        other.metadata.namespace == pod.metadata.namespace
+    if labels.is_empty() {
+        return None;
+    }
+
+    for other in view.facts.target_pods.valid().chain(view.facts.other_pods.valid()) {
+        if other.metadata.namespace == pod.metadata.namespace
             && !is_same_workload(other, pod)
             && labels.iter().all(|(key, value)| other.metadata.labels.get(key) == Some(value))
-    };
-
-    let mut known = view.facts.target_pods.valid().chain(view.facts.other_pods.valid());
-    (!labels.is_empty() && !known.any(is_mistaken)).then_some(labels)
+        {
+            return None;
+        }
+    }
+    Some(labels)
 }

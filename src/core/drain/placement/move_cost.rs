@@ -50,9 +50,11 @@ pub(in crate::drain) fn losses<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -
 /// certificates.
 pub fn own_state(pod: &Pod, facts: &Facts, settings: &Settings) -> Option<Loss> {
     workload_of(pod)?;
+    if let Some(state) = state_of_application(pod, facts, settings) {
+        return Some(state);
+    }
     let certificates = volumes_with(pod, Content::Certificates);
-    state_of_application(pod, facts, settings)
-        .or_else(|| (!certificates.is_empty()).then_some(Loss::Certificates(certificates)))
+    if certificates.is_empty() { None } else { Some(Loss::Certificates(certificates)) }
 }
 
 fn volumes_with(pod: &Pod, content: Content) -> Vec<String> {
@@ -150,7 +152,10 @@ fn storage_of_claim(pod: &Pod, claim: &str, facts: &Facts) -> OtherStorage {
 /// Whether the pod is one of several that are interchangeable, so that none can have data of its own.
 fn has_twin(pod: &Pod, facts: &Facts) -> bool {
     let is_replicated = pod.is_controlled_by("ReplicaSet") || pod.is_controlled_by("ReplicationController");
-    let Some(owner) = pod.controller.as_ref().filter(|_| is_replicated) else { return false };
+    if !is_replicated {
+        return false;
+    }
+    let Some(owner) = &pod.controller else { return false };
     if let Some(set) = facts.replica_sets.valid().find(|set| set.metadata.uid == owner.uid) {
         return set.replicas > 1;
     }
@@ -209,7 +214,12 @@ impl NodeDependencies {
         let images = pod.node_content.images.iter().cloned().collect();
         let found = Self { data_paths: data_paths(pod, facts), devices: device_paths(pod, facts), images };
 
-        let can_move = |node| pod.would_move() && (facts.selects_other_node(pod, node) || !is_pinned(pod, node, facts));
-        if !found.is_empty() && pod.node_name.as_deref().is_some_and(can_move) { found } else { Self::default() }
+        if !found.is_empty() && can_leave_its_node(pod, facts) { found } else { Self::default() }
     }
+}
+
+/// Whether the pod's replacement could go to another node if no node had a taint.
+fn can_leave_its_node(pod: &Pod, facts: &Facts) -> bool {
+    let Some(node) = pod.node_name.as_deref() else { return false };
+    pod.would_move() && (facts.selects_other_node(pod, node) || !is_pinned(pod, node, facts))
 }

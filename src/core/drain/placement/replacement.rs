@@ -11,7 +11,7 @@ use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::loss::Loss;
 use crate::drain::pod::obstacle::{EvictionHarm, pod_security};
 use crate::drain::pod::workload::workload_of;
-use crate::facts::{Node, Pod};
+use crate::facts::{Node, PersistentVolume, Pod};
 
 /// Finds the obstacles to the replacements of a node's pods. They do not change the drain, so a view does not store them.
 #[derive(Debug)]
@@ -54,7 +54,10 @@ impl<'v, 'a> ReplacementCheck<'v, 'a> {
     /// Returns the obstacles for a pod that goes down with the node. A graceful node shutdown ends the pod, and its
     /// controller creates another.
     pub fn after_reboot(&self, pod: &Pod) -> Vec<EvictionHarm> {
-        pod_security(self.view.facts, pod, true).filter(|_| pod.is_recreated()).into_iter().collect()
+        if !pod.is_recreated() {
+            return Vec::new();
+        }
+        pod_security(self.view.facts, pod, true).into_iter().collect()
     }
 }
 
@@ -98,20 +101,18 @@ fn missing_driver<'a>(
     let anywhere = facts.volumes_in_use(pod).filter(|volume| volume.nodes.is_empty());
     let of_volumes = facts.volumes_of(pod).chain(anywhere).filter_map(|volume| volume.csi_driver.as_ref());
     let mut drivers: BTreeSet<&String> = of_volumes.chain(&pod.placement.inline_drivers).collect();
-    let has = |node: &Node, driver: &String| node.csi_drivers.contains(driver);
-    drivers.retain(|driver| has(here, driver));
+    drivers.retain(|driver| has_driver(here, driver));
     if drivers.is_empty() {
         return None;
     }
-    let lacks_any = |node: &&Node| here.csi_drivers.iter().any(|driver| !has(node, driver));
-    let lacking = lacking.get_or_init(|| facts.nodes.valid().filter(lacks_any).collect());
+    let lacking = lacking.get_or_init(|| facts.nodes.valid().filter(|node| lacks_a_driver_of(node, here)).collect());
     let nodes: Vec<&Node> = destinations(view, entry, lacking.iter().copied()).collect();
-    let driver = *drivers.iter().find(|driver| nodes.iter().any(|node| !has(node, driver)))?;
-    let can_work =
-        destinations(view, entry, facts.nodes.valid()).any(|node| drivers.iter().all(|driver| has(node, driver)));
+    let driver = *drivers.iter().find(|driver| nodes.iter().any(|node| !has_driver(node, driver)))?;
+    let can_work = destinations(view, entry, facts.nodes.valid())
+        .any(|node| drivers.iter().all(|driver| has_driver(node, driver)));
     Some(EvictionHarm::MissingDriver {
         driver: driver.clone(),
-        nodes: nodes.iter().filter(|node| !has(node, driver)).map(|node| node.metadata.name.clone()).collect(),
+        nodes: nodes.iter().filter(|node| !has_driver(node, driver)).map(|node| node.metadata.name.clone()).collect(),
         // `force` accepts the loss of the pod.
         is_certain: !can_work
             && !entry.treatment.force
@@ -120,59 +121,94 @@ fn missing_driver<'a>(
     })
 }
 
+fn has_driver(node: &Node, driver: &String) -> bool {
+    node.csi_drivers.contains(driver)
+}
+
+fn lacks_a_driver_of(node: &Node, other: &Node) -> bool {
+    other.csi_drivers.iter().any(|driver| !has_driver(node, driver))
+}
+
 /// A `ReadWriteOnce` volume serves the pods of one node. The first pod that gets it keeps the others waiting.
 fn shared_claim<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, elsewhere: &[&Pod]) -> Option<EvictionHarm> {
-    let pod = entry.pod;
-    let requires =
-        |pod: &Pod, other: &Pod| pod.placement.companions.iter().any(|to| to.matches(&other.metadata.labels));
-    // Of two pods that require each other, the scheduler places the first only if it matches its own term.
-    let follows = |pod: &Pod, other: &Pod| {
-        requires(pod, other) && (!requires(other, pod) || requires(pod, pod) || requires(other, other))
-    };
     let volumes = view
         .facts
-        .volumes_of(pod)
+        .volumes_of(entry.pod)
         .filter(|volume| volume.is_for_one_pod || (volume.exclusive && !volume.is_file_share));
-    let is_neighbor = |other: &Pod| workload_of(other).is_some();
-
-    let found = volumes.filter_map(|volume| {
-        let competes = |other: &Pod| volume.is_used_by(other) && other.is_live();
-        let may_part = |other: &&PodEntry<'a>| {
-            let stay_together = || {
-                entry.pinned
-                    || follows(pod, other.pod)
-                    || (is_replaced(other) && !other.pinned && follows(other.pod, pod))
-                    || (is_replaced(other)
-                        && !other.pinned
-                        && view.entries.iter().any(|third| follows(pod, third.pod) && follows(other.pod, third.pod)))
-                    || land_together(view, entry, other)
-            };
-            other.pod.metadata.name != pod.metadata.name && competes(other.pod) && !stay_together()
-        };
-        // A waiting replica of the same workload serves in the pod's place. Only one node can mount a local volume.
-        let takes_over = |other: &&Pod| {
-            let is_sibling = other.controller == pod.controller
-                || pod.deployment().is_some_and(|name| other.deployment() == Some(name));
-            competes(other) && !is_sibling && (!entry.pinned || volume.is_for_one_pod)
-        };
-        let here = view.entries.iter().filter(may_part).map(|other| other.pod).min_by_key(|other| !is_neighbor(other));
-        let other = here.or_else(|| elsewhere.iter().copied().find(takes_over))?.metadata.full_name();
-        let (namespace, claim) = volume.claim.as_ref()?;
-        Some(EvictionHarm::SharedClaim {
-            claim: format!("{namespace}/{claim}"),
-            other,
-            is_neighbor: here.is_some_and(is_neighbor),
-        })
-    });
+    let found = volumes.filter_map(|volume| competition_for(volume, view, entry, elsewhere));
     found.min_by_key(|obstacle| !obstacle.breaks_application())
+}
+
+/// Finds a pod that can take or keep the volume. One on the node comes first, above all one of a long-running workload.
+fn competition_for<'a>(
+    volume: &PersistentVolume,
+    view: &DrainView<'a>,
+    entry: &PodEntry<'a>,
+    elsewhere: &[&Pod],
+) -> Option<EvictionHarm> {
+    let here = view
+        .entries
+        .iter()
+        .filter(|other| other.pod.metadata.name != entry.pod.metadata.name && competes_for(volume, other.pod))
+        .filter(|other| !stay_together(view, entry, other))
+        .map(|other| other.pod)
+        .min_by_key(|other| workload_of(other).is_none());
+    let other = here.or_else(|| elsewhere.iter().copied().find(|other| can_take_over(volume, entry, other)))?;
+
+    let (namespace, claim) = volume.claim.as_ref()?;
+    Some(EvictionHarm::SharedClaim {
+        claim: format!("{namespace}/{claim}"),
+        other: other.metadata.full_name(),
+        is_neighbor: here.and_then(workload_of).is_some(),
+    })
+}
+
+fn competes_for(volume: &PersistentVolume, pod: &Pod) -> bool {
+    volume.is_used_by(pod) && pod.is_live()
+}
+
+/// Whether a pod that is not on the node can get the volume before the replacement does.
+fn can_take_over(volume: &PersistentVolume, entry: &PodEntry<'_>, other: &Pod) -> bool {
+    let pod = entry.pod;
+    // A waiting replica of the same workload serves in the pod's place. Only one node can mount a local volume.
+    let is_sibling =
+        other.controller == pod.controller || pod.deployment().is_some_and(|name| other.deployment() == Some(name));
+    competes_for(volume, other) && !is_sibling && (!entry.pinned || volume.is_for_one_pod)
+}
+
+/// Whether the pod's replacement ends up on the same node as the other pod or its replacement.
+fn stay_together<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, other: &PodEntry<'a>) -> bool {
+    let pod = entry.pod;
+    let other_moves = is_replaced(other) && !other.pinned;
+    entry.pinned
+        || follows(pod, other.pod)
+        || (other_moves && follows(other.pod, pod))
+        || (other_moves && view.entries.iter().any(|third| follows(pod, third.pod) && follows(other.pod, third.pod)))
+        || land_together(view, entry, other)
+}
+
+/// Whether the pod's required affinity selects the other pod.
+fn requires(pod: &Pod, other: &Pod) -> bool {
+    pod.placement.companions.iter().any(|selector| selector.matches(&other.metadata.labels))
+}
+
+/// Of two pods that require each other, the scheduler places the first only if it matches its own term.
+fn follows(pod: &Pod, other: &Pod) -> bool {
+    requires(pod, other) && (!requires(other, pod) || requires(pod, pod) || requires(other, other))
 }
 
 /// Whether both replacements have the same single node to go to, or none.
 fn land_together<'a>(view: &DrainView<'a>, first: &PodEntry<'a>, second: &PodEntry<'a>) -> bool {
-    let names = |entry: &PodEntry<'a>| -> Vec<&str> {
-        let others = destinations(view, entry, view.facts.nodes.valid()).map(|node| node.metadata.name.as_str());
-        others.chain(entry.returns.map(|_| view.node)).collect()
-    };
-    let nodes = names(first);
-    nodes.is_empty() || (nodes.len() == 1 && is_replaced(second) && nodes == names(second))
+    let nodes = possible_nodes(view, first);
+    nodes.is_empty() || (nodes.len() == 1 && is_replaced(second) && nodes == possible_nodes(view, second))
+}
+
+/// The names of the nodes on which the replacement can start now, including the cordoned one.
+fn possible_nodes<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Vec<&'a str> {
+    let mut names: Vec<&str> =
+        destinations(view, entry, view.facts.nodes.valid()).map(|node| node.metadata.name.as_str()).collect();
+    if entry.returns.is_some() {
+        names.push(view.node);
+    }
+    names
 }

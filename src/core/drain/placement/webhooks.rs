@@ -1,9 +1,7 @@
 //! The webhooks that are unavailable because all of their backends are on the node.
 
-use std::collections::BTreeSet;
-
 use crate::drain::model::view::DrainView;
-use crate::facts::{Pod, Webhook};
+use crate::facts::{Endpoint, Pod, Webhook};
 
 /// A webhook whose ready backends are all on the node.
 #[derive(Debug, Clone, Copy)]
@@ -16,9 +14,10 @@ pub struct LostWebhook<'a> {
 
 /// The fail-closed webhooks whose Service is in the namespace of a pod on the node.
 pub fn webhooks_near<'a>(view: &DrainView<'a>) -> Vec<&'a Webhook> {
-    let is_near =
-        |webhook: &&Webhook| view.entries.iter().any(|entry| entry.pod.metadata.namespace == webhook.namespace);
-    view.facts.fail_closed_webhooks().filter(is_near).collect()
+    let webhooks = view.facts.fail_closed_webhooks();
+    webhooks
+        .filter(|webhook| view.entries.iter().any(|entry| entry.pod.metadata.namespace == webhook.namespace))
+        .collect()
 }
 
 /// Returns the fail-closed webhooks that go down with the node's pods, as far as the facts show.
@@ -34,19 +33,23 @@ pub(in crate::drain) fn lost_injectors<'a>(view: &DrainView<'a>) -> Vec<LostWebh
 }
 
 fn lost<'a>(view: &DrainView<'a>, webhooks: impl Iterator<Item = &'a Webhook>) -> Vec<LostWebhook<'a>> {
-    let is_lost = |webhook: &&Webhook| {
-        let ready = webhook.ready_endpoints(view.facts.webhook_endpoints.valid()).into_iter();
-        let surges =
-            |uid: &String| view.to_evict().any(|entry| entry.surge.is_planned() && entry.pod.metadata.uid == *uid);
-        // The replacement of a pod that surges is on another node.
-        let nodes: BTreeSet<Option<&str>> = ready
-            .map(|endpoint| endpoint.node_name.as_deref().filter(|_| !endpoint.target_uid.as_ref().is_some_and(surges)))
-            .collect();
-        nodes == BTreeSet::from([Some(view.node)])
-    };
-    let describe = |webhook: &'a Webhook| {
+    let mut found = Vec::new();
+    for webhook in webhooks.filter(|webhook| is_lost(view, webhook)) {
         let mut replaced = view.to_evict().map(|entry| entry.pod).filter(|pod| pod.is_recreated());
-        LostWebhook { webhook, intercepted: replaced.find(|pod| webhook.may_intercept(pod, view.facts)) }
-    };
-    webhooks.filter(is_lost).map(describe).collect()
+        found.push(LostWebhook { webhook, intercepted: replaced.find(|pod| webhook.may_intercept(pod, view.facts)) });
+    }
+    found
+}
+
+/// Whether the webhook has ready backends, and all of them go down with the node.
+fn is_lost(view: &DrainView<'_>, webhook: &Webhook) -> bool {
+    let ready = webhook.ready_endpoints(view.facts.webhook_endpoints.valid());
+    // The replacement of a pod that surges is on another node.
+    !ready.is_empty()
+        && ready.iter().all(|endpoint| endpoint.node_name.as_deref() == Some(view.node) && !surges(view, endpoint))
+}
+
+fn surges(view: &DrainView<'_>, endpoint: &Endpoint) -> bool {
+    let Some(uid) = &endpoint.target_uid else { return false };
+    view.to_evict().any(|entry| entry.surge.is_planned() && entry.pod.metadata.uid == *uid)
 }

@@ -111,12 +111,14 @@ impl EvictionHarm {
         }
         // A finished pod need not come back, but it keeps its claims until kured's drain deletes it.
         if pod.is_finished() {
-            return deleted_claim(pod, facts).filter(|_| by_kured);
+            return if by_kured { deleted_claim(pod, facts) } else { None };
         }
+        let of_data = deleted_claim(pod, facts).or_else(|| deleted_volume(pod, facts));
         // `force` accepts the loss of a pod, but not that of its data.
-        deleted_claim(pod, facts)
-            .or_else(|| deleted_volume(pod, facts))
-            .or_else(|| deleted_controller(pod, controller, facts).filter(|_| !treatment.force))
+        if of_data.is_some() || treatment.force {
+            return of_data;
+        }
+        deleted_controller(pod, controller, facts)
     }
 
     /// Whether the drain must keep the pod, whatever the gates allow.
@@ -307,7 +309,10 @@ pub(in crate::drain) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> O
     let namespace = facts.namespaces.named(&pod.metadata.namespace)?;
     let policy = namespace.enforces?;
     // A pod that was admitted under this policy is exempt from it.
-    if pod.metadata.created.zip(namespace.enforced_at).is_some_and(|(created, enforced)| created > enforced) {
+    if let Some(created) = pod.metadata.created
+        && let Some(enforced) = namespace.enforced_at
+        && created > enforced
+    {
         return None;
     }
     let node = pod.node_name.as_deref().and_then(|name| facts.nodes.named(name));
@@ -316,11 +321,14 @@ pub(in crate::drain) fn pod_security(facts: &Facts, pod: &Pod, stays: bool) -> O
 }
 
 fn deleted_claim(pod: &Pod, facts: &Facts) -> Option<EvictionHarm> {
-    let claim = pod.placement.lasting_claims().find_map(|name| {
-        let is_it = |claim: &&PersistentVolumeClaim| claim.namespace == pod.metadata.namespace && claim.name == *name;
-        facts.persistent_volume_claims.valid().filter(|claim| claim.is_being_deleted).find(is_it)
-    })?;
+    let mut names = pod.placement.lasting_claims();
+    let claim = names.find_map(|name| claim_being_deleted(&pod.metadata.namespace, name, facts))?;
     Some(EvictionHarm::DeletedClaim(format!("PersistentVolumeClaim {}", claim.full_name())))
+}
+
+fn claim_being_deleted<'a>(namespace: &str, name: &str, facts: &'a Facts) -> Option<&'a PersistentVolumeClaim> {
+    let mut claims = facts.persistent_volume_claims.valid();
+    claims.find(|claim| claim.is_being_deleted && claim.namespace == namespace && claim.name == name)
 }
 
 fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<EvictionHarm> {
@@ -331,10 +339,13 @@ fn deleted_volume(pod: &Pod, facts: &Facts) -> Option<EvictionHarm> {
 /// A Deployment or CronJob that is being deleted does not count: its ReplicaSet or Job creates pods until it is deleted
 /// itself.
 fn deleted_controller(pod: &Pod, controller: Option<&Metadata>, facts: &Facts) -> Option<EvictionHarm> {
-    let kind = pod.controller.as_ref().filter(|_| !pod.mirror)?.kind.as_str();
+    if pod.mirror {
+        return None;
+    }
+    let kind = pod.controller.as_ref()?.kind.as_str();
     let controller = controller.or_else(|| facts.jobs.controlling(pod).map(|job| &job.metadata));
     // The pod of a DaemonSet can restart in place, without admission.
-    let namespace = facts.namespaces.named(&pod.metadata.namespace).filter(|_| kind != "DaemonSet");
+    let namespace = if kind == "DaemonSet" { None } else { facts.namespaces.named(&pod.metadata.namespace) };
     let owners = [(kind, controller), ("Namespace", namespace.map(|namespace| &namespace.metadata))];
     owners.into_iter().find_map(|(kind, owner)| {
         let owner = owner.filter(|owner| owner.deletion_timestamp.is_some())?;

@@ -48,6 +48,12 @@ struct ClosedBudget {
     gate: GateId,
 }
 
+impl ClosedBudget {
+    fn matches(&self, selector: &LabelSelector) -> bool {
+        selector.match_labels.get(self.label).is_some_and(|found| self.value.is_none_or(|value| found == value))
+    }
+}
+
 /// A component that must run for an operator to relax its budget.
 pub(crate) struct Controller {
     pub name: &'static str,
@@ -152,10 +158,7 @@ impl Operator {
     /// The gate that judges a budget with this selector, if it is an operator's that allows no disruptions by design.
     pub(in crate::drain) fn gate_of_closed_budget(selector: &LabelSelector) -> Option<GateId> {
         let mut budgets = Self::ALL.iter().filter_map(|operator| operator.description().closed_budget);
-        let selects = |budget: &ClosedBudget| {
-            selector.match_labels.get(budget.label).is_some_and(|found| budget.value.is_none_or(|value| found == value))
-        };
-        budgets.find(selects).map(|budget| budget.gate)
+        budgets.find(|budget| budget.matches(selector)).map(|budget| budget.gate)
     }
 
     fn matches<'k>(self, owners: &[&OwnerReference], mut keys: impl Iterator<Item = &'k String>) -> bool {

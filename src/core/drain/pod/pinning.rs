@@ -90,5 +90,6 @@ impl std::fmt::Display for ReturnCause {
 
 /// Whether the pod arrived on the node after the cutoff. A pod without a controller would be lost, so it never counts.
 pub(in crate::drain) fn has_returned(pod: &Pod, cutoff: Option<Timestamp>) -> bool {
-    pod.controller.is_some() && pod.arrived().zip(cutoff).is_some_and(|(arrived, cutoff)| arrived > cutoff)
+    let (Some(arrived), Some(cutoff)) = (pod.arrived(), cutoff) else { return false };
+    pod.controller.is_some() && arrived > cutoff
 }

@@ -37,12 +37,8 @@ pub enum SurgeRule {
 impl SurgeRule {
     /// A rule for the workload counts even if a general one comes first.
     fn for_pod(pod: &Pod, settings: &DrainSettings) -> Self {
-        let names_a_value = |rule: &DrainRule| {
-            let selector = rule.pods.selector();
-            selector.expressions.iter().any(|(_, operator, _)| operator == "In") || !selector.match_labels.is_empty()
-        };
         let mut rules = settings.rules.iter().filter(|rule| rule.surge && selects(rule, pod));
-        if rules.any(names_a_value) { Self::ForWorkload } else { Self::General }
+        if rules.any(names_a_label_value) { Self::ForWorkload } else { Self::General }
     }
 }
 
@@ -80,6 +76,7 @@ impl Treatment {
         let annotated = pod.metadata.annotations.get(names::ANNOTATION_EVICT).is_some_and(|value| value == "true");
         let accepts_move = label.is_none() && rule.is_some_and(accepts_move);
         crate::mutant!(MovesHostData => let accepts_move = true);
+        let asks_for_surge = then == Then::Evict && rule.is_some_and(|rule| rule.surge);
 
         Self {
             then,
@@ -89,7 +86,7 @@ impl Treatment {
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
             keep_last_replica: rule.is_none_or(|rule| rule.keep_last_replica),
-            surge: rule.filter(|rule| rule.surge && then == Then::Evict).map(|_| SurgeRule::for_pod(pod, settings)),
+            surge: if asks_for_surge { Some(SurgeRule::for_pod(pod, settings)) } else { None },
         }
     }
 }
@@ -102,6 +99,11 @@ fn accepts_move(rule: &DrainRule) -> bool {
 fn selects(rule: &DrainRule, pod: &Pod) -> bool {
     (rule.namespaces.is_empty() || rule.namespaces.contains(&pod.metadata.namespace))
         && rule.pods.selector().matches(&pod.metadata.labels)
+}
+
+fn names_a_label_value(rule: &DrainRule) -> bool {
+    let selector = rule.pods.selector();
+    selector.expressions.iter().any(|(_, operator, _)| operator == "In") || !selector.match_labels.is_empty()
 }
 
 /// Parses the label like Cluster API does: case-insensitively, ignoring unknown values.

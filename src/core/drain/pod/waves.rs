@@ -117,8 +117,7 @@ impl std::fmt::Display for Wave {
 }
 
 fn kind_of(pod: &Pod) -> WaveKind {
-    let label = |key: &str| pod.metadata.labels.get(key).map(String::as_str);
-    let storage = label("longhorn.io/component") == Some("instance-manager")
+    let storage = pod.metadata.labels.get("longhorn.io/component").is_some_and(|value| value == "instance-manager")
         || pod.is_controlled_by("InstanceManager")
         || Operator::is_osd(pod);
     if storage {

@@ -7,7 +7,10 @@ pub fn workload_of(pod: &Pod) -> Option<(&str, &str)> {
     let own = ("Pod", pod.metadata.name.as_str());
     let (kind, name) = pod.controller.as_ref().map_or(own, |owner| (owner.kind.as_str(), owner.name.as_str()));
     let is_service = pod.restarts_always || matches!(kind, "ReplicaSet" | "StatefulSet" | "DaemonSet");
-    (is_service && !pod.mirror).then(|| pod.deployment().map_or((kind, name), |name| ("Deployment", name)))
+    if !is_service || pod.mirror {
+        return None;
+    }
+    Some(pod.deployment().map_or((kind, name), |name| ("Deployment", name)))
 }
 
 /// The ReplicaSets of one Deployment count as one workload.

@@ -29,7 +29,11 @@ fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<Acce
     let losses = match (&entry.disposition, &entry.cannot_stay) {
         (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(Loss::is_own_data) => losses.clone(),
         (_, Some(why)) => {
-            Some(move_cost::losses(view, entry)).filter(|all| all.iter().any(|loss| why.blocks(loss, view.trigger)))?
+            let losses = move_cost::losses(view, entry);
+            if !losses.iter().any(|loss| why.blocks(loss, view.trigger)) {
+                return None;
+            }
+            losses
         }
         _ => return None,
     };

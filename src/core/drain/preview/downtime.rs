@@ -65,38 +65,37 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
     let mut workloads: BTreeMap<_, Vec<&PodEntry<'_>>> = BTreeMap::new();
     // Each node has its own instance manager, which serves nothing once the volumes have left.
     for entry in view.entries.iter().filter(|entry| !entry.pod.is_controlled_by("InstanceManager")) {
-        if let Some(key) = key_of(entry.pod).filter(|_| entry.pod.is_ready()) {
+        if entry.pod.is_ready()
+            && let Some(key) = key_of(entry.pod)
+        {
             workloads.entry(key).or_default().push(entry);
         }
     }
     let without_room = without_room(view);
-    let until_of = |entry: &&PodEntry<'_>| {
-        down_until(view, entry, evicts, reboots, !without_room.contains(&entry.pod.metadata.uid))
-    };
+    let has_room = |entry: &PodEntry<'_>| !without_room.contains(&entry.pod.metadata.uid);
     let (mut found, mut databases) = (BTreeMap::new(), BTreeMap::new());
     for (key, entries) in workloads {
         if let Some(of_database) =
             entries.first().and_then(|entry| Database::for_pod(view.facts, entry.pod).transpose())
         {
-            let is_primary = |entry: &&&PodEntry<'_>| match &of_database {
+            let primary = entries.iter().find(|entry| match &of_database {
                 Ok(database) => database.is_primary(entry.pod),
                 Err(_) => cnpg::has_primary_role(entry.pod),
-            };
-            let until =
-                entries.iter().find(is_primary).and_then(|entry| match switches_over(view, entry.pod, evicts) {
-                    Some(true) => Some(DownUntil::SwitchedOver),
-                    Some(false) => until_of(entry),
-                    None => Some(DownUntil::Unknown),
-                });
-            let waits = |database| commits_wait_until(database, view.node, view.facts, evicts, reboots);
-            let until = until.max(of_database.as_ref().ok().and_then(waits));
+            });
+            let mut until = primary.and_then(|entry| match switches_over(view, entry.pod, evicts) {
+                Some(true) => Some(DownUntil::SwitchedOver),
+                Some(false) => down_until(view, entry, evicts, reboots, has_room(entry)),
+                None => Some(DownUntil::Unknown),
+            });
+            if let Ok(database) = &of_database {
+                until = until.max(commits_wait_until(database, view.node, view.facts, evicts, reboots));
+            }
             databases.extend(until.map(|until| (key, until)));
             continue;
         }
         // The pod that is down for the shortest time decides.
-        let Some(until) = entries.iter().map(until_of).min().flatten() else {
-            continue;
-        };
+        let shortest = entries.iter().map(|entry| down_until(view, entry, evicts, reboots, has_room(entry))).min();
+        let Some(until) = shortest.flatten() else { continue };
         let others: Option<Vec<i64>> = entries.iter().map(|entry| ready_elsewhere(view, entry, &entries)).collect();
         if !others.iter().flatten().any(|ready| *ready > 0) {
             found.insert(key, if others.is_some() { until } else { DownUntil::Unknown });
@@ -126,14 +125,17 @@ pub fn expected_downtime(view: &DrainView<'_>, evicts: bool, reboots: bool) -> V
 
     let pods = view.entries.iter().map(|entry| entry.pod);
     let controllers: BTreeSet<_> = pods.filter(|pod| serves_ingresses(pod)).filter_map(key_of).collect();
-    let downtime = |((namespace, name, kind), until): ((&str, &str, &str), DownUntil)| ExpectedDowntime {
-        kind: kind.into(),
-        namespace: namespace.into(),
-        name: name.into(),
-        until,
-        ingress_controller: controllers.contains(&(namespace, name, kind)),
-    };
-    found.into_iter().map(downtime).collect()
+    let mut downtime = Vec::new();
+    for (key @ (namespace, name, kind), until) in found {
+        downtime.push(ExpectedDowntime {
+            kind: kind.into(),
+            namespace: namespace.into(),
+            name: name.into(),
+            until,
+            ingress_controller: controllers.contains(&key),
+        });
+    }
+    downtime
 }
 
 /// The namespace, name and kind of the pod's workload.
@@ -164,9 +166,12 @@ fn without_their_address<'a>(view: &DrainView<'a>) -> BTreeSet<(&'a str, &'a str
     if !facts.daemon_sets.valid().any(|set| only_announcing_node(set, facts) == Some(view.node)) {
         return BTreeSet::new();
     }
-    let has_address = |pod: &&Pod| services_of(pod, facts).any(|service| !service.external_addresses.is_empty());
     let pods = facts.target_pods.valid().chain(facts.other_pods.valid());
-    pods.filter(|pod| pod.is_ready()).filter(has_address).filter_map(key_of).collect()
+    pods.filter(|pod| pod.is_ready() && has_external_address(pod, facts)).filter_map(key_of).collect()
+}
+
+fn has_external_address(pod: &Pod, facts: &Facts) -> bool {
+    services_of(pod, facts).any(|service| !service.external_addresses.is_empty())
 }
 
 /// The UIDs of the evicted pods whose requests are known not to fit on the other nodes. Those that surge come first.

@@ -16,13 +16,14 @@ use crate::facts::{Facts, Observation};
 /// no other node admits does not move, so it does not count.
 pub fn pods_with_outage(facts: &Facts, settings: &Settings, node: &str, now: Timestamp) -> Option<i64> {
     let view = DrainView::build(facts, &DrainInput::new(node, settings, now)).ok()?;
-    let has_outage = |entry: &&PodEntry<'_>| {
-        let has_volume = facts.volumes_of(entry.pod).any(|volume| volume.exclusive);
-        let is_only_replica = view.workloads.replicas(entry.pod) == Some(1) && !entry.surge.is_planned();
-        entry.pod.would_move() && (has_volume || is_only_replica) && view.destination(entry) == Destination::OtherNode
-    };
-    let count = view.to_evict().filter(has_outage).count();
+    let count = view.to_evict().filter(|entry| moves_with_outage(&view, entry)).count();
     count.try_into().ok()
+}
+
+fn moves_with_outage(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    let has_volume = view.facts.volumes_of(entry.pod).any(|volume| volume.exclusive);
+    let is_only_replica = view.workloads.replicas(entry.pod) == Some(1) && !entry.surge.is_planned();
+    entry.pod.would_move() && (has_volume || is_only_replica) && view.destination(entry) == Destination::OtherNode
 }
 
 /// How many databases with a standby have their primary on each node. `None` if the databases are unknown.

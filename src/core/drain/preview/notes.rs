@@ -190,12 +190,10 @@ pub(in crate::drain) fn notes(view: &DrainView<'_>) -> Vec<Note> {
     for lost in lost_webhooks(view) {
         add(NoteKind::Webhook, lost.webhook.name.clone());
     }
-    let note = |(kind, objects): (NoteKind, BTreeSet<String>)| Note {
-        kind,
-        message: kind.message(view),
-        objects: objects.into_iter().collect(),
-    };
-    found.into_iter().map(note).collect()
+    found
+        .into_iter()
+        .map(|(kind, objects)| Note { kind, message: kind.message(view), objects: objects.into_iter().collect() })
+        .collect()
 }
 
 /// What a pod that cannot stay has on its node, if its replacement can go to another.
@@ -216,9 +214,7 @@ fn has_ready_delay(view: &DrainView<'_>, pod: &Pod) -> bool {
 }
 
 fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Option<NoteKind> {
-    let keeps_it_up =
-        |other: &PodEntry<'_>| other.surge.is_planned() && workload_name(other.pod) == workload_name(entry.pod);
-    if !entry.pod.would_move() || view.to_evict().any(keeps_it_up) {
+    if !entry.pod.would_move() || is_kept_up_by_surge(view, entry.pod) {
         return None;
     }
     match view.destination(entry) {
@@ -230,6 +226,11 @@ fn downtime(view: &DrainView<'_>, entry: &PodEntry<'_>, has_room: bool) -> Optio
         Destination::SameNode => Some(NoteKind::WaitsForNode),
         Destination::NoNode => Some(NoteKind::MatchesNoNode),
     }
+}
+
+/// Whether any pod of this pod's workload surges.
+fn is_kept_up_by_surge(view: &DrainView<'_>, pod: &Pod) -> bool {
+    view.to_evict().any(|other| other.surge.is_planned() && workload_name(other.pod) == workload_name(pod))
 }
 
 /// The name that users know: that of the pod's Deployment, or else of its controller or of the pod.

@@ -182,7 +182,6 @@ impl DrainPlan {
 /// Returns why a pod cannot be evicted, taking its budgets into account.
 fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
     let metadata = &entry.pod.metadata;
-    let returns = || Some(UnevictableReason::Returns(entry.returns?, returns::predicted_harm(view, entry)?));
     let (why, advice) = match (&entry.disposition, check_eviction(entry)) {
         (Disposition::Unevictable(_), _) if entry.pod.is_terminating() => return None,
         (Disposition::Unevictable(why), _) => (why.clone(), None),
@@ -199,10 +198,13 @@ fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSumm
                     let why = format!("is blocked by budget {}: {}", budget.metadata.full_name(), summary.why);
                     (UnevictableReason::Budget(why), Some(summary.advice.clone()))
                 }
-                None => (returns()?, None),
+                None => (harmful_return(view, entry)?, None),
             }
         }
-        _ => (pinned_stateful_set(view, entry).map(UnevictableReason::PinnedStatefulSet).or_else(returns)?, None),
+        _ => match pinned_stateful_set(view, entry) {
+            Some(name) => (UnevictableReason::PinnedStatefulSet(name), None),
+            None => (harmful_return(view, entry)?, None),
+        },
     };
     Some(UnevictablePod {
         namespace: metadata.namespace.clone(),
@@ -213,13 +215,21 @@ fn unevictable(view: &DrainView<'_>, entry: &PodEntry<'_>, budgets: &[BudgetSumm
     })
 }
 
+/// The reason, if the pod's replacement can return to the node and the run could then not finish.
+fn harmful_return(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<UnevictableReason> {
+    Some(UnevictableReason::Returns(entry.returns?, returns::predicted_harm(view, entry)?))
+}
+
 /// Returns the pod's StatefulSet if it has no budget and several of its pods are pinned. The second would wait for the
 /// first to be Ready again.
 fn pinned_stateful_set(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<String> {
     let waits = entry.pinned && matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
-    let pinned = || view.to_evict().filter(|other| other.pinned && other.queue == entry.queue).count();
-    let owner = entry.pod.controller.as_ref().filter(|_| waits && !view.is_only_node() && pinned() > 1)?;
-    Some(owner.name.clone())
+    if !waits || view.is_only_node() {
+        return None;
+    }
+    let owner = entry.pod.controller.as_ref()?;
+    let pinned = view.to_evict().filter(|other| other.pinned && other.queue == entry.queue).count();
+    if pinned > 1 { Some(owner.name.clone()) } else { None }
 }
 
 fn waves_of(view: &DrainView<'_>, budgets: &[BudgetSummary]) -> Vec<PlannedWave> {
@@ -255,7 +265,7 @@ fn planned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> PlannedPod {
         namespace: metadata.namespace.clone(),
         name: metadata.name.clone(),
         grace_seconds: grace_of(entry),
-        budget: entry.budgets.first().filter(|_| uses_budget).map(|budget| budget.metadata.full_name()),
+        budget: if uses_budget { entry.budgets.first().map(|budget| budget.metadata.full_name()) } else { None },
         held,
         waits: servers::wait(entry)
             .map(|why| why.to_string())
@@ -286,13 +296,18 @@ fn estimate(view: &DrainView<'_>, entries: &[&PodEntry<'_>]) -> i64 {
         let delay = if waits { STARTUP_SECONDS } else { 0 };
         queue.2 = queue.2.max(stop_seconds(view, entry).saturating_add(delay));
     }
-    let of_lane = |&(counted, at_once, grace): &(i64, i64, i64)| {
-        let rounds = if at_once == i64::MAX { 1 } else { ((counted - 1) / at_once + 1).max(1) };
-        (rounds - 1).saturating_mul(grace.saturating_add(STARTUP_SECONDS)).saturating_add(grace)
-    };
     let instances = entries.iter().filter(|entry| cluster_of_instance(entry.pod).is_some());
     let databases = instances.map(|entry| stop_seconds(view, entry)).fold(0, i64::saturating_add);
-    queues.values().map(of_lane).fold(databases, i64::max)
+    queues
+        .into_values()
+        .map(|(counted, at_once, grace)| seconds_of_queue(counted, at_once, grace))
+        .fold(databases, i64::max)
+}
+
+/// The time for `counted` pods that leave `at_once` at a time, and each need `grace` seconds. `i64::MAX` is no limit.
+fn seconds_of_queue(counted: i64, at_once: i64, grace: i64) -> i64 {
+    let rounds = if at_once == i64::MAX { 1 } else { ((counted - 1) / at_once + 1).max(1) };
+    (rounds - 1).saturating_mul(grace.saturating_add(STARTUP_SECONDS)).saturating_add(grace)
 }
 
 #[cfg(test)]

@@ -67,35 +67,35 @@ impl fmt::Display for Unpinned {
 /// Advises a node selector for each pod that stays for its host data, and for each that serves at its node's address. Only that
 /// keeps a rollout, a long absence of its node or kured's drain from moving it.
 pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
-    let advise = |entry: &PodEntry<'_>| {
-        let paths = if entry.is_kept() { list(data_paths(entry.pod, view.facts), 3) } else { String::new() };
-        let (mut needs, fix) = if paths.is_empty() {
-            let needs = format!("its address through {}", address_of(view, entry)?);
-            let purpose = "if clients use that address: to pin such a workload to its node, which restarts its pod";
-            (needs, pin_workload(view, entry.pod).map(|fix| Fix { purpose, ..fix }))
-        } else {
-            (format!("host path {paths}"), pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)))
-        };
-
-        if fix.is_none() && move_cost::own_state(entry.pod, view.facts, view.settings).is_some() {
-            needs.push_str(", and an emptyDir that a pin would erase");
-        }
-
-        let (pod, node) = (entry.pod.metadata.full_name(), view.node.to_owned());
-        Some(Unpinned { pod, node, needs, stays: entry.is_kept(), fix })
-    };
-
     // A pod that cannot stay with its host path blocks its node, and has its pin there. DNS must not be pinned.
-    let blocks = |entry: &PodEntry<'_>| {
-        entry
-            .cannot_stay
-            .as_ref()
-            .is_some_and(|why| move_cost::losses(view, entry).iter().any(|loss| why.blocks(loss, view.trigger)))
-    };
     view.disrupted()
-        .filter(|entry| !blocks(entry) && !serves_dns(entry.pod, view.settings))
-        .filter_map(advise)
+        .filter(|entry| !blocks_its_node(view, entry) && !serves_dns(entry.pod, view.settings))
+        .filter_map(|entry| unpinned(view, entry))
         .collect()
+}
+
+fn unpinned(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<Unpinned> {
+    let paths = if entry.is_kept() { list(data_paths(entry.pod, view.facts), 3) } else { String::new() };
+    let (mut needs, fix) = if paths.is_empty() {
+        let needs = format!("its address through {}", address_of(view, entry)?);
+        let purpose = "if clients use that address: to pin such a workload to its node, which restarts its pod";
+        (needs, pin_workload(view, entry.pod).map(|fix| Fix { purpose, ..fix }))
+    } else {
+        (format!("host path {paths}"), pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)))
+    };
+
+    if fix.is_none() && move_cost::own_state(entry.pod, view.facts, view.settings).is_some() {
+        needs.push_str(", and an emptyDir that a pin would erase");
+    }
+
+    let (pod, node) = (entry.pod.metadata.full_name(), view.node.to_owned());
+    Some(Unpinned { pod, node, needs, stays: entry.is_kept(), fix })
+}
+
+/// Whether the pod cannot stay, and has a loss that blocks its node.
+fn blocks_its_node(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    let Some(why) = &entry.cannot_stay else { return false };
+    move_cost::losses(view, entry).iter().any(|loss| why.blocks(loss, view.trigger))
 }
 
 /// A node selector would take the replicas on other nodes away from their data, and a drain does not stop several pinned
@@ -159,31 +159,37 @@ fn pin_volume(view: &DrainView<'_>, pod: &Pod) -> Option<Fix> {
 
 /// All users of the claim follow the same one. If two followed each other, neither could be scheduled.
 fn keep_together(view: &DrainView<'_>, entry: &PodEntry<'_>, claim: &str, other: &str) -> Option<Fix> {
-    let uses_claim = |pod: &Pod| {
-        let is_it = |name: &String| claim.split_once('/') == Some((&pod.metadata.namespace, name));
-        pod.is_live() && workload_of(pod).is_some() && pod.placement.lasting_claims().any(is_it)
-    };
-    let users: Vec<&PodEntry<'_>> = view.entries.iter().filter(|user| uses_claim(user.pod)).collect();
+    let users: Vec<&PodEntry<'_>> = view.entries.iter().filter(|user| uses_claim(user.pod, claim)).collect();
     let first = users.iter().map(|user| user.pod).min_by_key(|pod| workload_of(pod))?;
 
-    let labels = identifying_labels(view, first);
-    // A follower with constraints of its own might fit nowhere, and the patch would replace its affinity.
-    let is_free = |user: &&PodEntry<'_>| {
-        let placement = &user.pod.placement;
-        user.wave().is_some()
-            && !user.pinned
-            && user.cannot_stay.is_none()
-            && placement.companions.is_empty()
-            && (&placement.node_selector, &placement.node_terms)
-                == (&first.placement.node_selector, &first.placement.node_terms)
-    };
-    let Some(labels) = labels.filter(|_| users.iter().all(is_free)) else {
-        return pin_workload(view, entry.pod);
+    let labels = match identifying_labels(view, first) {
+        Some(labels) if users.iter().all(|user| can_follow(user, first)) => labels,
+        _ => return pin_workload(view, entry.pod),
     };
 
     let partner = users.iter().map(|user| user.pod).find(|pod| pod.metadata.full_name() == other)?;
     let follower = if is_same_workload(entry.pod, first) { partner } else { entry.pod };
     follow(follower, &labels)
+}
+
+/// Whether it is a live pod of a long-running workload, and has this claim, as `namespace/name`.
+fn uses_claim(pod: &Pod, claim: &str) -> bool {
+    let Some((namespace, name)) = claim.split_once('/') else { return false };
+    pod.is_live()
+        && workload_of(pod).is_some()
+        && pod.metadata.namespace == namespace
+        && pod.placement.lasting_claims().any(|own| own == name)
+}
+
+/// A follower with constraints of its own might fit nowhere, and the patch would replace its affinity.
+fn can_follow(user: &PodEntry<'_>, first: &Pod) -> bool {
+    let placement = &user.pod.placement;
+    user.wave().is_some()
+        && !user.pinned
+        && user.cannot_stay.is_none()
+        && placement.companions.is_empty()
+        && placement.node_selector == first.placement.node_selector
+        && placement.node_terms == first.placement.node_terms
 }
 
 /// The patch that requires the node of a pod with these labels.

@@ -49,13 +49,19 @@ pub fn needed_pulls<'a>(view: &DrainView<'a>, evicts: bool, reboots: bool) -> Ve
 
 /// The images that are not pulled, because each node that could get their pods is short of disk space.
 pub fn images_without_space<'a>(view: &DrainView<'a>, evicts: bool, reboots: bool) -> BTreeSet<&'a str> {
-    let of_pod = |entry: &PodEntry<'a>| {
+    let mut images = BTreeSet::new();
+    for entry in going_down(view, evicts, reboots).filter(|entry| !entry.pod.node_content.has_pull_secrets) {
         let is_tried = nodes_of(view, entry, evicts, has_space).iter().any(|node| node.metadata.name != view.node);
-        let possible = pulls_of(view, entry, evicts, |_| true).into_iter().filter(move |_| !is_tried);
-        possible.filter(|(_, node, _)| view.facts.nodes.named(node).is_some_and(|node| !has_space(node)))
-    };
-    let entries = going_down(view, evicts, reboots).filter(|entry| !entry.pod.node_content.has_pull_secrets);
-    entries.flat_map(of_pod).map(|(image, ..)| image).collect()
+        if is_tried {
+            continue;
+        }
+        for (image, node, _) in pulls_of(view, entry, evicts, |_| true) {
+            if view.facts.nodes.named(node).is_some_and(|node| !has_space(node)) {
+                images.insert(image);
+            }
+        }
+    }
+    images
 }
 
 /// The pods that would have to pull an image after a drain and a reboot.
@@ -74,11 +80,13 @@ fn going_down<'v, 'a>(view: &'v DrainView<'a>, evicts: bool, reboots: bool) -> i
         .collect();
 
     view.entries.iter().filter(|entry| !is_in_crash_loop(entry.pod, view.pods_at)).filter(move |entry| {
-        let key = |(kind, name): (&str, &str)| (entry.pod.metadata.namespace.clone(), kind.to_owned(), name.to_owned());
-        workload_of(entry.pod).is_some_and(|workload| match entry.pod.is_ready() {
-            true => down.contains(&key(workload)),
-            false => is_briefly_unready(view, entry.pod) && view.workloads.replicas(entry.pod) == Some(1),
-        })
+        let pod = entry.pod;
+        let Some((kind, name)) = workload_of(pod) else { return false };
+        if pod.is_ready() {
+            down.contains(&(pod.metadata.namespace.clone(), kind.to_owned(), name.to_owned()))
+        } else {
+            is_briefly_unready(view, pod) && view.workloads.replicas(pod) == Some(1)
+        }
     })
 }
 
@@ -115,10 +123,14 @@ fn pulls_of<'a>(
 
     let mut pulls = Vec::new();
     for (image, is_always) in &entry.pod.node_content.pulled_images {
-        let is_listed = |node: &Node| node.local_images.as_ref()?.size_of(&ImageName::parse(image));
-        let lacks = |node: &&&Node| *is_always || (node.metadata.name != view.node && is_listed(node).is_none());
-        let chosen = nodes.iter().filter(lacks).take(MAX_PULLING_NODES);
+        let pulling =
+            nodes.iter().filter(|node| *is_always || (node.metadata.name != view.node && !lists_image(node, image)));
+        let chosen = pulling.take(MAX_PULLING_NODES);
         pulls.extend(chosen.map(|node| (image.as_str(), node.metadata.name.as_str(), *is_always)));
     }
     pulls
+}
+
+fn lists_image(node: &Node, image: &str) -> bool {
+    node.local_images.as_ref().is_some_and(|listed| listed.size_of(&ImageName::parse(image)).is_some())
 }

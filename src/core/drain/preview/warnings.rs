@@ -97,7 +97,7 @@ pub(in crate::drain) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) ->
     found.extend(lost_injectors(view).into_iter().filter_map(|lost| injector_warning(lost, view.node)));
     found.extend(workload_warnings(view));
     found.extend(kubelet_warning(view));
-    found.extend(daemon_set_warnings(view));
+    found.extend(view.entries.iter().filter_map(daemon_set_warning));
     found.sort_by(|a, b| (a.kind, &a.object).cmp(&(b.kind, &b.object)));
     found
 }
@@ -129,9 +129,7 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
     let node = view.node;
     let pod = entry.pod;
     let mut found = Vec::new();
-    let mut warn = |kind, message: String| {
-        found.push(Warning::new(kind, pod.metadata.full_name(), message));
-    };
+    let mut warn = |kind, message: String| found.push(Warning::new(kind, pod.metadata.full_name(), message));
     if let Some(cause) = entry.returns {
         let kind = if cause == ReturnCause::NodeName { WarningKind::NodeName } else { WarningKind::ToleratesCordon };
         warn(kind, format!("{cause}; it is evicted once, and the reboot stops a replacement on this node"));
@@ -184,34 +182,30 @@ fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i6
 /// maint neither force-deletes nor skips pods on such a node, because their containers might still be running.
 fn kubelet_warning(view: &DrainView<'_>) -> Option<Warning> {
     let going = view.to_evict().count();
-    let message = || {
-        format!(
-            "is not Ready: its kubelet cannot terminate the {} to evict, so the drain will time out and be rolled \
-             back; meanwhile the {UNREACHABLE} NoExecute taint deletes its pods regardless of budgets",
-            crate::text::count(going, "pod")
-        )
-    };
-    let object = format!("Node {}", view.node);
-    (view.kubelet_unresponsive && going > 0).then(|| Warning::new(WarningKind::KubeletSilent, object, message()))
+    if !view.kubelet_unresponsive || going == 0 {
+        return None;
+    }
+    let message = format!(
+        "is not Ready: its kubelet cannot terminate the {} to evict, so the drain will time out and be rolled \
+         back; meanwhile the {UNREACHABLE} NoExecute taint deletes its pods regardless of budgets",
+        crate::text::count(going, "pod")
+    );
+    Some(Warning::new(WarningKind::KubeletSilent, format!("Node {}", view.node), message))
 }
 
 /// Warns that a rule has no effect on a DaemonSet pod. DaemonSet pods tolerate every cordon
 /// (`AddOrUpdateDaemonPodTolerations` in Kubernetes), so a wave of them would never finish.
-fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
-    let describe = |entry: &PodEntry<'_>| {
-        let Treatment { then, source, order, grace_seconds, force, .. } = &entry.treatment;
-        let moves = *then == Then::WaitForCompletion || *order != 0 || grace_seconds.is_some() || *force;
-        let TreatmentSource::Rule(rule) = source else { return None };
-        if entry.disposition != Disposition::Stays(StayReason::DaemonSet) || *then == Then::Skip || !moves {
-            return None;
-        }
-        let object = entry.pod.metadata.full_name();
-        let message = format!(
-            "stays despite rule {rule}: it tolerates the cordon, so its DaemonSet would recreate it immediately"
-        );
-        Some(Warning::new(WarningKind::DaemonSetStays, object, message))
-    };
-    view.entries.iter().filter_map(describe).collect()
+fn daemon_set_warning(entry: &PodEntry<'_>) -> Option<Warning> {
+    let Treatment { then, source, order, grace_seconds, force, .. } = &entry.treatment;
+    let moves = *then == Then::WaitForCompletion || *order != 0 || grace_seconds.is_some() || *force;
+    let TreatmentSource::Rule(rule) = source else { return None };
+    if entry.disposition != Disposition::Stays(StayReason::DaemonSet) || *then == Then::Skip || !moves {
+        return None;
+    }
+    let object = entry.pod.metadata.full_name();
+    let message =
+        format!("stays despite rule {rule}: it tolerates the cordon, so its DaemonSet would recreate it immediately");
+    Some(Warning::new(WarningKind::DaemonSetStays, object, message))
 }
 
 fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
@@ -234,8 +228,9 @@ fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
             let message = format!("has one replica and is unavailable until {until}");
             found.push(Warning::new(WarningKind::SingleReplica, object, message));
         } else if count >= replicas && replicas > 1 {
-            let is_kept = |entry: &PodEntry<'_>| entry.returns.is_none() && is_replaceable(view, entry);
-            if view.to_evict().any(|entry| entry.pod.controller == pod.controller && is_kept(entry)) {
+            let mut siblings = view.to_evict().filter(|entry| entry.pod.controller == pod.controller);
+            // The drain keeps the last replica until another is Ready elsewhere.
+            if siblings.any(|entry| entry.returns.is_none() && is_replaceable(view, entry)) {
                 continue;
             }
             let message = format!("has all {replicas} replicas on this node");

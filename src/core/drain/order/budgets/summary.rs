@@ -70,8 +70,10 @@ impl BudgetSummary {
 }
 
 fn responsible_gate(budget: &PodDisruptionBudget) -> Option<GateId> {
-    let is_satisfied = budget.is_observed() && budget.current_healthy >= budget.desired_healthy;
-    Operator::gate_of_closed_budget(budget.selector.as_ref().filter(|_| is_satisfied)?)
+    if !budget.is_observed() || budget.current_healthy < budget.desired_healthy {
+        return None;
+    }
+    Operator::gate_of_closed_budget(budget.selector.as_ref()?)
 }
 
 /// Summarizes every budget that covers a pod on the node, worst first.
@@ -160,23 +162,25 @@ fn summarize(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Pod
         rounds,
         why,
         advice,
-        checked_by: checked_by.filter(|_| verdict == BudgetVerdict::Now),
+        checked_by: if verdict == BudgetVerdict::Now { checked_by } else { None },
     }
 }
 
-/// Counts the pods that the budget expects although they never become healthy. A StatefulSet or an operator recreates
-/// such a pod in place, so it does not count.
+/// Counts the pods that the budget expects although they never become healthy.
 fn count_leftovers(view: &DrainView<'_>, budget: &PodDisruptionBudget) -> i64 {
     if !budget.may_be_inflated() {
         return 0;
     }
-    let is_leftover = |pod: &&Pod| {
-        let is_recreated = pod.is_controlled_by("StatefulSet") || Operator::of_pod(pod).is_some();
-        !pod.is_live() && !is_recreated && budget.covers(&pod.metadata)
-    };
     let pods = view.entries.iter().map(|entry| entry.pod).chain(view.facts.other_pods.valid());
-    let names: BTreeSet<&str> = pods.filter(is_leftover).map(|pod| pod.metadata.name.as_str()).collect();
+    let leftovers = pods.filter(|pod| is_leftover(pod) && budget.covers(&pod.metadata));
+    let names: BTreeSet<&str> = leftovers.map(|pod| pod.metadata.name.as_str()).collect();
     i64::try_from(names.len()).unwrap_or_default()
+}
+
+/// Whether the pod is finished or terminating, and is not recreated in place, as by a StatefulSet or an operator.
+fn is_leftover(pod: &Pod) -> bool {
+    let is_recreated = pod.is_controlled_by("StatefulSet") || Operator::of_pod(pod).is_some();
+    !pod.is_live() && !is_recreated
 }
 
 /// Whether only a user changes the budget. An operator can close its own for a while, as Elastic's does while shards move.
@@ -207,15 +211,20 @@ fn abandoned_verdict(
     entries: &[&PodEntry<'_>],
     expected: i64,
 ) -> Option<(BudgetVerdict, String, String)> {
-    let is_kept = |entry: &PodEntry<'_>| match check_eviction(entry) {
-        EvictionCheck::Refused(Refusal::NoneAllowed { desired, .. }) => desired >= expected,
-        EvictionCheck::Refused(Refusal::SyncFailed(..)) => true,
-        _ => budget.forbids_evictions(),
-    };
-    let pod = &entries.iter().find(|entry| entry.surge == Surge::Abandoned && is_kept(entry))?.pod.metadata;
+    let mut abandoned = entries.iter().filter(|entry| entry.surge == Surge::Abandoned);
+    let pod = &abandoned.find(|entry| never_allows_eviction(budget, entry, expected))?.pod.metadata;
     let why = format!("it keeps pod {}, which is left from a surge and has no ReplicaSet any more", pod.name);
     let advice = format!("delete the pod: {}", command!("kubectl -n {} delete pod {}", pod.namespace, pod.name));
     Some((BudgetVerdict::Permanent, why, advice))
+}
+
+/// Whether the budget refuses the pod's eviction even when all `expected` pods are healthy.
+fn never_allows_eviction(budget: &PodDisruptionBudget, entry: &PodEntry<'_>, expected: i64) -> bool {
+    match check_eviction(entry) {
+        EvictionCheck::Refused(Refusal::NoneAllowed { desired, .. }) => desired >= expected,
+        EvictionCheck::Refused(Refusal::SyncFailed(..)) => true,
+        _ => budget.forbids_evictions(),
+    }
 }
 
 /// A pinned or kept pod uses up its disruption until the node is back, so the budget must allow all of them at once.
@@ -226,17 +235,19 @@ fn pinned_verdict(
 ) -> Option<(BudgetVerdict, String, String)> {
     let pinned: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.waits_for_node()).collect();
     let (number, limit) = (pinned.len(), exceeded_limit(view, budget, &pinned)?);
-    (limit > 0 && count_budgeted(&pinned) > 0).then(|| {
-        let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
-        let verb = if pinned.iter().all(|entry| entry.pinned) { "can run only on" } else { "would go down with" };
-        let why = format!(
-            "it allows {}, but {number} of its pods {verb} this node ({})",
-            count(limit, "disruption"),
-            names.join(", ")
-        );
-        let advice = format!("move the pods and their volumes to different nodes, or allow {number} disruptions");
-        (BudgetVerdict::Permanent, why, advice)
-    })
+    if limit == 0 || count_budgeted(&pinned) == 0 {
+        return None;
+    }
+
+    let names: Vec<&str> = pinned.iter().map(|entry| entry.pod.metadata.name.as_str()).collect();
+    let verb = if pinned.iter().all(|entry| entry.pinned) { "can run only on" } else { "would go down with" };
+    let why = format!(
+        "it allows {}, but {number} of its pods {verb} this node ({})",
+        count(limit, "disruption"),
+        names.join(", ")
+    );
+    let advice = format!("move the pods and their volumes to different nodes, or allow {number} disruptions");
+    Some((BudgetVerdict::Permanent, why, advice))
 }
 
 /// `expected` is the number of the budget's pods that can be healthy.
@@ -250,7 +261,6 @@ fn evaluate(
     let name = budget.metadata.full_name();
     let ready: Vec<&PodEntry<'_>> = entries.iter().copied().filter(|entry| entry.pod.has_ready_condition()).collect();
     let only_unready = count_budgeted(&ready) == 0;
-    let or_policy = |advice: String| if only_unready { ALLOW_UNHEALTHY.to_owned() } else { advice };
     match refusal(budget, &name, operator, only_unready) {
         None => {
             let pods = count_budgeted(entries);
@@ -285,7 +295,8 @@ fn evaluate(
                     number => format!(", not counting {}", count(number, "finished or terminating pod")),
                 };
                 let why = format!("it requires all of its pods ({expected}) to be healthy{leftovers}");
-                (BudgetVerdict::Permanent, why, or_policy(remedy(budget, entries, expected)))
+                let advice = if only_unready { ALLOW_UNHEALTHY.to_owned() } else { remedy(budget, entries, expected) };
+                (BudgetVerdict::Permanent, why, advice)
             }
         },
         Some(Refusal::NoneAllowed { .. }) if expected == 0 && budget.counts_replicas() && has_bare_pod(entries) => {
@@ -312,7 +323,8 @@ fn evaluate(
             };
             let away = expected.saturating_sub(healthy).max(0);
             let why = format!("{away} of {expected} pods unhealthy, and it needs {desired} healthy{here}");
-            (BudgetVerdict::Now, why, or_policy("it allows evictions again when the pods recover".to_owned()))
+            let advice = if only_unready { ALLOW_UNHEALTHY } else { "it allows evictions again when the pods recover" };
+            (BudgetVerdict::Now, why, advice.to_owned())
         }
         Some(other) => (BudgetVerdict::Now, other.detail(), String::new()),
     }
@@ -325,6 +337,11 @@ fn has_bare_pod(entries: &[&PodEntry<'_>]) -> bool {
 /// Whether the disruption controller is known to find the replicas of the pod's controller, as `maxUnavailable` needs.
 fn has_scale(pod: &Pod) -> bool {
     ["ReplicaSet", "StatefulSet", "ReplicationController"].iter().any(|kind| pod.is_controlled_by(kind))
+}
+
+/// Whether the pod counts among the replicas of a controller that maint has read.
+fn has_known_replicas(view: &DrainView<'_>, entry: &PodEntry<'_>) -> bool {
+    has_scale(entry.pod) && view.workloads.replicas(entry.pod).is_some() && entry.surge != Surge::Abandoned
 }
 
 /// Returns the remedy for a budget that never allows an eviction.
@@ -343,8 +360,7 @@ fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64
     }
     if expected == 1 {
         let restart = entries.iter().filter(|entry| entry.scalable).map(|entry| entry.pod).find_map(restart_command);
-        let restart =
-            restart.map_or_else(String::new, |command| format!(", or move the pod after the cordon: {command}"));
+        let restart = restart.map_or_default(|command| format!(", or move the pod after the cordon: {command}"));
         return format!(
             "scale the workload to 2, or replace minAvailable with maxUnavailable: 1 (causes brief downtime){restart}"
         );
@@ -356,12 +372,9 @@ fn remedy(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>], expected: i64
 /// surge, and an owner would undo it.
 fn relaxation(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> Option<Fix> {
     let is_plain = budget.owners.is_empty() && budget.sync_failure().is_none() && budget.requires_all();
-    let is_counted = |entry: &&PodEntry<'_>| {
-        has_scale(entry.pod) && view.workloads.replicas(entry.pod).is_some() && entry.surge != Surge::Abandoned
-    };
     // Each pod that waits for the node uses up a disruption. More than one can cost a quorum, so that is left to the user.
     let pinned = entries.iter().filter(|entry| entry.waits_for_node()).count();
-    if !is_plain || !entries.iter().all(is_counted) || pinned > 1 {
+    if !is_plain || !entries.iter().all(|entry| has_known_replicas(view, entry)) || pinned > 1 {
         return None;
     }
 

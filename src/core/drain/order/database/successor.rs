@@ -32,21 +32,31 @@ pub fn has_successor(database: &Database<'_>, node: &str, facts: &Facts, setting
 
 /// Whether all standbys are on the node, and other nodes admit them and have room.
 fn standbys_can_leave(database: &Database<'_>, node: &str, facts: &Facts, settings: &Settings) -> bool {
-    let can_leave = |pod: &Pod| {
-        pod.node_name.as_deref() == Some(node)
-            && pod.is_ready()
-            && pod.would_move()
-            && !pod.placement.tolerates_cordon()
-            && !pod.placement.has_anti_affinity()
-            && pod.placement.companions.is_empty()
-            && Treatment::for_pod(pod, &settings.drain).then == Then::Evict
-            && facts.knows_volumes_of(pod)
-            && !is_pinned(pod, node, facts)
-    };
-    let leaving: Option<Vec<_>> =
-        database.standbys().map(|pod| Some(pod).zip(pod.requests).filter(|_| can_leave(pod))).collect();
-    let Some(leaving) = leaving.filter(|pods| !pods.is_empty()) else { return false };
+    let mut leaving = Vec::new();
+    for pod in database.standbys() {
+        match pod.requests {
+            Some(requests) if can_leave(pod, node, facts, settings) => leaving.push((pod, requests)),
+            _ => return false,
+        }
+    }
+    if leaving.is_empty() {
+        return false;
+    }
+
     let free =
         FreeCapacity::on_other_nodes(facts.nodes.valid(), node).and_then(|free| free.without(facts.other_pods.valid()));
     free.is_some_and(|mut free| free.place(leaving, facts).is_empty())
+}
+
+/// Whether the standby is Ready on the node, and is known to go to another one if that has room.
+fn can_leave(pod: &Pod, node: &str, facts: &Facts, settings: &Settings) -> bool {
+    pod.node_name.as_deref() == Some(node)
+        && pod.is_ready()
+        && pod.would_move()
+        && !pod.placement.tolerates_cordon()
+        && !pod.placement.has_anti_affinity()
+        && pod.placement.companions.is_empty()
+        && Treatment::for_pod(pod, &settings.drain).then == Then::Evict
+        && facts.knows_volumes_of(pod)
+        && !is_pinned(pod, node, facts)
 }

@@ -9,12 +9,15 @@ pub(in crate::drain) fn repeated_surges(view: &DrainView<'_>) -> Vec<String> {
     let surging = view.to_evict().filter(|entry| entry.surge.is_planned());
     let mut names: Vec<String> = surging.map(|entry| entry.pod.metadata.full_name()).collect();
     if !names.is_empty() {
-        let has_result = |run: &&MaintenanceSummary| run.is_finished() && run.phase != Phase::Cancelled;
-        let runs = view.facts.maintenances.valid().filter(|run| run.node_name == view.node).filter(has_result);
+        let runs = view.facts.maintenances.valid().filter(|run| run.node_name == view.node && has_result(run));
         let failed = runs.max_by_key(|run| run.ended()).map_or_default(|run| run.failed_surges.as_slice());
         names.retain(|name| failed.iter().any(|other| replica_set(other) == replica_set(name)));
     }
     names
+}
+
+fn has_result(run: &MaintenanceSummary) -> bool {
+    run.is_finished() && run.phase != Phase::Cancelled
 }
 
 /// A ReplicaSet names its pods after itself.

@@ -67,10 +67,9 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
     if is_failing(pod, now) && Leftover::classify(pod, &facts.replica_sets) == Some(Leftover::Keep) {
         return Ok(None);
     }
-    let is_replacement = |other: &&Pod| other.is_live() && !other.is_released() && is_same_workload(pod, other);
     let ready_seconds = deployment_of(pod, facts, now)?.map_or(0, |found| found.min_ready_seconds);
     let mut first = None;
-    for other in read(&facts.replica_pods, pod, now)?.filter(is_replacement) {
+    for other in read(&facts.replica_pods, pod, now)?.filter(|other| is_replacement(other, pod)) {
         let why = match unavailability(view, other, ready_seconds, now) {
             None => missing_endpoint(pod, other, facts, now)?,
             why => why,
@@ -81,6 +80,10 @@ fn check(view: &DrainView<'_>, pod: &Pod, now: Timestamp) -> Result<Option<Surge
     let failure = sets.iter().find_map(|set| set.failure.as_deref());
     let failure = failure.map(|message| format!("it cannot be created ({})", excerpt(message)));
     Err(first.or(failure).unwrap_or_else(|| "it does not exist yet".to_owned()))
+}
+
+fn is_replacement(other: &Pod, released: &Pod) -> bool {
+    other.is_live() && !other.is_released() && is_same_workload(released, other)
 }
 
 /// Why a replacement is not available on a node that stays up.
@@ -103,22 +106,27 @@ fn unavailability(view: &DrainView<'_>, other: &Pod, ready_seconds: i64, now: Ti
 /// Names a Service that selects both pods, and does not list the replacement as ready.
 fn missing_endpoint(pod: &Pod, other: &Pod, facts: &Facts, now: Timestamp) -> Result<Option<String>, String> {
     let (old, new) = (&pod.metadata, &other.metadata);
-    let is_replacement = |endpoint: &Endpoint| match &endpoint.target_uid {
-        Some(uid) => *uid == new.uid,
-        None => endpoint.target_name.as_ref() == Some(&new.name),
-    };
-    let lists_it =
-        |slice: &EndpointSlice| slice.endpoints.iter().any(|endpoint| endpoint.ready && is_replacement(endpoint));
     for service in read(&facts.surge_services, pod, now)?.filter(|found| found.metadata.namespace == old.namespace) {
         let name = &service.metadata.name;
         if !service.is_external_name
             && service.selects(&old.labels)
             && service.selects(&new.labels)
             && !read(&facts.surge_endpoints, pod, now)?
-                .any(|slice| slice.belongs_to(&old.namespace, name) && lists_it(slice))
+                .any(|slice| slice.belongs_to(&old.namespace, name) && lists_as_ready(slice, other))
         {
             return Ok(Some(format!("is not a ready endpoint of Service {name} yet")));
         }
     }
     Ok(None)
+}
+
+fn lists_as_ready(slice: &EndpointSlice, pod: &Pod) -> bool {
+    slice.endpoints.iter().any(|endpoint| endpoint.ready && is_endpoint_of(endpoint, pod))
+}
+
+fn is_endpoint_of(endpoint: &Endpoint, pod: &Pod) -> bool {
+    match &endpoint.target_uid {
+        Some(uid) => *uid == pod.metadata.uid,
+        None => endpoint.target_name.as_ref() == Some(&pod.metadata.name),
+    }
 }

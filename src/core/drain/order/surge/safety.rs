@@ -31,7 +31,7 @@ use crate::drain::model::surge_state::Risk;
 use crate::drain::pod::pinning::may_use_host;
 use crate::drain::pod::rules::{SurgeRule, Treatment};
 use crate::facts::{
-    Access, Adoption, Deployment, Facts, LastingVolume, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
+    Access, Adoption, Deployment, Facts, Metadata, NetworkIdentity, Observation, Pod, Rollout, Storage,
 };
 use crate::mutant;
 
@@ -47,10 +47,20 @@ pub(in crate::drain) fn can_scale_up(
     if pod.is_controlled_by("ReplicaSet") && exclusive_claim(pod, facts).is_some() {
         return false;
     }
-    let deployment = || deployment_of(pod, facts, now).ok().flatten();
-    // A rollout that does not wait, as that of CoreDNS, is no reason against a second replica.
-    let is_harmless = |why: Option<NoSurge>| why.is_none_or(|why| why == NoSurge::NotOptedIn(vec![Risk::Rollout]));
-    replicas > 1 || (!may_use_host(pod) && conflict(pod, treatment, deployment(), facts).is_ok_and(is_harmless))
+    if replicas > 1 {
+        return true;
+    }
+    if may_use_host(pod) {
+        return false;
+    }
+
+    let deployment = deployment_of(pod, facts, now).ok().flatten();
+    match conflict(pod, treatment, deployment, facts) {
+        Ok(None) => true,
+        // A rollout that does not wait, as that of CoreDNS, is no reason against a second replica.
+        Ok(Some(why)) => why == NoSurge::NotOptedIn(vec![Risk::Rollout]),
+        Err(_) => false,
+    }
 }
 
 /// Why two pods must not run at once. Fails if that depends on a volume that is unknown.
@@ -70,8 +80,10 @@ pub(super) fn conflict(
     // A StatefulSet gives each pod a host name of its own, and claims that are named after it.
     let is_member = pod.is_controlled_by("StatefulSet");
     let identity = identity.filter(|identity| !(is_member && *identity == NetworkIdentity::HostName));
-    let is_own = |volume: &LastingVolume| is_member && volume.name.ends_with(&pod.metadata.name);
-    for volume in pod.lasting_volumes.iter().filter(|volume| !is_own(volume)) {
+    for volume in &pod.lasting_volumes {
+        if is_member && volume.name.ends_with(&pod.metadata.name) {
+            continue;
+        }
         match volume.inline.or_else(|| storage_of_claim(&volume.name, pod, facts)) {
             Some(_) if volume.access == Access::ReadOnly => {}
             Some(Storage::Files) => {}
@@ -84,7 +96,9 @@ pub(super) fn conflict(
         }
     }
     risks.extend(identity.map(Risk::Identity));
-    risks.extend(deployment.filter(|found| found.rollout == Rollout::StopsOldPod).map(|_| Risk::Rollout));
+    if deployment.is_some_and(|found| found.rollout == Rollout::StopsOldPod) {
+        risks.push(Risk::Rollout);
+    }
     if !risks.is_empty() && treatment.surge != Some(SurgeRule::ForWorkload) {
         return Ok(Some(NoSurge::NotOptedIn(risks)));
     }
@@ -117,11 +131,7 @@ pub(super) fn adopter(
     now: Timestamp,
 ) -> Result<Option<NoSurge>, String> {
     mutant!(OverlooksAdoption => return Ok(None));
-    let adopts = |kind: &'static str, controller: &Metadata, adoption: &Adoption| {
-        let is_own = pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name);
-        (controller.namespace == released.namespace && !is_own && adoption.matches(&released.labels))
-            .then(|| NoSurge::Adopted { kind, name: controller.full_name() })
-    };
+    let adopts = |kind, controller, adoption| adoption_by(kind, controller, adoption, pod, released);
     let mut daemon_sets = read(&facts.daemon_sets, pod, now)?;
     let mut replica_sets = read(&facts.replica_sets, pod, now)?;
     let mut jobs = read(&facts.jobs, pod, now)?.filter(|job| !job.is_finished());
@@ -135,4 +145,19 @@ pub(super) fn adopter(
     }
     let mut controllers = read(&facts.replication_controllers, pod, now)?;
     Ok(controllers.find_map(|controller| adopts("ReplicationController", &controller.metadata, &controller.adoption)))
+}
+
+/// The obstacle, if this controller is not the pod's own and selects its `released` metadata.
+fn adoption_by(
+    kind: &'static str,
+    controller: &Metadata,
+    adoption: &Adoption,
+    pod: &Pod,
+    released: &Metadata,
+) -> Option<NoSurge> {
+    let is_own = pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name);
+    if controller.namespace != released.namespace || is_own || !adoption.matches(&released.labels) {
+        return None;
+    }
+    Some(NoSurge::Adopted { kind, name: controller.full_name() })
 }

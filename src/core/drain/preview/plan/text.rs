@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod, Warning};
+use super::{BudgetSummary, BudgetVerdict, DrainPlan, PlannedPod};
 use crate::api::{Evidence, Reason, Subject};
 use crate::text::{count, duration};
 
@@ -53,13 +53,8 @@ impl DrainPlan {
             .filter(|pod| is_new(Subject::new("Pod", &format!("{}/{}", pod.namespace, pod.name))))
             .map(|pod| with_remedy(format!("cannot evict: {}/{} {}", pod.namespace, pod.name, pod.why), &pod.remedy));
         let unknown = self.unknown.iter().map(|why| format!("unknown: {why}"));
-        let is_shown = |summary: &&BudgetSummary| match summary.verdict {
-            BudgetVerdict::Free => false,
-            BudgetVerdict::Waves => in_full && !summary.is_routine(),
-            BudgetVerdict::Now => !summary.is_routine(),
-            BudgetVerdict::Permanent => true,
-        };
-        let budgets = self.budgets.iter().filter(is_shown).filter(|summary| is_new(summary.object())).map(|summary| {
+        let shown = self.budgets.iter().filter(|summary| summary.is_obstacle(in_full) && is_new(summary.object()));
+        let budgets = shown.map(|summary| {
             let BudgetSummary { namespace, name, verdict, why, advice, .. } = summary;
             with_remedy(format!("budget {namespace}/{name} ({verdict}): {why}"), advice)
         });
@@ -68,10 +63,8 @@ impl DrainPlan {
 
     /// The warnings that no note summarizes, each with an indented remedy.
     pub fn warning_texts(&self) -> impl Iterator<Item = String> {
-        let text = |warning: &Warning| {
-            with_remedy(format!("warning: {} {}", warning.object, warning.message), &warning.remedy)
-        };
-        self.other_warnings().map(text)
+        self.other_warnings()
+            .map(|warning| with_remedy(format!("warning: {} {}", warning.object, warning.message), &warning.remedy))
     }
 }
 
@@ -79,6 +72,16 @@ impl BudgetSummary {
     /// Its name in evidence.
     pub(crate) fn object(&self) -> Subject {
         Subject::new("PodDisruptionBudget", &format!("{}/{}", self.namespace, self.name))
+    }
+
+    /// Whether [`DrainPlan::obstacles`] lists the budget.
+    fn is_obstacle(&self, in_full: bool) -> bool {
+        match self.verdict {
+            BudgetVerdict::Free => false,
+            BudgetVerdict::Waves => in_full && !self.is_routine(),
+            BudgetVerdict::Now => !self.is_routine(),
+            BudgetVerdict::Permanent => true,
+        }
     }
 }
 
@@ -122,7 +125,7 @@ fn line(pod: &PlannedPod) -> String {
         (None, Some(budget)) => format!("{name} (grace {}, budget {budget})", crate::text::duration(pod.grace_seconds)),
         (None, None) => format!("{name} (grace {})", crate::text::duration(pod.grace_seconds)),
     };
-    let surge = pod.surge.then_some("surges: its replacement starts first").or(pod.no_surge.as_deref());
+    let surge = if pod.surge { Some("surges: its replacement starts first") } else { pod.no_surge.as_deref() };
     let remarks: Vec<&str> = pod.waits.as_deref().into_iter().chain(surge).collect();
     match (remarks.join("; it also ").as_str(), &pod.held) {
         ("", _) => line,
