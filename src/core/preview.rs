@@ -286,7 +286,7 @@ fn finish(
     held_back: Option<HeldBack>,
 ) -> Preview {
     let Intended { scope, strategy, strategy_reason, acts, trigger, request, overrides, .. } = intended;
-    let held_back = held_back.filter(|_| trigger == Trigger::Unattended);
+    let held_back = if trigger == Trigger::Unattended { held_back } else { None };
     let is_approved = active.iter().any(|maintenance| maintenance.approved);
     let in_flight = active.iter().copied().find(|maintenance| maintenance.in_flight()).map(InFlight::from_run);
     let query = GateInput { action: acts.action, ..gate_input(input, name, &scope, strategy, trigger) };
@@ -294,17 +294,20 @@ fn finish(
     for request in active {
         fill_since_from_request(request, &mut findings);
     }
-    let is_overridden =
-        |finding: &Finding| overrides.contains(&finding.gate.as_str()) && finding.gate.can_override(finding.reason);
-    for finding in findings.iter_mut().filter(|finding| finding.blocks() && is_overridden(finding)) {
-        finding.status = Status::Warn;
+    for finding in findings.iter_mut().filter(|finding| finding.blocks()) {
+        if overrides.contains(&finding.gate.as_str()) && finding.gate.can_override(finding.reason) {
+            finding.status = Status::Warn;
+        }
     }
     let (view, evicts) = (DrainView::build(input.facts, &gates::drain_input(&query)), strategy == Strategy::Drain);
     let downtime = view.as_ref().ok().map(|view| drain::expected_downtime(view, evicts, scope.reboots));
-    let drain = evicts.then(|| match view {
-        Ok(view) => Drain::Planned(Box::new(DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds))),
-        Err(unknown) => Drain::Unknown { unknown },
-    });
+    let drain = match view {
+        _ if !evicts => None,
+        Ok(view) => {
+            Some(Drain::Planned(Box::new(DrainPlan::from_view(&view, input.settings.run.drain_timeout_seconds))))
+        }
+        Err(unknown) => Some(Drain::Unknown { unknown }),
+    };
     let readiness = Readiness::assess(input, name, &acts, trigger, active);
     let stopped = if in_flight.is_some() || readiness.blocks { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
@@ -359,13 +362,15 @@ fn strategy_of(scope: &Scope, wants_drain: bool) -> (Strategy, String) {
 
 /// Lists the unreadable sources that only the drain warnings need.
 fn unread(facts: &Facts) -> Vec<String> {
-    let of = |listed: Option<&str>, kind: &str| {
-        listed.map(|why| format!("which {kind} have all their replicas on this node: {why}"))
-    };
-    [of(failed(&facts.replica_sets), "ReplicaSets"), of(failed(&facts.stateful_sets), "StatefulSets")]
-        .into_iter()
-        .flatten()
-        .collect()
+    let mut unread = Vec::new();
+    for (kind, failure) in
+        [("ReplicaSets", failed(&facts.replica_sets)), ("StatefulSets", failed(&facts.stateful_sets))]
+    {
+        if let Some(why) = failure {
+            unread.push(format!("which {kind} have all their replicas on this node: {why}"));
+        }
+    }
+    unread
 }
 
 fn failed<T>(listed: &Listed<T>) -> Option<&str> {

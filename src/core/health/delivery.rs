@@ -29,12 +29,19 @@ fn next() -> NextStep {
 }
 
 fn unloadable(receivers: &[ReceiverState]) -> Option<HealthEntry> {
-    let describe = |receiver: &ReceiverState| Some(format!("{}: {}", receiver.name, receiver.error.as_ref()?));
-    let details: Vec<String> = receivers.iter().filter_map(describe).collect();
+    let mut details = Vec::new();
+    for receiver in receivers {
+        if let Some(error) = &receiver.error {
+            details.push(format!("{}: {error}", receiver.name));
+        }
+    }
+    if details.is_empty() {
+        return None;
+    }
+
     let level = if details.len() == receivers.len() { Level::Broken } else { Level::Warning };
     let summary = format!("CANNOT NOTIFY: the leader cannot load {}", count(details.len(), "receiver"));
-    (!details.is_empty())
-        .then(|| HealthEntry { details, ..HealthEntry::new(ProblemKind::NotDelivered, level, summary, next()) })
+    Some(HealthEntry { details, ..HealthEntry::new(ProblemKind::NotDelivered, level, summary, next()) })
 }
 
 fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<HealthEntry> {
@@ -49,16 +56,7 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Health
         entries.extend(report.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
     }
     entries.sort_by_cached_key(|(entry, _)| entry.created_at.instant());
-    let is_recent = |pending: &PendingDelivery| {
-        pending.attempts > 0 && !pending.obsolete && !input.is_older(pending.last_attempt_at.instant(), DAY)
-    };
-    let passed_test = |pending: &PendingDelivery| {
-        let later = test.filter(|test| test.at.instant() > pending.last_attempt_at.instant());
-        later
-            .iter()
-            .flat_map(|test| &test.receivers)
-            .any(|receiver| receiver.name == pending.receiver && receiver.error.is_none())
-    };
+
     let mut lost = Vec::new();
     let mut failing: BTreeMap<&str, &OutboxEntry> = BTreeMap::new();
     for (entry, is_open) in entries {
@@ -68,16 +66,16 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Health
         if !input.is_older(entry.created_at.instant(), GRACE_SECONDS) {
             continue;
         }
-        let failed: Vec<&PendingDelivery> = entry.pending.iter().filter(|pending| is_recent(pending)).collect();
+        let failed: Vec<&PendingDelivery> =
+            entry.pending.iter().filter(|pending| has_failed_recently(input, pending)).collect();
         if entry.severity == "critical" && !entry.is_handled() && (is_open || !failed.is_empty()) {
             lost.push(entry);
         }
-        failing.extend(
-            failed
-                .into_iter()
-                .filter(|pending| !passed_test(pending))
-                .map(|pending| (pending.receiver.as_str(), entry)),
-        );
+        for pending in failed {
+            if !test.is_some_and(|test| has_passed_later(test, pending)) {
+                failing.insert(&pending.receiver, entry);
+            }
+        }
     }
     if let Some(first) = lost.first() {
         let summary = format!("NOT DELIVERED: {}", count(lost.len(), "critical notification"));
@@ -88,11 +86,22 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Health
             problem.detail(error.map_or("no receiver was tried", String::as_str)).since(first.created_at.instant()),
         ];
     }
-    let problem = |(receiver, entry): (&str, &OutboxEntry)| {
-        let summary = format!("NOT DELIVERED: receiver {receiver} fails");
-        let own = entry.pending.iter().find(|pending| pending.receiver == receiver);
-        let error = own.map_or("", |pending| &pending.last_error);
-        HealthEntry::new(ProblemKind::NotDelivered, Level::Warning, summary, next()).detail(error)
-    };
-    failing.into_iter().map(problem).collect()
+    failing.into_iter().map(|(receiver, entry)| failing_receiver(receiver, entry)).collect()
+}
+
+fn has_failed_recently(input: &HealthInput<'_>, pending: &PendingDelivery) -> bool {
+    pending.attempts > 0 && !pending.obsolete && !input.is_older(pending.last_attempt_at.instant(), DAY)
+}
+
+/// Whether the receiver has accepted the test after the last attempt of this delivery.
+fn has_passed_later(test: &TestResult, pending: &PendingDelivery) -> bool {
+    test.at.instant() > pending.last_attempt_at.instant()
+        && test.receivers.iter().any(|receiver| receiver.name == pending.receiver && receiver.error.is_none())
+}
+
+fn failing_receiver(receiver: &str, entry: &OutboxEntry) -> HealthEntry {
+    let summary = format!("NOT DELIVERED: receiver {receiver} fails");
+    let own = entry.pending.iter().find(|pending| pending.receiver == receiver);
+    let error = own.map_or("", |pending| &pending.last_error);
+    HealthEntry::new(ProblemKind::NotDelivered, Level::Warning, summary, next()).detail(error)
 }

@@ -26,8 +26,14 @@ pub(super) fn sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
         || !called_by_runs(input).is_empty()
         || input.reports.iter().any(crate::monitor::has_open_call);
 
-    let machines = MACHINE_SOURCES.into_iter().filter(|_| has_records || has_alert);
-    machines.chain(WORKLOAD_SOURCES.into_iter().filter(|_| has_records)).collect()
+    let mut sources = BTreeSet::new();
+    if has_records || has_alert {
+        sources.extend(MACHINE_SOURCES);
+    }
+    if has_records {
+        sources.extend(WORKLOAD_SOURCES);
+    }
+    sources
 }
 
 /// The failures that an open alert of a run in flight names. The run may well go on, but the user is needed.
@@ -52,15 +58,9 @@ pub(super) struct FailureProblems {
 }
 
 pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> FailureProblems {
-    // Outside a run, `nodes` tells a node that is down from one that kured reboots.
-    let has_run =
-        |name: &String| input.maintenances.iter().any(|run| run.spec.node_name == *name && run.phase().is_in_flight());
-    let is_shown = |failure: &&Failure| match &failure.object {
-        Object::Node(name) => has_run(name) && !is_held_for_absence(input, name),
-        Object::Volume(_) | Object::Workload(_) => true,
-    };
+    let shown = failures.iter().filter(|failure| is_shown(input, failure));
     let (waiting, others): (Vec<&Failure>, Vec<&Failure>) =
-        failures.iter().filter(is_shown).partition(|failure| failure.waits_for_run() && failure.accepted.is_none());
+        shown.partition(|failure| failure.waits_for_run() && failure.accepted.is_none());
 
     let called = called_by_runs(input);
     let mut all = FailureProblems { down: Vec::from_iter(waiting_for_runs(&waiting)), ..FailureProblems::default() };
@@ -75,6 +75,17 @@ pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> FailureP
         group.push(problem(failure, called.contains(&failure.object)));
     }
     all
+}
+
+fn is_shown(input: &HealthInput<'_>, failure: &Failure) -> bool {
+    match &failure.object {
+        // Outside a run, `nodes` tells a node that is down from one that kured reboots.
+        Object::Node(name) => {
+            input.maintenances.iter().any(|run| run.spec.node_name == *name && run.phase().is_in_flight())
+                && !is_held_for_absence(input, name)
+        }
+        Object::Volume(_) | Object::Workload(_) => true,
+    }
 }
 
 /// Whether the problem of the node's run says that the node is down.

@@ -15,11 +15,12 @@ use crate::text::quoted;
 /// How serious it is that this holder has kured's lock.
 pub fn holder_level(holder: &Holder, maintenances: &[&MaintenanceSummary], now: Timestamp) -> Level {
     let age = holder.created.map(|created| now.duration_since(created).as_secs());
-    let is_in_a_run = |run: &&MaintenanceSummary| run.in_flight() && (holder.is_maint || run.node_name == holder.name);
+    let is_in_a_run =
+        maintenances.iter().any(|run| run.in_flight() && (holder.is_maint || run.node_name == holder.name));
     match age {
         _ if holder.is_maint && holder.maintenance.is_none() => Level::Broken,
         _ if holder.is_orphaned && holder.ttl_seconds == 0 => Level::Broken,
-        _ if maintenances.iter().any(is_in_a_run) => Level::Ok,
+        _ if is_in_a_run => Level::Ok,
         Some(age) if age > DAY => Level::Broken,
         // kured keeps its lock after a run for `--lock-release-delay`.
         Some(age) if age <= HOUR && !holder.is_orphaned && holder.name != MANUAL => Level::Ok,
@@ -44,13 +45,12 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
             1 => String::new(),
             _ => format!(" --daemon-set {}", quoted(&format!("{}/{}", location.namespace, location.name))),
         };
-        let problem = |level, summary: String, next| {
-            HealthEntry::new(ProblemKind::LockStuck, level, summary, next).detail(&observed.consequence)
-        };
         if observed.parse_error.is_some() || !location.format_matches() {
             let command = command!("maint lock release --garbage --yes{which}");
             let next = NextStep::required("If no node is rebooting, remove it", command);
-            problems.push(problem(Level::Broken, "STUCK: kured's lock is invalid".to_owned(), next));
+            let problem =
+                HealthEntry::new(ProblemKind::LockStuck, Level::Broken, "STUCK: kured's lock is invalid", next);
+            problems.push(problem.detail(&observed.consequence));
             continue;
         }
         for holder in &observed.holders {
@@ -64,7 +64,8 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
             let label = if level == Level::Broken { "STUCK" } else { "LOCKED" };
             let summary = format!("{label}: kured's lock is held by {}{gone}", holder.name);
             if level > Level::Ok {
-                problems.push(problem(level, summary, next).since(holder.created));
+                let problem = HealthEntry::new(ProblemKind::LockStuck, level, summary, next);
+                problems.push(problem.detail(&observed.consequence).since(holder.created));
             }
         }
     }

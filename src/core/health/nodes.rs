@@ -9,7 +9,6 @@ use crate::facts::Node;
 use crate::facts::stop::Stop;
 use crate::failures::Object;
 use crate::gates::cordon::{Cordon, CordonOwner, CordonRemedy};
-use crate::kured::lock::Entry;
 use crate::kured::{NodeLock, NodeLocks};
 use crate::text::command::Command;
 use crate::text::{list, quoted};
@@ -24,26 +23,36 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     }
     let busy: Vec<&str> =
         input.facts.maintenances.valid().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()).collect();
-    let counts = |node: &&Node| !node.is_ignored(input.settings) && !busy.contains(&node.metadata.name.as_str());
     let locks = NodeLocks::from_facts(input.facts, input.now);
     let mut groups: BTreeMap<State, Vec<(&str, NextStep)>> = BTreeMap::new();
-    for node in input.facts.nodes.valid().filter(|node| node.is_unavailable()).filter(counts) {
+    for node in input.facts.nodes.valid().filter(|node| node.is_unavailable()) {
+        if node.is_ignored(input.settings) || busy.contains(&node.metadata.name.as_str()) {
+            continue;
+        }
         if let Some((state, next)) = classify(input, node, &locks) {
             groups.entry(state).or_default().push((&node.metadata.name, next));
         }
     }
     let called = super::failures::called_by_runs(input);
-    let problem = |(state, nodes): (State, Vec<(&str, NextStep)>)| {
-        let (level, label, what) = state.text();
-        let is_called = nodes.iter().any(|(name, _)| called.contains(&Object::Node((*name).to_owned())));
-        let level = if is_called && state == State::NotReady { Level::Attention } else { level };
-        // Parallel runs can tolerate an unavailable worker.
-        let effect = if input.settings.is_parallel() { "other nodes may wait" } else { "other nodes wait" };
-        let summary = format!("{label} {}: {what}{effect}", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
-        let problem = HealthEntry::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
-        Some(HealthEntry { is_cause: state == State::NotReady, ..problem })
-    };
-    groups.into_iter().filter_map(problem).collect()
+    groups.into_iter().filter_map(|(state, nodes)| problem(input, state, nodes, &called)).collect()
+}
+
+/// The problem of all nodes in one state, with the next step of the first. `called` has what the alerts of runs name.
+fn problem(
+    input: &HealthInput<'_>,
+    state: State,
+    nodes: Vec<(&str, NextStep)>,
+    called: &[Object],
+) -> Option<HealthEntry> {
+    let (level, label, what) = state.text();
+    let is_called = nodes.iter().any(|(name, _)| called.contains(&Object::Node((*name).to_owned())));
+    let level = if is_called && state == State::NotReady { Level::Attention } else { level };
+
+    // Parallel runs can tolerate an unavailable worker.
+    let effect = if input.settings.is_parallel() { "other nodes may wait" } else { "other nodes wait" };
+    let summary = format!("{label} {}: {what}{effect}", list(nodes.iter().map(|(name, _)| name), MAX_NAMES));
+    let problem = HealthEntry::new(ProblemKind::NodeUnavailable, level, summary, nodes.into_iter().next()?.1);
+    Some(HealthEntry { is_cause: state == State::NotReady, ..problem })
 }
 
 /// Why a node is unavailable, in the order of the problems.
@@ -79,12 +88,11 @@ impl State {
 /// `None` for the taint of a cordon that was just removed.
 fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(State, NextStep)> {
     let name = &node.metadata.name;
-    let leave =
-        || NextStep::optional("Leave the node to kured while it holds its lock; see", command!("maint lock show"));
     if !node.is_ready() {
-        let is_recent = |entry: &Entry| entry.created.is_some() && !input.is_older(entry.created, REBOOT_SECONDS);
         return Some(match locks.of_node(name) {
-            NodeLock::Held(entry) if is_recent(entry) => (State::RebootedByKured, leave()),
+            NodeLock::Held(entry) if entry.created.is_some() && !input.is_older(entry.created, REBOOT_SECONDS) => {
+                (State::RebootedByKured, leave_to_kured())
+            }
             _ => (
                 State::NotReady,
                 NextStep::required("Check its console and power; see", Command::explain("NodeNotReady")),
@@ -100,9 +108,9 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
     let command = remedy.command(name);
     let next = match remedy {
         CordonRemedy::WaitForKured if has_returned_since_lock(input, name, locks) => {
-            return Some((State::LockedAfterRun, leave()));
+            return Some((State::LockedAfterRun, leave_to_kured()));
         }
-        CordonRemedy::WaitForKured => return Some((State::RebootedByKured, leave())),
+        CordonRemedy::WaitForKured => return Some((State::RebootedByKured, leave_to_kured())),
         CordonRemedy::CheckLock => NextStep::optional("kured uncordons it if it holds its lock; see", command),
         CordonRemedy::FollowRun(_) => NextStep::optional("To follow its run", command),
         CordonRemedy::CheckRuns => NextStep::required("To see its cordon", command!("maint check {}", quoted(name))),
@@ -117,6 +125,10 @@ fn classify(input: &HealthInput<'_>, node: &Node, locks: &NodeLocks) -> Option<(
         _ => State::CordonedByOther,
     };
     Some((state, next))
+}
+
+fn leave_to_kured() -> NextStep {
+    NextStep::optional("Leave the node to kured while it holds its lock; see", command!("maint lock show"))
 }
 
 /// Whether a run has seen the reboot for which kured holds its lock. On a node that stays cordoned, it can end before kured.

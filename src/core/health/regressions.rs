@@ -43,21 +43,26 @@ fn open(maintenances: &[Maintenance]) -> Vec<Open<'_>> {
             return true;
         }
 
-        let has_it = |finding: &FindingStatus| {
-            let names_it = finding.evidence.iter().any(|evidence| evidence.object == regression.object);
-            finding.gate == regression.gate && (names_it || finding.evidence_left_out.is_some())
-        };
         seen.insert((&regression.gate, &regression.object))
-            && statuses().all(|(_, later)| later.started_at() <= ended || later.baseline.iter().any(has_it))
+            && statuses().all(|(_, later)| {
+                later.started_at() <= ended || later.baseline.iter().any(|finding| may_name(finding, regression))
+            })
     });
     all
 }
 
+/// Whether the finding is of the regression's gate, and names its object or has left out evidence.
+fn may_name(finding: &FindingStatus, regression: &Regression) -> bool {
+    let names_it = finding.evidence.iter().any(|evidence| evidence.object == regression.object);
+    finding.gate == regression.gate && (names_it || finding.evidence_left_out.is_some())
+}
+
 /// The gate of a regression, if lists of objects are enough to evaluate it.
 fn gate_of(regression: &Regression) -> Option<&'static GateSpec> {
-    let is_probe = |source| matches!(source, SourceId::Matrix | SourceId::ApiServers);
     let gate = gates::spec_of(regression.gate.parse().ok()?)?;
-    (gate.id != GateId::Workloads && !gate.reads_at(Moment::Settle).any(is_probe)).then_some(gate)
+    let needs_probe =
+        gate.reads_at(Moment::Settle).any(|source| matches!(source, SourceId::Matrix | SourceId::ApiServers));
+    (gate.id != GateId::Workloads && !needs_probe).then_some(gate)
 }
 
 /// The further sources that show whether the problems that runs left behind still exist. Usually there are none.

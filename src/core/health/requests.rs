@@ -6,7 +6,7 @@ use crate::api::host::REBOOT_REQUIRED;
 use crate::api::{NextStep, RequestCause};
 use crate::command;
 use crate::gates::host::unread_hosts;
-use crate::scheduling::requests::{HeldBack, NodeTrigger, due, held_back, spent_triggers, trigger_action};
+use crate::scheduling::requests::{NodeTrigger, due, held_back, spent_triggers, trigger_action};
 use crate::text::command::Command;
 use crate::text::{list, quoted};
 
@@ -15,12 +15,13 @@ pub(super) fn problems(input: &HealthInput<'_>) -> Vec<HealthEntry> {
 }
 
 fn in_backoff(input: &HealthInput<'_>) -> Option<HealthEntry> {
-    let nodes = held_back(input.facts, input.settings, input.now).into_iter();
-    // The forecast names the next attempt, which a window or a failure can delay beyond the end of the backoff.
-    let describe = |held: HeldBack| {
-        Some(format!("by {}, and held back because run {} did not reboot the node", held.requested_by?, held.last_run))
-    };
-    let requests: Vec<(String, String)> = nodes.filter_map(|(node, held)| Some((node, describe(held)?))).collect();
+    let mut requests: Vec<(String, String)> = Vec::new();
+    for (node, held) in held_back(input.facts, input.settings, input.now) {
+        let Some(by) = held.requested_by else { continue };
+        // The forecast names the next attempt, which a window or a failure can delay beyond the end of the backoff.
+        requests.push((node, format!("by {by}, and held back because run {} did not reboot the node", held.last_run)));
+    }
+
     let next = NextStep::optional(
         "If it still needs a reboot, to start one now",
         command!("maint reboot {}", quoted(&requests.first()?.0)),
@@ -72,7 +73,11 @@ fn spent(input: &HealthInput<'_>) -> Option<HealthEntry> {
 }
 
 fn unread(input: &HealthInput<'_>) -> Option<HealthEntry> {
-    let hosts = Some(unread_hosts(input.facts, input.settings)).filter(|hosts| !hosts.is_empty())?;
+    let hosts = unread_hosts(input.facts, input.settings);
+    if hosts.is_empty() {
+        return None;
+    }
+
     let summary = format!("NOT CHECKED on {}: {REBOOT_REQUIRED}", list(hosts.iter().map(|(node, _)| node), MAX_NAMES));
     let next = NextStep::required("No update leads to a reboot there; to find the cause", command!("maint doctor"));
 

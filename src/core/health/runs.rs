@@ -32,7 +32,7 @@ pub(super) fn problems(input: &HealthInput<'_>, failures: &Failures) -> Vec<Heal
 }
 
 /// When the current phase started.
-fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
+pub(super) fn entered(maintenance: &Maintenance) -> Option<Timestamp> {
     maintenance.status.as_ref()?.step_started_at.as_ref().and_then(Time::instant)
 }
 
@@ -56,17 +56,22 @@ fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Mainte
     let is_away = maintenance.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeNotBack);
     let shown =
         explanation.clone().map(|all| Explanation { remedy: if is_away { String::new() } else { all.remedy }, ..all });
-    let run = maintenance.status.as_ref().map_or_else(String::new, |MaintenanceStatus { outcome, message, .. }| {
-        let outcome = if outcome.is_empty() { String::new() } else { format!(" ({outcome})") };
-        match &explanation {
-            Some(_) => format!("Details: {}{outcome}", code!("maint show {}", quoted(maintenance.name()))),
-            None => {
-                format!("run {}{outcome}{}{message}", maintenance.name(), if message.is_empty() { "" } else { ": " })
-            }
+    let run = match (&maintenance.status, &explanation) {
+        (None, _) => String::new(),
+        (Some(status), Some(_)) => {
+            format!("Details: {}{}", code!("maint show {}", quoted(maintenance.name())), outcome_suffix(status))
         }
-    });
+        (Some(status), None) => {
+            let colon = if status.message.is_empty() { "" } else { ": " };
+            format!("run {}{}{colon}{}", maintenance.name(), outcome_suffix(status), status.message)
+        }
+    };
     let problem = HealthEntry::new(kind, level, summary, next).explained(shown).detail(run).since(entered(maintenance));
     HealthEntry { explanation, ..problem }
+}
+
+fn outcome_suffix(status: &MaintenanceStatus) -> String {
+    if status.outcome.is_empty() { String::new() } else { format!(" ({})", status.outcome) }
 }
 
 /// `HELD n1: it did not come back`
@@ -113,7 +118,11 @@ fn held(input: &HealthInput<'_>, maintenance: &Maintenance, failures: &Failures)
 
 /// A run that has left its hold, and that the same cause blocks again.
 fn held_cause_returned(maintenance: &Maintenance) -> Option<HealthEntry> {
-    let hold = maintenance.status.as_ref().filter(|_| maintenance.has_left_hold())?.last_hold()?;
+    if !maintenance.has_left_hold() {
+        return None;
+    }
+
+    let hold = maintenance.status.as_ref()?.last_hold()?;
     let finding = blockers(maintenance).find(|finding| finding.reason.as_str() == hold.reason)?;
     let summary = format!("STILL FAILING {}: {}", maintenance.spec.node_name, finding.reason);
     let next = NextStep::required("Fix the cause; see", Command::explain(&finding.reason));
@@ -163,20 +172,24 @@ fn is_over(input: &HealthInput<'_>, run: &Maintenance) -> bool {
 pub(super) fn skipped_checks(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let succeeded = input.maintenances.iter().filter(|run| run.phase() == Phase::Succeeded);
     let latest = succeeded.filter_map(entered).max();
-    let counts = |run: &&Maintenance| {
+    let mut runs: Vec<&Maintenance> = Vec::new();
+    for run in input.maintenances.iter().filter(|run| !skipped_by(run).is_empty()) {
         let is_recent = entered(run) == latest || !input.is_older(entered(run), DAY);
-        run.phase().is_in_flight() || (run.phase() == Phase::Succeeded && is_recent)
-    };
-    let checks_of = |run: &Maintenance| run.status.as_ref().map(|status| status.skipped_checks.clone());
-    let mut runs: Vec<&Maintenance> = input.maintenances.iter().filter(counts).collect();
-    runs.retain(|run| checks_of(run).is_some_and(|checks| !checks.is_empty()));
+        if run.phase().is_in_flight() || (run.phase() == Phase::Succeeded && is_recent) {
+            runs.push(run);
+        }
+    }
     let newest = *runs.iter().max_by_key(|run| entered(run))?;
 
-    let checks: Vec<SkippedCheck> = runs.iter().filter_map(|run| checks_of(run)).flatten().collect();
+    let checks: Vec<SkippedCheck> = runs.iter().flat_map(|run| skipped_by(run)).cloned().collect();
     let summary = format!("NOT CHECKED on {}: {}", nodes_of(&runs), SkippedCheck::names(&checks));
     let next = NextStep::optional("To find the cause", command!("maint doctor"));
-    let details = checks_of(newest).into_iter().flatten().map(|skipped| skipped.message).collect();
+    let details = skipped_by(newest).iter().map(|skipped| skipped.message.clone()).collect();
     Some(HealthEntry { details, ..HealthEntry::new(ProblemKind::CheckSkipped, Level::Warning, summary, next) })
+}
+
+fn skipped_by(run: &Maintenance) -> &[SkippedCheck] {
+    run.status.as_ref().map_or(&[], |status| &status.skipped_checks)
 }
 
 fn blockers(maintenance: &Maintenance) -> impl Iterator<Item = &FindingStatus> {

@@ -1,8 +1,7 @@
 //! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
 
 use super::{HealthEntry, HealthInput, Level, MINUTE, ProblemKind, read_error};
-use crate::api::v1alpha1::Maintenance;
-use crate::api::{CheckStatus, NextStep, ReportKind, ShutdownResult, Verdict, names};
+use crate::api::{NextStep, ReportKind, ShutdownResult, Verdict, names};
 use crate::facts::working::{Fault, Patience};
 use crate::facts::{Leadership, MaintenanceReport, Observation, Pod, Restriction, UnknownHalt};
 use crate::text::command::Command;
@@ -42,8 +41,10 @@ fn shut_down(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let reports = input.reports.iter().filter(|report| report.spec.kind == ReportKind::Shutdown.as_str());
     let mut statuses =
         reports.filter_map(|report| report.status.as_ref()).filter(|status| status.verdict != Verdict::Clear.as_str());
-    let has_booted = |check: &CheckStatus| shutdown.is_starting || check.deadline.is_some() || !check.boots.is_empty();
-    let booted = statuses.find(|status| status.check.as_ref().is_some_and(has_booted));
+    let booted = statuses.find(|status| {
+        let Some(check) = &status.check else { return false };
+        shutdown.is_starting || check.deadline.is_some() || !check.boots.is_empty()
+    });
     let is_powered_on = booted.and_then(|status| status.check.as_ref()).is_some_and(|check| check.deadline.is_some());
 
     let (author, result, start) = (shutdown.author(), shutdown.result(), command!("maint start"));
@@ -133,9 +134,8 @@ fn no_leader(input: &HealthInput<'_>) -> Option<HealthEntry> {
 /// A request without a status, although a replica leads and is not working through other requests.
 fn untouched_request(input: &HealthInput<'_>) -> Option<HealthEntry> {
     input.lease.known()?;
-    let entered = |run: &Maintenance| run.status.as_ref()?.step_started_at.as_ref()?.instant();
-    let is_recent = |at| !input.is_older(Some(at), FIRST_STATUS_SECONDS);
-    if input.maintenances.iter().filter_map(entered).any(is_recent) {
+    let mut entered = input.maintenances.iter().filter_map(super::runs::entered);
+    if entered.any(|at| !input.is_older(Some(at), FIRST_STATUS_SECONDS)) {
         return None;
     }
 
@@ -198,7 +198,7 @@ fn failed_check(report: &MaintenanceReport, names_broken: bool) -> Option<Health
     }
     if report.verdict.is_none() {
         let fault = early_fault(report, command.clone());
-        let workloads = awaited_workloads(report, command).filter(|_| !names_broken);
+        let workloads = if names_broken { None } else { awaited_workloads(report, command) };
         // The fault may be the cause, so it wins a tie.
         return workloads.into_iter().chain(fault).max_by_key(|problem| problem.level);
     }
@@ -231,7 +231,11 @@ fn early_fault(report: &MaintenanceReport, command: Command) -> Option<HealthEnt
 
 /// The workloads for which a post-check waits, long before its deadline makes it fail.
 fn awaited_workloads(report: &MaintenanceReport, command: Command) -> Option<HealthEntry> {
-    let message = report.unrecovered.as_ref().filter(|_| report.accepted_by.is_none() && !report.routine)?;
+    if report.accepted_by.is_some() || report.routine {
+        return None;
+    }
+
+    let message = report.unrecovered.as_ref()?;
     let (level, summary, next) = if report.has_broken_workload {
         (
             Level::Broken,

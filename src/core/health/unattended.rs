@@ -11,18 +11,12 @@ use crate::text::{list, quoted};
 
 /// The circuit breaker, if it blocks.
 pub(super) fn open_breaker(input: &HealthInput<'_>) -> Option<HealthEntry> {
-    let problem =
-        |level, summary: &str| HealthEntry::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step());
-    match Breaker::from_facts(input.facts, input.settings, input.now) {
-        Ok(state) => state.is_open().then(|| {
-            problem(Level::Broken, "BREAKER OPEN: no unattended run starts")
-                .detail(state.cause())
-                .since(state.opened_at)
-        }),
-        Err(error) => {
-            Some(problem(Level::Unknown, "BREAKER UNREADABLE: no unattended run starts").detail(error.to_string()))
-        }
-    }
+    let (level, summary, detail, since) = match Breaker::from_facts(input.facts, input.settings, input.now) {
+        Ok(state) if !state.is_open() => return None,
+        Ok(state) => (Level::Broken, "BREAKER OPEN: no unattended run starts", state.cause(), state.opened_at),
+        Err(error) => (Level::Unknown, "BREAKER UNREADABLE: no unattended run starts", error.to_string(), None),
+    };
+    Some(HealthEntry::new(ProblemKind::BreakerOpen, level, summary, breaker::next_step()).detail(detail).since(since))
 }
 
 /// The requests that wait for the end of a hold or for an approval, and the nodes that repeat.

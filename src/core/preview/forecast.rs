@@ -47,6 +47,7 @@ use crate::command;
 use crate::config::{Settings, Zone};
 use crate::facts::{Facts, Fields, Item, MaintenanceSummary, Observation, Source};
 use crate::gates::host::unread_hosts;
+use crate::scheduling::queue::Queue;
 use crate::scheduling::windows::{local, local_and_utc};
 use crate::text::{list, quoted};
 use outlook::Outlook;
@@ -173,13 +174,14 @@ impl NodeForecast {
 
     /// Why its run may fail like the last one, with the remedy.
     pub fn doubt(&self) -> Option<String> {
-        (!self.failed_surges.is_empty()).then(|| {
-            format!(
-                "the surge of {} failed in the last run, and may fail again; fix the cause, or annotate the pod \
-                 template with {ANNOTATION_SURGE}: \"false\"",
-                list(&self.failed_surges, MAX_NAMED_PODS)
-            )
-        })
+        if self.failed_surges.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "the surge of {} failed in the last run, and may fail again; fix the cause, or annotate the pod \
+             template with {ANNOTATION_SURGE}: \"false\"",
+            list(&self.failed_surges, MAX_NAMED_PODS)
+        ))
     }
 
     /// The leading blocker.
@@ -323,22 +325,16 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     // The queue skips a request while it is blocked.
     outlooks.sort_by_key(|outlook| outlook.is_skipped_at(at));
     let queue = input.queue();
-    let play = |outlooks: &[Outlook], is_allowed: bool| {
-        let mut entries: Vec<Entry> =
-            outlooks.iter().map(|outlook| outlook.entry(is_allowed, unknown.as_deref())).collect();
-        // Only the gates have shown which worker can start.
-        queue.let_worker_go_first(&mut entries, |entry| {
-            let can_start = entry.block.is_none();
-            (can_start && !entry.manual).then_some(entry.node.as_str())
-        });
-        night(input, &entries)
-    };
     let is_conditional = !candidates.requested || outlooks.iter().any(Outlook::needs_permission);
-    let if_allowed = is_conditional.then(|| play(&outlooks, true)).filter(|_| !outlooks.is_empty());
+    let if_allowed = if is_conditional && !outlooks.is_empty() {
+        Some(play(input, &queue, &outlooks, true, unknown.as_deref()))
+    } else {
+        None
+    };
     if !candidates.requested {
         outlooks.clear();
     }
-    let night = play(&outlooks, false);
+    let night = play(input, &queue, &outlooks, false, unknown.as_deref());
     let window = night.windows.first().cloned().or_else(|| next_window(input));
     // A failure can stop the first part of the window.
     let opens = outlooks.iter().filter_map(Outlook::opens).min().unwrap_or(Timestamp::MIN);
@@ -367,7 +363,7 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
             node.blockers = outlook.into_blockers();
         }
     }
-    describe(&mut found, &night, if_allowed.as_ref().filter(|_| candidates.requested), &zone);
+    describe(&mut found, &night, if candidates.requested { if_allowed.as_ref() } else { None }, &zone);
     for run in input.facts.maintenances.valid().filter(|run| run.in_flight()) {
         let message = format!("{} is {}", run.metadata.name, run.phase);
         let node = NodeForecast::new(&run.node_name, Expectation::InFlight, Some(Need::from_run(run)), message);
@@ -382,6 +378,17 @@ fn assemble(input: &Input<'_>, candidates: &Candidates, mut outlooks: Vec<Outloo
     nodes.sort_by_key(|node| (node.expected, node.order));
     let (status, headline) = headline::summarize(input, usable.as_ref(), unknown.as_deref(), &nodes);
     Forecast { headline, status, window, unknown, nodes, night, if_allowed }
+}
+
+/// The timetable of these nodes. See [`Outlook::entry`] for `is_allowed` and `unknown`.
+fn play(input: &Input<'_>, queue: &Queue<'_>, outlooks: &[Outlook], is_allowed: bool, unknown: Option<&str>) -> Night {
+    let mut entries: Vec<Entry> = outlooks.iter().map(|outlook| outlook.entry(is_allowed, unknown)).collect();
+    // Only the gates have shown which worker can start.
+    queue.let_worker_go_first(&mut entries, |entry| {
+        let can_start = entry.block.is_none();
+        (can_start && !entry.manual).then_some(entry.node.as_str())
+    });
+    night(input, &entries)
 }
 
 /// Copies the results of the timetables to the nodes.
@@ -403,8 +410,9 @@ fn describe(found: &mut BTreeMap<&str, NodeForecast>, night: &Night, if_allowed:
         let is_unknown = node.blocker().is_some_and(|blocker| blocker.finding.status == Status::Unknown);
         node.expected = if is_unknown { Expectation::Unknown } else { Expectation::Waits };
         (node.obstacle, node.message) = (Some(left.reason), left.message.clone());
-        node.next_attempt =
-            node.next_attempt.filter(|_| matches!(left.reason, LeftOutCause::Blocked | LeftOutCause::LaterWindow));
+        if !matches!(left.reason, LeftOutCause::Blocked | LeftOutCause::LaterWindow) {
+            node.next_attempt = None;
+        }
     }
     for run in if_allowed.iter().flat_map(|night| &night.runs) {
         if let Some(node) = found.get_mut(run.node.as_str()).filter(|node| node.obstacle == Some(LeftOutCause::Mode)) {

@@ -27,8 +27,10 @@ pub(super) fn insert(steps: &mut Vec<Step>, settings: &Settings, node: &Node, sc
 }
 
 fn describe(hook: &Hook, stage: HookStage) -> Option<Step> {
-    let how =
-        hook.step(stage)?.job.as_ref().map_or_else(|| "HTTP call".to_owned(), |job| format!("Job, {}", job.image));
+    let how = match &hook.step(stage)?.job {
+        Some(job) => format!("Job, {}", job.image),
+        None => "HTTP call".to_owned(),
+    };
     let what = format!("run {stage}-hook {} ({how})", hook.name);
     let (phase, what, late) = match stage {
         HookStage::Pre => (Phase::Cordoning, what, "on failure or timeout, roll back"),

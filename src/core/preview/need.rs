@@ -115,16 +115,22 @@ impl Need {
         };
 
         let seconds = run.request.start_timeout_seconds.unwrap_or(settings.run.start_timeout_seconds);
-        let created = run.created.filter(|_| run.trigger == Trigger::Manual);
-        let timeout = created.map(|since| StartTimeout { since, seconds }.counted_from(turn_begins));
+        let timeout = match run.created {
+            Some(since) if run.trigger == Trigger::Manual => {
+                Some(StartTimeout { since, seconds }.counted_from(turn_begins))
+            }
+            _ => None,
+        };
         Some(Self { follows, timeout, ..Self::from_run(run) })
     }
 
     fn expected(by: Requester, name: &str, held: Option<&HeldBack>) -> Self {
         Self {
             by,
-            description: held
-                .map_or_else(|| format!("{name}, no Maintenance yet"), |held| format!("by {name}, {held}")),
+            description: match held {
+                Some(held) => format!("by {name}, {held}"),
+                None => format!("{name}, no Maintenance yet"),
+            },
             scope: Scope::DEFAULT.to_owned(),
             since: None,
             maintenance: None,
@@ -168,32 +174,43 @@ pub(super) fn needs<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Need> {
             continue;
         }
         let node = facts.nodes.named(name);
-        let is_of_boot = |run: &MaintenanceSummary| node.is_some_and(|node| node.boot_id == run.request.boot_id);
-        let stands = |run: &&MaintenanceSummary| {
-            let is_served = node.is_some() && !run.request.boot_id.is_empty() && !is_of_boot(run);
-            run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
-        };
+        let standing = runs.iter().filter(|run| still_stands(run, node));
+        let pending = standing.filter_map(|run| Need::of_pending(input, run));
         // A manual request supersedes an unattended one.
-        let pending = runs.iter().copied().filter(stands).filter_map(|run| Need::of_pending(input, run));
         if let Some(need) = pending.max_by_key(Need::is_manual) {
             found.insert(name, need);
-        } else if node.zip(silence).is_some_and(|(node, silence)| kured_asks_again(node, &runs, silence, now)) {
+        } else if let (Some(node), Some(silence)) = (node, silence)
+            && kured_asks_again(node, &runs, silence, now)
+        {
             found.entry(name).or_insert_with(|| Need::expected(Requester::Kured, REQUESTED_BY, held.get(name)));
         }
         if let Some(need) = found.get_mut(name) {
-            let earlier = runs.iter().filter(|run| is_of_boot(run)).filter_map(|run| run.created);
+            let earlier = runs.iter().filter(|run| is_of_current_boot(run, node)).filter_map(|run| run.created);
             need.since = earlier.chain(need.since).min();
         }
     }
     found
 }
 
+fn is_of_current_boot(run: &MaintenanceSummary, node: Option<&Node>) -> bool {
+    node.is_some_and(|node| node.boot_id == run.request.boot_id)
+}
+
+/// Whether the request is pending, and neither a cancellation nor a reboot has ended it.
+fn still_stands(run: &MaintenanceSummary, node: Option<&Node>) -> bool {
+    let is_served = node.is_some() && !run.request.boot_id.is_empty() && !is_of_current_boot(run, node);
+    run.phase == Phase::Pending && !run.request.is_cancelled && !is_served
+}
+
 /// The latest start of the next window that a pool can use. Without such a window, it is the present.
 fn horizon(input: &Input<'_>, fleet: &Fleet<'_>, pool: Option<&Pool>) -> Timestamp {
     let (at, schedule) = (input.at.unwrap_or(input.now), input.settings.schedule_of(pool));
-    let is_full = NightWindow::at(&schedule, at).zip(fleet.nodes_per_window(pool)).is_some_and(|(open, limit)| {
-        usize::try_from(limit).is_ok_and(|limit| fleet.started(pool, &open.occurrence).len() >= limit)
-    });
+    let is_full = match (NightWindow::at(&schedule, at), fleet.nodes_per_window(pool)) {
+        (Some(open), Some(limit)) => {
+            usize::try_from(limit).is_ok_and(|limit| fleet.started(pool, &open.occurrence).len() >= limit)
+        }
+        _ => false,
+    };
     let window = after_failures(input, pool, at, is_full).at.and_then(|opens| NightWindow::at(&schedule, opens));
     window.map_or(at, |window| window.latest_start)
 }
@@ -210,7 +227,8 @@ pub(super) fn kured_silent_until(input: &Input<'_>) -> Option<Timestamp> {
 fn kured_asks_again(node: &Node, runs: &[&MaintenanceSummary], silence: i64, now: Timestamp) -> bool {
     let backoff = Backoff::for_node(node, runs.iter().copied(), Timestamp::MIN);
     let queried = backoff.and_then(|backoff| backoff.requested_at());
-    let ended = runs.iter().map(|run| run.ended().unwrap_or(now)).max().filter(|_| is_requested_by_kured(node, runs));
+    let ended =
+        if is_requested_by_kured(node, runs) { runs.iter().map(|run| run.ended().unwrap_or(now)).max() } else { None };
     queried.max(ended).is_some_and(|last| now < after(last, silence))
 }
 

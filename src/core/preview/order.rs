@@ -79,8 +79,8 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         needs(input).into_iter().map(|(node, need)| Candidate { node: node.to_owned(), need: Some(need) }).collect();
     let requested = !nodes.is_empty();
     if !requested {
-        let free = |name: &&String| !in_flight.iter().any(|run| run.node == **name);
-        nodes = all.iter().filter(free).map(|name| Candidate { node: name.clone(), need: None }).collect();
+        let free = all.iter().filter(|name| !in_flight.iter().any(|run| run.node == **name));
+        nodes = free.map(|name| Candidate { node: name.clone(), need: None }).collect();
     }
     let mut requests: Vec<Request<'_>> = nodes.iter().map(|candidate| request_of(candidate, input.now)).collect();
     add_primaries(input, &mut requests);
@@ -98,8 +98,10 @@ fn add_primaries(input: &Input<'_>, requests: &mut [Request<'_>]) {
     let stored: BTreeSet<&str> = runs.map(|run| run.metadata.name.as_str()).collect();
     let counts = primaries(input.facts);
     for request in requests.iter_mut().filter(|request| !request.is_manual) {
-        request.has_primary =
-            counts.as_ref().map_or_else(|| stored.contains(request.name), |counts| counts.contains_key(request.node));
+        request.has_primary = match &counts {
+            Some(counts) => counts.contains_key(request.node),
+            None => stored.contains(request.name),
+        };
     }
 }
 

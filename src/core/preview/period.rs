@@ -19,7 +19,10 @@ pub const PERIOD_SOURCES: &[SourceId] =
 
 /// The open period, if the node has a run that may still reboot it there, even though no other could start.
 pub fn period_of_run(runs: &[Maintenance], settings: &Settings, node: &Node, now: Timestamp) -> Option<Period> {
-    settings.schedule_for(node).period_at(now).filter(|_| runs.iter().any(stop::needs_write))
+    if !runs.iter().any(stop::needs_write) {
+        return None;
+    }
+    settings.schedule_for(node).period_at(now)
 }
 
 /// The first period that is neither full nor stopped by a failure, and that has time for a run of the node after its

@@ -71,12 +71,18 @@ impl Readiness {
             }
             _ => None,
         };
-        let pods = of_action.into_iter().chain(settings.canary.enabled.then_some(Preflight::Canary));
-        let images: Vec<PodImage<'_>> = pods.filter_map(|pod| PodImage::for_preflight(&pod, settings)).collect();
-        // The gates report unreadable DaemonSets.
-        let is_known = || !settings.are_assumed && !matches!(find_locks(facts), LockLocations::Unreadable(_));
+        let mut pods = Vec::from_iter(of_action);
+        if settings.canary.enabled {
+            pods.push(Preflight::Canary);
+        }
+        let images: Vec<PodImage<'_>> = pods.iter().filter_map(|pod| PodImage::for_preflight(pod, settings)).collect();
+
         let no_image = images.iter().find_map(PodImage::obstacle).map(|(why, remedy)| format!("{why}: {remedy}"));
-        let no_action = (acts.action.is_none() && is_known()).then(|| acts.reason.clone());
+        // The gates report unreadable DaemonSets.
+        let lacks_action = acts.action.is_none()
+            && !settings.are_assumed
+            && !matches!(find_locks(facts), LockLocations::Unreadable(_));
+        let no_action = lacks_action.then(|| acts.reason.clone());
         let blocks = no_image.is_some() || (no_action.is_some() && is_triggered);
         let problem = no_image.map(SetupFault::NoImage).or(no_action.map(SetupFault::NoAction));
         let missing = images.iter().filter(|image| image.obstacle().is_none()).filter_map(|image| {

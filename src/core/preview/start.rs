@@ -33,16 +33,21 @@ pub(super) fn start_time(
 
 /// Gate `window` reports the backoff after a deleted run, which ends within the window.
 fn backoff_end(finding: &Finding) -> Option<Timestamp> {
-    finding.outlook.as_ref()?.wait_ends.filter(|_| finding.reason == Reason::WindowTried)
+    if finding.reason != Reason::WindowTried {
+        return None;
+    }
+    finding.outlook.as_ref()?.wait_ends
 }
 
 /// Whether the current window is closed to this node: it is full, has ended or has too little time left.
 pub(super) fn is_window_blocked(findings: &[Finding]) -> bool {
-    let has_own_end = |finding: &Finding| {
-        matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking | Reason::WindowStopped)
-            || backoff_end(finding).is_some()
-    };
     findings.iter().any(|finding| finding.gate == GateId::Window && finding.blocks() && !has_own_end(finding))
+}
+
+/// Whether the finding names a wait with an end of its own, which need not be that of the window.
+fn has_own_end(finding: &Finding) -> bool {
+    matches!(finding.reason, Reason::PoolCanaryPending | Reason::PoolSoaking | Reason::WindowStopped)
+        || backoff_end(finding).is_some()
 }
 
 /// The first start in the windows that no failed or held run stops.

@@ -38,13 +38,6 @@ pub(super) fn steps(
 ) -> Vec<Step> {
     let run = &settings.run;
     let (node, reboots) = (input.target, input.scope.reboots);
-    let step = |phase, what: String, limit: Option<i64>, late| Step {
-        phase,
-        what,
-        limit_seconds: limit,
-        late: limit.map(|_| late),
-        is_configured: false,
-    };
     let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, with the action finished" };
     let mut steps = vec![
         step(Phase::Cordoning, cordon(input, action, drain), Some(run.handover_timeout_seconds), ROLLS_BACK),
@@ -90,6 +83,12 @@ pub(super) fn steps(
         super::hooks::insert(&mut steps, settings, target, &input.scope.name);
     }
     steps
+}
+
+/// A step that every run has. `late` applies only with a limit.
+fn step(phase: Phase, what: String, limit_seconds: Option<i64>, late: &'static str) -> Step {
+    let late = limit_seconds.is_some().then_some(late);
+    Step { phase, what, limit_seconds, late, is_configured: false }
 }
 
 /// Whether the node is already unschedulable, regardless of who cordoned it.

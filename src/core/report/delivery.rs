@@ -129,17 +129,16 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
         if matches!(first, Some(FirstAttempt::Settled)) {
             continue;
         }
-        let replaces = |newer: &OutboxEntry| is_delivered(newer, receiver) || repeats(newer, entry);
-        if is_void_instruction(entry, later, now) || later.iter().any(replaces) {
+        let is_replaced = later.iter().any(|newer| is_delivered(newer, receiver) || repeats(newer, entry));
+        if is_replaced || is_void_instruction(entry, later, now) {
             return Next::Skip(index);
         }
         let Some(pending) = pending else {
             return if matches!(first, Some(FirstAttempt::TooOld)) { Next::GiveUp(index) } else { Next::Send(index) };
         };
-        let has_newer = || later.iter().any(|newer| is_between(&newer.created_at, &pending.last_attempt_at, now));
         // An unparsable time must not suppress the notification.
         let retry = match pending.next_attempt_at.instant() {
-            Some(at) if at > now && !has_newer() => Next::Wait(at),
+            Some(at) if at > now && !has_news_since_attempt(later, pending, now) => Next::Wait(at),
             _ => Next::Send(index),
         };
         if is_critical {
@@ -148,6 +147,11 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, subscription: Subscription, 
         routine_retry = Some(retry);
     }
     routine_retry.unwrap_or(Next::Nothing)
+}
+
+/// Whether one of the entries was queued after the last attempt of this delivery.
+fn has_news_since_attempt(later: &[OutboxEntry], pending: &PendingDelivery, now: Timestamp) -> bool {
+    later.iter().any(|newer| is_between(&newer.created_at, &pending.last_attempt_at, now))
 }
 
 /// Whether an entry is history for a receiver that was added to the configuration at `added_at`. A receiver of alerts
@@ -175,14 +179,17 @@ pub fn queued<'a>(
     subscription: Subscription,
     now: Timestamp,
 ) -> Vec<&'a OutboxEntry> {
-    let is_queued = |(index, entry): &(usize, &OutboxEntry)| {
+    let mut queued = Vec::new();
+    for (index, entry) in outbox.iter().enumerate() {
         let is_open = match entry.pending.iter().find(|pending| pending.receiver == receiver) {
             Some(pending) => !pending.given_up,
             None => !matches!(first_attempt(entry, now), FirstAttempt::Settled),
         };
-        is_open && !is_delivered(entry, receiver) && subscription.includes(receiver, entry, &outbox[..*index])
-    };
-    outbox.iter().enumerate().filter(is_queued).map(|(_, entry)| entry).collect()
+        if is_open && !is_delivered(entry, receiver) && subscription.includes(receiver, entry, &outbox[..index]) {
+            queued.push(entry);
+        }
+    }
+    queued
 }
 
 /// The entry as a receiver gets it. In a chat, it does not ask again for what an earlier notification has asked for.
@@ -216,7 +223,10 @@ pub fn rings(entry: &OutboxEntry) -> bool {
 pub fn message_to_edit<'a>(entry: &OutboxEntry, outbox: &'a [OutboxEntry], receiver: &str) -> Option<&'a str> {
     let earlier = outbox.iter().take_while(|other| other.id != entry.id);
     let shown = earlier.filter(|other| is_delivered(other, receiver)).last()?;
-    shown.message_ids.get(receiver).filter(|_| !rings(entry) && !rings(shown)).map(String::as_str)
+    if rings(entry) || rings(shown) {
+        return None;
+    }
+    shown.message_ids.get(receiver).map(String::as_str)
 }
 
 /// Whether the receiver accepted the entry.
@@ -239,11 +249,17 @@ fn repeats(entry: &OutboxEntry, problem: &OutboxEntry) -> bool {
 
 /// Whether the entry is an instruction that must no longer be followed.
 fn is_void_instruction(entry: &OutboxEntry, later: &[OutboxEntry], now: Timestamp) -> bool {
-    let Some(content) = entry.content.as_ref().filter(|_| entry.kind == MessageKind::Go.as_str()) else { return false };
+    if entry.kind != MessageKind::Go.as_str() {
+        return false;
+    }
+
+    let Some(content) = &entry.content else { return false };
     let expired = !content.expires_at.is_empty() && content.expires_at.instant().is_none_or(|at| at <= now);
-    let ends_run =
-        |other: &OutboxEntry| matches!(other.kind.parse(), Ok(MessageKind::Finished | MessageKind::BackedOut));
     expired || is_resolved(later, entry) || later.iter().any(ends_run)
+}
+
+fn ends_run(entry: &OutboxEntry) -> bool {
+    matches!(entry.kind.parse(), Ok(MessageKind::Finished | MessageKind::BackedOut))
 }
 
 enum FirstAttempt {
@@ -274,15 +290,14 @@ fn is_between(time: &Time, start: &Time, now: Timestamp) -> bool {
 
 /// Records the result of an attempt. It is persisted only when the writer of the status calls this.
 pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Timestamp) {
-    let known = entry.pending.iter().position(|pending| pending.receiver == receiver);
-    let mut pending = known.map_or_else(
-        || PendingDelivery {
+    let mut pending = match entry.pending.iter().position(|pending| pending.receiver == receiver) {
+        Some(index) => entry.pending.remove(index),
+        None => PendingDelivery {
             receiver: receiver.to_owned(),
             first_attempt_at: Time::from(now),
             ..PendingDelivery::default()
         },
-        |index| entry.pending.remove(index),
-    );
+    };
     if !matches!(attempt, Attempt::TooOld | Attempt::Obsolete) {
         entry.attempts += 1;
         pending.attempts += 1;
@@ -343,7 +358,6 @@ pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) -> bool {
                 changed = true;
             }
         }
-        let progress = |pending: &PendingDelivery| (pending.given_up, pending.attempts);
         for result in &known.pending {
             if is_delivered(entry, &result.receiver) {
                 continue;
@@ -362,6 +376,11 @@ pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) -> bool {
         }
     }
     lacked
+}
+
+/// Orders two records of one delivery. The greater one is the later.
+const fn progress(pending: &PendingDelivery) -> (bool, i64) {
+    (pending.given_up, pending.attempts)
 }
 
 fn backoff_seconds(attempts: i64) -> i64 {

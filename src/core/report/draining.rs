@@ -23,13 +23,17 @@ pub(super) type Key = (i64, Option<String>, Option<String>);
 impl Progress {
     /// The progress of a run in Draining.
     pub(super) fn read(maintenance: &Maintenance) -> Option<Self> {
+        if maintenance.phase() != Phase::Draining {
+            return None;
+        }
+
         let status = maintenance.status.as_ref()?;
-        let drain = status.drain.as_ref().filter(|_| maintenance.phase() == Phase::Draining)?;
+        let drain = status.drain.as_ref()?;
         // No eviction is sent while a gate blocks, so the last responses are out of date.
         let is_evicting = !status.findings.iter().any(FindingStatus::blocks);
-        let is_blocked =
-            |pod: &RemainingPod| is_evicting && !matches!(pod.state.get(), Ok(PodWait::Wave | PodWait::Leaving));
-        let mut held = drain.remaining().filter(|(pod, _)| is_blocked(pod));
+        let mut held = drain
+            .remaining()
+            .filter(|(pod, _)| is_evicting && !matches!(pod.state.get(), Ok(PodWait::Wave | PodWait::Leaving)));
         Some(Self {
             // The remaining pods include those that arrived after the drain started.
             gone: (drain.planned - drain.left).max(0),
@@ -43,16 +47,18 @@ impl Progress {
     /// Changes with each quarter of the pods, with the wave, and with the blocked pod or its cause.
     pub(super) fn key(&self) -> Key {
         let quarter = if self.planned > 0 { self.gone.saturating_mul(4) / self.planned } else { 0 };
-        // The details of a terminating pod contain no counts.
-        let lead = |(pod, line): &(RemainingPod, String)| {
-            if pod.since.is_some() { format!("{} {}", pod.name, pod.cause) } else { line.clone() }
+        let lead = match &self.blocked {
+            // The details of a terminating pod contain no counts.
+            Some((pod, _)) if pod.since.is_some() => Some(format!("{} {}", pod.name, pod.cause)),
+            Some((_, line)) => Some(line.clone()),
+            None => None,
         };
-        (quarter, self.wave.clone(), self.blocked.as_ref().map(lead))
+        (quarter, self.wave.clone(), lead)
     }
 
     /// `9 of 12 pods evicted, wave ordinary`
     pub(super) fn count(&self) -> String {
-        let wave = self.wave.as_ref().map_or_else(String::new, |wave| format!(", wave {}", sanitize(wave)));
+        let wave = self.wave.as_ref().map_or_default(|wave| format!(", wave {}", sanitize(wave)));
         format!("{} of {} evicted{wave}", self.gone, crate::text::count(self.planned, "pod"))
     }
 

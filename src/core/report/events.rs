@@ -148,9 +148,11 @@ pub fn changes(maintenance: &Maintenance, old: Option<&MaintenanceStatus>, new: 
 pub fn blocking(maintenance: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
     let before_commit =
         matches!(maintenance.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
-    let Some(since) = status.blocked_since.as_ref().and_then(Time::instant).filter(|_| before_commit) else {
+    if !before_commit {
         return Vec::new();
-    };
+    }
+
+    let Some(since) = status.blocked_since.as_ref().and_then(Time::instant) else { return Vec::new() };
     let count = 1 + now.duration_since(since).as_secs().max(0) / REPEAT_SECONDS;
     let content = status.findings.iter().filter(|finding| finding.blocks()).map(|finding| EventContent {
         reason: finding.reason.to_string(),
@@ -171,7 +173,7 @@ pub fn blocking(maintenance: &Maintenance, status: &MaintenanceStatus, now: Time
 
 /// A finding in one line. The evidence comes last, because a long note is truncated.
 fn describe_finding(finding: &FindingStatus) -> String {
-    let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
+    let since = finding.since.as_ref().map_or_default(|since| format!(", since {since}"));
     let mut parts = vec![format!("{}{since}", finding.message)];
     if let Some(report) = finding.parse() {
         parts.extend(findings::remedy_lines(&report));
@@ -285,8 +287,12 @@ fn halted(status: &MaintenanceStatus) -> Option<(Timestamp, String)> {
     if let Some(since) = status.halted_since.as_ref().and_then(Time::instant) {
         return Some((since, status.message.clone()));
     }
+    if !phase.is_committed() {
+        return None;
+    }
+
     let finding = status.findings.iter().find(|finding| finding.reason == Reason::Halted)?;
-    let since = finding.since.as_ref().and_then(Time::instant).filter(|_| phase.is_committed())?;
+    let since = finding.since.as_ref().and_then(Time::instant)?;
     Some((since, finding.message.clone()))
 }
 

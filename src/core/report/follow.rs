@@ -64,8 +64,9 @@ impl Follow {
     pub fn new_lines(&mut self, maintenance: &Maintenance, now: Timestamp) -> Vec<String> {
         let entries = self.new_entries(maintenance, now).into_iter();
         entries
-            .map(|FollowLine { at, text, .. }| {
-                at.map_or_else(|| text.clone(), |at| format!("{} {text}", self.elapsed(at)))
+            .map(|FollowLine { at, text, .. }| match at {
+                Some(at) => format!("{} {text}", self.elapsed(at)),
+                None => text,
             })
             .collect()
     }
@@ -88,7 +89,9 @@ impl Follow {
         let current = |text: String| FollowLine { at: Some(now), phase: Some(phase), text: format!("{phase}: {text}") };
         let of_kured = kured::waits_for(maintenance);
         let key = of_kured.as_ref().map(|wait| wait.key);
-        if let Some(wait) = of_kured.filter(|_| key != self.kured) {
+        if let Some(wait) = of_kured
+            && key != self.kured
+        {
             lines.push(current(wait.describe(now)));
         }
         self.kured = key;

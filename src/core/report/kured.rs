@@ -45,10 +45,6 @@ pub fn kured_status(maintenance: &Maintenance) -> Option<(&MaintenanceStatus, &K
 pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
     let (status, kured) = kured_status(maintenance)?;
     let phase = maintenance.phase();
-    let period = SignedDuration::from_secs(kured.period_seconds);
-    let within = |from: Option<Timestamp>| {
-        from.filter(|_| kured.period_seconds > 0).and_then(|from| from.checked_add(period).ok())
-    };
     let wait = |key, text: String, until| Some(Wait { key, text, until });
     let blocked = status.findings.iter().any(FindingStatus::blocks);
     match phase {
@@ -58,14 +54,14 @@ pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
             }
             if let Some(intent) = &status.intent {
                 let text = "granted, kured reboots at its next check".to_owned();
-                return wait("granted", text, within(intent.at.instant()));
+                return wait("granted", text, one_period_after(intent.at.instant(), kured));
             }
             if blocked {
                 return None;
             }
             let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.requested_at.instant());
             let from = put_on.or_else(|| status.step_started_at.as_ref()?.instant());
-            wait("question", "waiting for kured's query".to_owned(), within(from))
+            wait("question", "waiting for kured's query".to_owned(), one_period_after(from, kured))
         }
         Phase::Returning if crate::run::is_grant_requested_again(maintenance) => {
             wait(if status.intent.is_some() { "granted" } else { "question" }, status.message.clone(), None)
@@ -76,4 +72,12 @@ pub fn waits_for(maintenance: &Maintenance) -> Option<Wait> {
         Phase::BackingOut if kured.closing.is_some() => wait("closing", status.message.clone(), None),
         _ => None,
     }
+}
+
+/// When kured's next check is due at the latest, if its period is known.
+fn one_period_after(from: Option<Timestamp>, kured: &KuredStatus) -> Option<Timestamp> {
+    if kured.period_seconds <= 0 {
+        return None;
+    }
+    from?.checked_add(SignedDuration::from_secs(kured.period_seconds)).ok()
 }

@@ -202,7 +202,8 @@ pub fn of_matrix(matrix: &Matrix) -> Vec<Metric> {
     let counts = PathVerdict::ALL
         .iter()
         .map(|verdict| (label("verdict", verdict), count(matrix.paths.iter().filter(|path| path.verdict == *verdict))));
-    let paths = matrix.paths.iter().filter(|_| matrix.nodes.len() <= MAX_LABELED_NODES).map(|path| {
+    let labeled = if matrix.nodes.len() <= MAX_LABELED_NODES { matrix.paths.as_slice() } else { &[] };
+    let paths = labeled.iter().map(|path| {
         let labels = vec![("apiserver", path.server.clone()), ("node", path.node.clone())];
         (labels, i64::from(path.verdict == PathVerdict::Reachable))
     });

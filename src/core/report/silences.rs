@@ -101,9 +101,8 @@ pub fn changes(
     now: Timestamp,
 ) -> Vec<Change> {
     let prefix = format!("{}: maint show {maintenance} ", Origin::from_settings(settings).cluster);
-    let is_of_run = |silence: &&Silence| silence.created_by == AUTHOR && silence.comment.starts_with(&prefix);
-    let mut own: Vec<&Silence> =
-        existing.iter().filter(is_of_run).filter(|silence| silence.status.state != "expired").collect();
+    let of_run = existing.iter().filter(|silence| silence.created_by == AUTHOR && silence.comment.starts_with(&prefix));
+    let mut own: Vec<&Silence> = of_run.filter(|silence| silence.status.state != "expired").collect();
     let mut changes = Vec::new();
     for label in &settings.alerts.silences.node_labels {
         let Some(node) = node else { break };
@@ -128,7 +127,6 @@ pub fn changes(
 
 /// Matches the node's alerts, except those that [`Alert::is_own`](crate::facts::Alert::is_own) counts as maint's.
 fn matchers(label: &str, node: &Target, settings: &Settings) -> Vec<Value> {
-    let matcher = |name: &str, value: &str, regex: bool, equal: bool| json!({"name": name, "value": value, "isRegex": regex, "isEqual": equal});
     let mut matchers = vec![
         matcher(label, &node.pattern(), true, true),
         matcher("alertname", "[Mm]aint([^a-z].*)?", true, false),
@@ -136,6 +134,10 @@ fn matchers(label: &str, node: &Target, settings: &Settings) -> Vec<Value> {
     ];
     matchers.extend(settings.alerts.silences.matchers.iter().map(|(name, value)| matcher(name, value, false, true)));
     matchers
+}
+
+fn matcher(name: &str, value: &str, is_regex: bool, is_equal: bool) -> Value {
+    json!({"name": name, "value": value, "isRegex": is_regex, "isEqual": is_equal})
 }
 
 /// Whether a silence that maint did not create covers this alert of `GET /api/v2/alerts`.

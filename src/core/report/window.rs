@@ -106,7 +106,11 @@ pub fn further_window_reads(
 ) -> BTreeSet<SourceId> {
     let (runs, WindowInput { settings, now, .. }) = (RunRecord::all(facts), *input);
     let has_records = failures::has_records(&failures::Input { facts, settings, runs: &runs, reports: earlier, now });
-    WORKLOAD_SOURCES.into_iter().filter(|_| has_records && is_small_cluster(facts, settings)).collect()
+    if has_records && is_small_cluster(facts, settings) {
+        WORKLOAD_SOURCES.into_iter().collect()
+    } else {
+        BTreeSet::new()
+    }
 }
 
 /// Builds the report status. It includes the queued notification, so that one write stores both. `facts` has
@@ -148,7 +152,10 @@ pub fn report_so_far(
 fn attempted_at(maintenance: &Maintenance) -> Option<Timestamp> {
     let status = maintenance.status.as_ref()?;
     let has_failed = maintenance.phase() == Phase::Failed && maintenance.spec.trigger == Trigger::Unattended;
-    status.started_at().or_else(|| status.step_started_at.as_ref().filter(|_| has_failed)?.instant())
+    match status.started_at() {
+        None if has_failed => status.step_started_at.as_ref()?.instant(),
+        started => started,
+    }
 }
 
 fn belongs_to(span: &WindowSpan, maintenance: &Maintenance) -> bool {

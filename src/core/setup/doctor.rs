@@ -225,8 +225,9 @@ pub fn sources() -> BTreeSet<SourceId> {
 /// Runs the families that apply at this stage.
 pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
     let needs_maint = [FamilyId::Actions, FamilyId::Service, FamilyId::Gates, FamilyId::Health];
-    let applies = |family: &&Family| input.stage == Stage::Installed || !needs_maint.contains(&family.id);
-    let mut families: Vec<_> = FAMILIES.iter().filter(applies).map(|family| (family, (family.check)(input))).collect();
+    let applicable =
+        FAMILIES.iter().filter(|family| input.stage == Stage::Installed || !needs_maint.contains(&family.id));
+    let mut families: Vec<_> = applicable.map(|family| (family, (family.check)(input))).collect();
 
     // The gates also meet what a family of its own has reported in more detail, such as a flag of kured.
     let others = families.iter().filter(|(family, _)| ![FamilyId::Gates, FamilyId::Health].contains(&family.id));
@@ -245,11 +246,7 @@ pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
 
 /// Returns the valid items of a list, and adds a result for anything that could not be read.
 fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckResult>) -> Option<Vec<&'a T>> {
-    let failed = |why: String| {
-        CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("cannot read {source}: {why}"))
-            .with(Evidence::new(source, "read", "no response", "a list"))
-    };
-    match listed {
+    let why = match listed {
         Observation::Known { value, .. } => {
             let mut valid = Vec::with_capacity(value.len());
             for item in value {
@@ -266,21 +263,18 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckR
                     ),
                 }
             }
-            Some(valid)
+            return Some(valid);
         }
-        Observation::Failed { kind, detail, .. } => {
-            results.push(failed(format!("{kind}: {detail}")));
-            None
-        }
-        Observation::Absent { .. } => {
-            results.push(failed("the API server reports that this built-in kind does not exist".to_owned()));
-            None
-        }
-        Observation::NotQueried => {
-            results.push(failed("it was not requested".to_owned()));
-            None
-        }
-    }
+        Observation::Failed { kind, detail, .. } => format!("{kind}: {detail}"),
+        Observation::Absent { .. } => "the API server reports that this built-in kind does not exist".to_owned(),
+        Observation::NotQueried => "it was not requested".to_owned(),
+    };
+
+    results.push(
+        CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("cannot read {source}: {why}"))
+            .with(Evidence::new(source, "read", "no response", "a list")),
+    );
+    None
 }
 
 /// The objects that several families read. Each family reports its own read failures.

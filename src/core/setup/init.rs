@@ -79,14 +79,17 @@ pub fn sources_with(settings: &Settings) -> BTreeSet<SourceId> {
 
 /// The settings that a leader has published, provided that maint still runs in this cluster.
 pub fn installed<'a>(input: &InitInput<'_>, published: Option<&'a Settings>) -> Option<&'a Settings> {
+    let settings = published?;
+    input.facts.target_pods.valid().any(|pod| is_replica(pod, input.namespace)).then_some(settings)
+}
+
+/// Whether the pod is a replica of maint in this namespace that has not ended.
+fn is_replica(pod: &Pod, namespace: &str) -> bool {
     let (key, value) = names::LABEL_OWN_PODS;
-    let is_replica = |pod: &Pod| {
-        pod.metadata.namespace == input.namespace
-            && pod.metadata.labels.get(key).is_some_and(|label| label == value)
-            && !pod.is_finished()
-            && !pod.is_terminating()
-    };
-    published.filter(|_| input.facts.target_pods.valid().any(is_replica))
+    pod.metadata.namespace == namespace
+        && pod.metadata.labels.get(key).is_some_and(|label| label == value)
+        && !pod.is_finished()
+        && !pod.is_terminating()
 }
 
 /// Proposes a configuration in mode `observe`.
@@ -230,8 +233,6 @@ fn cluster_name(context: &str) -> Option<&str> {
 }
 
 fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
-    let is_rke2 =
-        |node: &Node| node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|label| label == "rke2");
     match servers.first().copied().or_else(|| facts.nodes.valid().next()) {
         Some(node) if node.distribution == Distribution::K3s => "k3s",
         Some(node) if node.distribution == Distribution::Talos => "Talos",
@@ -244,29 +245,20 @@ fn distribution(facts: &Facts, servers: &[&Node]) -> &'static str {
     }
 }
 
+fn is_rke2(node: &Node) -> bool {
+    node.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|label| label == "rke2")
+}
+
 /// Allows the loss of quorum only where it is unavoidable, never because a member is down.
 fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, servers: &[&Node]) {
-    let finding = |allow_quorum_loss: bool, external_datastore: bool| -> Option<Finding> {
-        let mut settings = Settings::default();
-        settings.control_plane.allow_quorum_loss = allow_quorum_loss;
-        settings.control_plane.external_datastore = external_datastore;
-        let scope = Scope::find(&settings, Scope::DEFAULT).ok()?;
-        gates::spec_of(GateId::ControlPlane)?.evaluate(&GateInput {
-            facts: input.facts,
-            settings: &settings,
-            target: &server.metadata.name,
-            scope: &scope,
-            strategy: scope.strategy,
-            moment: Moment::Start,
-            trigger: Trigger::Manual,
-            action: None,
-            run: None,
-            now: input.now,
-        })
-    };
-    let by_default = finding(false, false);
-    let has_no_members = by_default != finding(false, true);
-    if servers.len() <= 2 && by_default != finding(true, false) {
+    let [mut with_quorum_loss, mut with_external_datastore] = [Settings::default(), Settings::default()];
+    with_quorum_loss.control_plane.allow_quorum_loss = true;
+    with_external_datastore.control_plane.external_datastore = true;
+
+    // A key matters here if it changes what the gate finds.
+    let by_default = control_plane_finding(input, server, &Settings::default());
+    let has_no_members = by_default != control_plane_finding(input, server, &with_external_datastore);
+    if servers.len() <= 2 && by_default != control_plane_finding(input, server, &with_quorum_loss) {
         let comment = format!(
             "With {}, etcd has no quorum while a server reboots, so the API and maint are down until it returns. \
              Without this key, maint never reboots a server. Remove it once there are three.",
@@ -283,6 +275,23 @@ fn add_control_plane(file: &mut Proposal, input: &InitInput<'_>, server: &Node, 
             &format!("[control_plane]\n# etcd_members = [{}]\n# external_datastore = true", members.join(", ")),
         );
     }
+}
+
+/// What gate `control-plane` finds for a manual reboot of the server.
+fn control_plane_finding(input: &InitInput<'_>, server: &Node, settings: &Settings) -> Option<Finding> {
+    let scope = Scope::find(settings, Scope::DEFAULT).ok()?;
+    gates::spec_of(GateId::ControlPlane)?.evaluate(&GateInput {
+        facts: input.facts,
+        settings,
+        target: &server.metadata.name,
+        scope: &scope,
+        strategy: scope.strategy,
+        moment: Moment::Start,
+        trigger: Trigger::Manual,
+        action: None,
+        run: None,
+        now: input.now,
+    })
 }
 
 /// Lists the API servers of `MicroK8s`, which maint cannot find by the role label.
@@ -332,7 +341,10 @@ fn dns_key(facts: &Facts, settings: &Settings) -> Option<String> {
 /// The `namespace` key for a component that was found, but not in its usual namespace.
 fn elsewhere<'a>(found: impl Iterator<Item = &'a String>, usual: &str) -> Option<String> {
     let found: BTreeSet<&str> = found.map(String::as_str).collect();
-    found.first().filter(|_| !found.contains(usual)).map(|name| format!("namespace = {}", quoted(name)))
+    if found.contains(usual) {
+        return None;
+    }
+    found.first().map(|name| format!("namespace = {}", quoted(name)))
 }
 
 #[cfg(test)]

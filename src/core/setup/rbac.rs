@@ -319,29 +319,33 @@ const OPERATOR: &[Row] = &[
 
 /// Returns all permissions, in manifest order.
 pub fn permissions() -> Vec<Permission> {
-    let mut permissions = Vec::new();
-    let mut add = |account, component, rows: &[Row]| {
-        for (scope, target, verbs, why) in rows {
-            permissions.push(Permission { account, component, scope: *scope, target: *target, verbs, why });
-        }
-    };
     let reads = reads();
-    add(Account::Service, DeployComponent::Base, &reads);
-    add(Account::Service, DeployComponent::Base, SERVICE);
-    add(Account::Service, DeployComponent::ProbeToken, SERVICE_PROBE_TOKEN);
-    add(Account::Service, DeployComponent::Actions, SERVICE_ACTIONS);
-    add(Account::Service, DeployComponent::Canary, SERVICE_CANARY);
-    add(Account::Service, DeployComponent::Hooks, SERVICE_HOOKS);
-    add(Account::Service, DeployComponent::Kured, SERVICE_KURED);
-    add(Account::Service, DeployComponent::Surge, SERVICE_SURGE);
-    add(Account::Probe, DeployComponent::Base, PROBE);
-    add(Account::Probe, DeployComponent::PodLog, PROBE_POD_LOG);
-    add(Account::Viewer, DeployComponent::Base, VIEWER);
-    add(Account::Checker, DeployComponent::Base, &reads);
-    add(Account::Operator, DeployComponent::Base, VIEWER);
-    add(Account::Operator, DeployComponent::Base, OPERATOR);
-    for account in [Account::Service, Account::Viewer, Account::Checker, Account::Operator] {
-        add(account, DeployComponent::Base, DISCOVERY);
+    let tables: [(Account, DeployComponent, &[Row]); _] = [
+        (Account::Service, DeployComponent::Base, &reads),
+        (Account::Service, DeployComponent::Base, SERVICE),
+        (Account::Service, DeployComponent::ProbeToken, SERVICE_PROBE_TOKEN),
+        (Account::Service, DeployComponent::Actions, SERVICE_ACTIONS),
+        (Account::Service, DeployComponent::Canary, SERVICE_CANARY),
+        (Account::Service, DeployComponent::Hooks, SERVICE_HOOKS),
+        (Account::Service, DeployComponent::Kured, SERVICE_KURED),
+        (Account::Service, DeployComponent::Surge, SERVICE_SURGE),
+        (Account::Probe, DeployComponent::Base, PROBE),
+        (Account::Probe, DeployComponent::PodLog, PROBE_POD_LOG),
+        (Account::Viewer, DeployComponent::Base, VIEWER),
+        (Account::Checker, DeployComponent::Base, &reads),
+        (Account::Operator, DeployComponent::Base, VIEWER),
+        (Account::Operator, DeployComponent::Base, OPERATOR),
+        (Account::Service, DeployComponent::Base, DISCOVERY),
+        (Account::Viewer, DeployComponent::Base, DISCOVERY),
+        (Account::Checker, DeployComponent::Base, DISCOVERY),
+        (Account::Operator, DeployComponent::Base, DISCOVERY),
+    ];
+
+    let mut permissions = Vec::new();
+    for (account, component, rows) in tables {
+        for &(scope, target, verbs, why) in rows {
+            permissions.push(Permission { account, component, scope, target, verbs, why });
+        }
     }
     permissions
 }

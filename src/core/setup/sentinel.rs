@@ -87,10 +87,14 @@ impl System {
     }
 
     fn remedy(self, path: &str) -> String {
-        let watch = self.file().filter(|_| !self.writes(path)).map(|file| {
-            format!("let --reboot-sentinel (chart: configuration.rebootSentinel) name the node's /var/run/{file}")
-        });
-        let steps: Vec<String> = self.setup().map(str::to_owned).into_iter().chain(watch).collect();
+        let mut steps = Vec::from_iter(self.setup().map(str::to_owned));
+        if let Some(file) = self.file()
+            && !self.writes(path)
+        {
+            steps.push(format!(
+                "let --reboot-sentinel (chart: configuration.rebootSentinel) name the node's /var/run/{file}"
+            ));
+        }
 
         match self {
             Self::RedHat => "install dnf-utils on the nodes, then set --reboot-sentinel-command (chart: \

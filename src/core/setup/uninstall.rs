@@ -65,7 +65,8 @@ pub fn step<'a>(maintenances: &'a [Maintenance], halt: &Restriction<Halt>, now: 
     let lift = own_halt.is_some().then_some(HaltChange::Lift);
     let unfinished = maintenances.iter().find(|maintenance| is_unfinished(maintenance));
     let has_committed = maintenances.iter().any(|maintenance| maintenance.phase().is_committed());
-    if let Some(why) = refusal(maintenances, unfinished.filter(|_| halted_by_user)) {
+    let paused = if halted_by_user { unfinished } else { None };
+    if let Some(why) = refusal(maintenances, paused) {
         return Step { halt: lift, cancel: Vec::new(), progress: Progress::Refused(why) };
     }
     let cancel = maintenances.iter().filter(|maintenance| {

@@ -26,11 +26,14 @@ impl Disks {
     pub(super) fn missing(&self, stopped: &StoppedPod, node: &Node) -> Option<WaitCause> {
         let host = self.0.of(node)?;
         let (before, after) = host.reports()?;
-        let is_used = |mount: &&String| stopped.host_paths.iter().any(|path| overlaps(mount, path));
-        let mounts: Vec<String> = lost_paths(before, after).into_iter().filter(is_used).cloned().collect();
+        let mut lost = lost_paths(before, after);
+        lost.retain(|mount| stopped.host_paths.iter().any(|path| overlaps(mount, path)));
+        if lost.is_empty() {
+            return None;
+        }
 
         let is_lasting = host.status.retries >= LASTING_REPORTS;
-        (!mounts.is_empty()).then_some(WaitCause::MissingDisk { mounts, is_lasting })
+        Some(WaitCause::MissingDisk { mounts: lost.into_iter().cloned().collect(), is_lasting })
     }
 
     /// Whether the pod uses a path of a host that is about to be examined.

@@ -48,9 +48,13 @@ impl Grant {
         let pending: Vec<_> = facts.target_pods.valid().filter(|pod| pod.node_name.is_none()).collect();
         let mut pods = BTreeMap::<String, BTreeSet<String>>::new();
         for stopped in &record.pods {
-            let replacements = pending.iter().filter(|pod| stopped.is_succeeded_by(pod)).map(|pod| &pod.metadata.name);
-            for name in replacements.chain(stopped.keeps_name().then_some(&stopped.name)) {
-                pods.entry(stopped.workload.namespace.clone()).or_default().insert(name.clone());
+            let replacements = pending.iter().filter(|pod| stopped.is_succeeded_by(pod));
+            let mut names: Vec<String> = replacements.map(|pod| pod.metadata.name.clone()).collect();
+            if stopped.keeps_name() {
+                names.push(stopped.name.clone());
+            }
+            for name in names {
+                pods.entry(stopped.workload.namespace.clone()).or_default().insert(name);
             }
         }
 
@@ -90,13 +94,15 @@ impl Grant {
     /// The ClusterRole and the RoleBinding for each namespace in which `earlier` has other pods. `namespace` is the
     /// service's. With a Role, a tenant could bind itself to an empty one of that name, which maint would then fill.
     pub fn roles<'a>(&'a self, earlier: Option<&Self>, namespace: &str) -> Vec<(&'a str, [Value; 2])> {
-        let is_changed = |(name, pods): &(&String, &BTreeSet<String>)| {
-            earlier.is_none_or(|earlier| earlier.owner != self.owner || earlier.pods.get(*name) != Some(pods))
-        };
         let owner = json!({"apiVersion": API_VERSION, "kind": "ValidatingAdmissionPolicyBinding",
             "name": SHUTDOWN_POLICY, "uid": self.owner});
 
-        let objects = |(name, pods): (&'a String, &BTreeSet<String>)| {
+        let mut roles = Vec::new();
+        for (name, pods) in &self.pods {
+            if earlier.is_some_and(|earlier| earlier.owner == self.owner && earlier.pods.get(name) == Some(pods)) {
+                continue;
+            }
+
             let role_name = format!("{SHUTDOWN_POLICY}-{name}");
             let mut metadata = json!({"name": role_name, "ownerReferences": [owner]});
             let rule =
@@ -108,8 +114,8 @@ impl Grant {
             let binding = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "RoleBinding", "metadata": metadata,
                 "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": role_name},
                 "subjects": [{"kind": "ServiceAccount", "namespace": namespace, "name": SERVICE_BINDING}]});
-            (name.as_str(), [role, binding])
-        };
-        self.pods.iter().filter(is_changed).map(objects).collect()
+            roles.push((name.as_str(), [role, binding]));
+        }
+        roles
     }
 }

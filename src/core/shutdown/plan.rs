@@ -58,15 +58,18 @@ impl<'a> Plan<'a> {
         let pods: Vec<&Pod> =
             facts.target_pods.valid().filter(|pod| pod.node_name.is_some() && !pod.is_finished()).collect();
 
-        let classify = |pod: &&Pod| match stays(pod, &spared, &deletion, facts, settings) {
-            Some(reason) => Err(reason),
-            None if own_pod == Some(pod.metadata.full_name().as_str()) => Err(Stays::RunsCommand),
-            None if returns(pod) => Err(Stays::Returns),
-            None => {
-                Ok(Position::for_pod(pod, spared.namespaces.contains_key(&pod.metadata.namespace), facts, settings))
-            }
-        };
-        let mut places: Vec<Result<Position, Stays>> = pods.iter().map(classify).collect();
+        let mut places: Vec<Result<Position, Stays>> = Vec::new();
+        for pod in &pods {
+            places.push(match stays(pod, &spared, &deletion, facts, settings) {
+                Some(reason) => Err(reason),
+                None if own_pod == Some(pod.metadata.full_name().as_str()) => Err(Stays::RunsCommand),
+                None if returns(pod) => Err(Stays::Returns),
+                None => {
+                    Ok(Position::for_pod(pod, spared.namespaces.contains_key(&pod.metadata.namespace), facts, settings))
+                }
+            });
+        }
+
         let mut pairs = order_servers(&pods, &mut places, facts);
         for (primary, standby) in replications(&pods, facts) {
             if !precedes(&pairs, standby, primary) {
@@ -160,7 +163,8 @@ fn stays(
         None if !deletion.has_controller(pod) => Some(Stays::NoController),
         None if deletion.names_its_node(pod) => Some(Stays::Returns),
         // The API server may exempt the pod. So one with data is stopped all the same, after a warning.
-        None => deletion.rejection(pod).filter(|_| !has_data(pod)).map(|_| Stays::NotReplaced),
+        None if deletion.rejection(pod).is_some() && !has_data(pod) => Some(Stays::NotReplaced),
+        None => None,
     }
 }
 

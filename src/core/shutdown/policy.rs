@@ -51,28 +51,31 @@ impl Rules {
         facts: &Facts,
         settings: &Settings,
     ) -> Self {
-        let (mut mixed, mut stopped, mut needed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        let mut stop = |namespace: &String, pattern| {
-            if spared.namespaces.contains_key(namespace) {
-                mixed.insert(namespace.clone());
-                stopped.insert(pattern);
-            }
-        };
-
+        let (mut stopping, mut needed) = (Vec::new(), BTreeSet::new());
         for pod in facts.target_pods.valid().filter(|pod| !pod.mirror) {
             let Some(pattern) = pod_names::of_pod(pod) else { continue };
             match keeps_running(pod, spared, settings) {
-                None => stop(&pod.metadata.namespace, pattern),
+                None => stopping.push((&pod.metadata.namespace, pattern)),
                 // Where the namespace is spared, only a needed pod may outweigh a similar name of one that stops.
                 Some(_) if spared.namespaces.contains_key(&pod.metadata.namespace) => {
-                    needed.extend(spared.need_of(pod, settings).map(|_| pattern));
+                    if spared.need_of(pod, settings).is_some() {
+                        needed.insert(pattern);
+                    }
                 }
                 Some(_) => drop(needed.insert(pattern)),
             }
         }
         for pod in &record.pods {
             if !settings.shutdown.spare_namespaces.contains(&pod.workload.namespace) {
-                stop(&pod.workload.namespace, pod_names::of_workload(&pod.workload, &pod.name));
+                stopping.push((&pod.workload.namespace, pod_names::of_workload(&pod.workload, &pod.name)));
+            }
+        }
+
+        let (mut mixed, mut stopped) = (BTreeSet::new(), BTreeSet::new());
+        for (namespace, pattern) in stopping {
+            if spared.namespaces.contains_key(namespace) {
+                mixed.insert(namespace.clone());
+                stopped.insert(pattern);
             }
         }
 
@@ -161,9 +164,12 @@ impl Rules {
         let others = json!({"key": Namespace::NAME_LABEL, "operator": "NotIn", "values": &self.spared - &self.mixed});
         binding["spec"]["matchResources"] = json!({"namespaceSelector": {"matchExpressions": [others]}});
 
-        let state =
-            |namespace| json!({"name": STATE_CONFIG_MAP, "namespace": namespace, "parameterNotFoundAction": "Deny"});
-        binding["spec"]["paramRef"] = json!(self.service.as_ref().map(state));
+        binding["spec"]["paramRef"] = match &self.service {
+            Some(namespace) => {
+                json!({"name": STATE_CONFIG_MAP, "namespace": namespace, "parameterNotFoundAction": "Deny"})
+            }
+            None => Value::Null,
+        };
         binding
     }
 }
@@ -171,11 +177,14 @@ impl Rules {
 /// Whether the pod was pending for a lack of room before the shutdown. Once there is room, it is pending because the policy of
 /// an earlier command denies it, although it replaces no stopped pod.
 fn waits_for_room(pod: &Pod, record: &StoppedPods) -> bool {
-    let lacks_room =
-        |message: &str| ["Insufficient ", "Too many pods", "free ports"].iter().any(|lack| message.contains(lack));
     let is_denied = pod.node_name.is_none() && pod.conditions.iter().any(|one| one.message.contains(SHUTDOWN_POLICY));
-    (pod.unschedulable().is_some_and(lacks_room) || is_denied)
+    (pod.unschedulable().is_some_and(says_no_room) || is_denied)
         && !record.pods.iter().any(|stopped| stopped.is_succeeded_by(pod))
+}
+
+/// Whether the scheduler's message names a lack of resources or of host ports.
+fn says_no_room(message: &str) -> bool {
+    ["Insufficient ", "Too many pods", "free ports"].iter().any(|lack| message.contains(lack))
 }
 
 /// A policy with one validation for the Bindings of pods.
@@ -213,6 +222,10 @@ pub(super) fn binding_of(metadata: Value) -> Value {
 }
 
 pub(super) fn metadata(name: &str, owner: Option<&str>) -> Value {
-    let reference = |uid| json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "name": SERVICE_BINDING, "uid": uid});
-    json!({"name": name, "ownerReferences": Vec::from_iter(owner.map(reference))})
+    let mut references = Vec::new();
+    if let Some(uid) = owner {
+        references.push(json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
+            "name": SERVICE_BINDING, "uid": uid}));
+    }
+    json!({"name": name, "ownerReferences": references})
 }

@@ -20,7 +20,7 @@ use super::unread::Unread;
 use super::warnings::Warning;
 use crate::api::{Shutdown, ShutdownFailure, StoppedPods, after, names};
 use crate::config::Settings;
-use crate::facts::{Facts, Metadata, Observation, Pod, Restriction};
+use crate::facts::{Facts, Metadata, Observation, Restriction};
 use crate::text::{count, list};
 
 /// The runs get one part in this many of the time.
@@ -298,11 +298,9 @@ impl Procedure {
         }
 
         let is_recorded = matches!(self.phase, CommandPhase::Blocking(_) | CommandPhase::Stopping(_));
-        let is_lifted =
-            |shutdown: &Shutdown| shutdown.has_policy && matches!(facts.shutdown_policy, Observation::Absent { .. });
         let step = match stored {
             Restriction::Active(shutdown) if is_own && shutdown.is_starting => Step::End(Ending::Starting),
-            Restriction::Active(shutdown) if is_own && !is_lifted(&shutdown) => return Ok(shutdown),
+            Restriction::Active(shutdown) if is_own && !is_lifted(&shutdown, facts) => return Ok(shutdown),
             Restriction::Active(_) if is_recorded && !is_own => Step::End(Ending::Replaced),
             _ if is_recorded => Step::End(Ending::Lifted),
             earlier => {
@@ -312,8 +310,10 @@ impl Procedure {
 
                 // While the policy lasts, the pods of the earlier command still belong on their nodes.
                 let is_continued = earlier.is_set() && facts.shutdown_policy.known().is_some();
-                let record = facts.stopped_pods(settings).filter(|_| is_continued);
-                let record = record.map(|record| record::continued(record, shutdown.since, facts, settings));
+                let record = match facts.stopped_pods(settings) {
+                    Some(record) if is_continued => Some(record::continued(record, shutdown.since, facts, settings)),
+                    _ => None,
+                };
                 Step::Record(Box::new(shutdown), record, control_version(facts, settings))
             }
         };
@@ -329,7 +329,10 @@ impl Procedure {
             return Some(Step::Cancel(open));
         }
 
-        let run = runs::moving(facts).filter(|_| !has_policy && now < self.runs_deadline)?;
+        let run = runs::moving(facts)?;
+        if has_policy || now >= self.runs_deadline {
+            return None;
+        }
         Some(self.wait(format!("waiting for run {} on {} ({})", run.metadata.name, run.node_name, run.phase)))
     }
 
@@ -342,7 +345,8 @@ impl Procedure {
         settings: &Settings,
     ) -> Option<Step> {
         let has_own_policy = facts.shutdown_policy.known().is_some_and(|policy| policy.since == Some(shutdown.since));
-        let step = match self.rules.as_ref().filter(|_| has_own_policy) {
+        let sent = if has_own_policy { self.rules.as_ref() } else { None };
+        let step = match sent {
             None => {
                 let rules = if self.lacks_parameter { rules.without_parameter() } else { rules };
                 Step::Block(rules)
@@ -374,11 +378,10 @@ impl Procedure {
         if started.is_empty() {
             return Some(self.wait_for_volumes(facts));
         }
-        let may_stop = |pod: &&&Pod| !plan.must_wait(pod);
-        let Some(latest) = started.iter().rfind(|wave| wave.pods.iter().any(|pod| may_stop(&pod))) else {
+        let Some(latest) = started.iter().rfind(|wave| wave.pods.iter().any(|pod| !plan.must_wait(pod))) else {
             return Some(self.wait("waiting for the next wave".to_owned()));
         };
-        let pods = || started.iter().flat_map(|wave| &wave.pods).filter(may_stop);
+        let pods = || started.iter().flat_map(|wave| &wave.pods).filter(|pod| !plan.must_wait(pod));
         let names = list(pods().map(|pod| pod.metadata.full_name()), MAX_NAMES);
         self.progress = format!("stopping {latest} ({}): {names}", count(pods().count(), "pod"));
 
@@ -421,9 +424,10 @@ impl Procedure {
         }
 
         let has_time = now < after(emptied, REPORT_SECONDS).min(after(self.deadline, -REPORT_SECONDS));
-        let expects_report = |shutdown| facts.host_records(settings).expects_report(shutdown, facts);
-        let stored = facts.shutdown(settings);
-        if has_time && stored.active().is_some_and(expects_report) {
+        if has_time
+            && let Some(shutdown) = facts.shutdown(settings).active()
+            && facts.host_records(settings).expects_report(shutdown, facts)
+        {
             return self.wait("waiting for the service to examine the hosts".to_owned());
         }
 
@@ -482,6 +486,11 @@ impl Procedure {
         self.lacks_grant = step.is_some();
         step
     }
+}
+
+/// Whether the policy that the shutdown has created is gone.
+fn is_lifted(shutdown: &Shutdown, facts: &Facts) -> bool {
+    shutdown.has_policy && matches!(facts.shutdown_policy, Observation::Absent { .. })
 }
 
 fn control_version(facts: &Facts, settings: &Settings) -> Option<String> {

@@ -41,29 +41,38 @@ pub(super) fn is_partly_released(record: &StoppedPods, facts: &Facts, settings: 
 /// that was scheduled despite the policy is on any node.
 pub(super) fn extended<'a>(record: &StoppedPods, pods: impl Iterator<Item = &'a Pod>, facts: &Facts) -> StoppedPods {
     let occupancy = record.occupancy(pods);
-    let is_replacement = |pod: &Pod| occupancy.vacant.iter().any(|stopped| stopped.is_succeeded_by(pod));
-    let is_new = |pod: &&&Pod| is_recordable(pod) && !is_replacement(pod);
 
     let mut new: Vec<(bool, StoppedPod)> = Vec::new();
-    for pod in occupancy.others.iter().filter(is_new) {
+    for pod in &occupancy.others {
+        if !is_recordable(pod) || occupancy.vacant.iter().any(|stopped| stopped.is_succeeded_by(pod)) {
+            continue;
+        }
         new.extend(entry(pod, facts).map(|entry| (is_pinned(pod, &entry.node, facts), entry)));
     }
     new.sort_by_key(|(is_pinned, entry)| (!entry.needs_node, !is_pinned));
 
-    let size = |entry: &StoppedPod| serde_json::json!(entry).to_string().len() + 1;
-    let (mut bytes, mut record) = (record.pods.iter().map(size).sum::<usize>(), record.clone());
+    let (mut bytes, mut record) = (record.pods.iter().map(json_bytes).sum::<usize>(), record.clone());
     for (_, entry) in new {
-        bytes += size(&entry);
+        bytes += json_bytes(&entry);
         if bytes > MAX_BYTES {
             break;
         }
 
         let is_first_of_node = record.pods.iter().all(|known| known.node != entry.node);
-        let taints = facts.nodes.named(&entry.node).filter(|_| is_first_of_node).map(lasting_taints);
-        record.taints.extend(taints.filter(|keys| !keys.is_empty()).map(|keys| (entry.node.clone(), keys)));
+        if is_first_of_node && let Some(node) = facts.nodes.named(&entry.node) {
+            let keys = lasting_taints(node);
+            if !keys.is_empty() {
+                record.taints.insert(entry.node.clone(), keys);
+            }
+        }
         record.pods.push(entry);
     }
     record
+}
+
+/// The size of an entry in the stored list, with its comma.
+fn json_bytes(entry: &StoppedPod) -> usize {
+    serde_json::json!(entry).to_string().len() + 1
 }
 
 /// A terminating or a released pod has been replaced already, and each run of a Job can be on another node anyway.

@@ -62,11 +62,7 @@ pub fn awaited(shutdown: &Shutdown, facts: &Facts, settings: &Settings) -> Optio
 
     let statuses = PodStatuses::from_facts(facts, settings);
     let mut nodes = facts.nodes.valid().filter(|node| has_booted(shutdown, node));
-    nodes.find_map(|node| {
-        node_service(node, &statuses, facts)
-            .or_else(|| unready_longhorn(node, &statuses, facts, settings))
-            .or_else(|| longhorn(node, facts))
-    })
+    nodes.find_map(|node| unready_service(node, &statuses, facts, settings).or_else(|| longhorn(node, facts)))
 }
 
 /// The nodes in a new boot that are known to have a service that is not Ready yet, or to have none.
@@ -79,13 +75,17 @@ pub fn without_ready_services<'a>(shutdown: &Shutdown, facts: &'a Facts, setting
     let served: BTreeSet<&str> =
         sets.flat_map(|set| set.pods_by_node(facts.workload_pods.valid()).into_keys()).collect();
     let statuses = PodStatuses::from_facts(facts, settings);
-    let lacks_them = |node: &&Node| {
-        !served.contains(node.metadata.name.as_str())
-            || node_service(node, &statuses, facts)
-                .or_else(|| unready_longhorn(node, &statuses, facts, settings))
-                .is_some()
-    };
-    facts.nodes.valid().filter(|node| has_booted(shutdown, node)).filter(lacks_them).collect()
+    let booted = facts.nodes.valid().filter(|node| has_booted(shutdown, node));
+    booted
+        .filter(|node| {
+            !served.contains(node.metadata.name.as_str()) || unready_service(node, &statuses, facts, settings).is_some()
+        })
+        .collect()
+}
+
+/// The first service of the node, for the network or the storage, whose pod is not Ready.
+fn unready_service(node: &Node, statuses: &PodStatuses<'_>, facts: &Facts, settings: &Settings) -> Option<String> {
+    node_service(node, statuses, facts).or_else(|| unready_longhorn(node, statuses, facts, settings))
 }
 
 fn node_service(node: &Node, statuses: &PodStatuses<'_>, facts: &Facts) -> Option<String> {

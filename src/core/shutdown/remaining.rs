@@ -106,28 +106,25 @@ impl std::fmt::Display for Remaining {
 impl Remaining {
     /// `None` for a pod that is meant to keep running, and holds no data.
     pub(super) fn of_pod(pod: &Pod, reason: Stays, deletion: &DeletionCheck<'_>) -> Option<Self> {
-        let detail =
-            matches!(reason, Stays::DestroysVolume | Stays::NotReplaced).then(|| match deletion.obstacle(pod) {
+        let detail = match reason {
+            Stays::DestroysVolume | Stays::NotReplaced => match deletion.obstacle(pod) {
                 Some(obstacle) => Some(format!("it {obstacle}; {}", obstacle.remedy())),
                 None => deletion.rejection(pod).map(|rejection| format!("it {rejection}")),
-            });
+            },
+            _ => None,
+        };
 
         let is_meant = matches!(
             reason,
             Stays::Spared | Stays::KeepsState | Stays::Needed | Stays::ServesWebhook | Stays::PartOfNode
         );
         let (object, holds_data) = (format!("Pod {}", pod.metadata.full_name()), holds_data(pod, reason));
-        (holds_data || !is_meant).then_some(Self { object, reason, holds_data, detail: detail.flatten() })
+        (holds_data || !is_meant).then_some(Self { object, reason, holds_data, detail })
     }
 
     /// The runs whose action has outlasted its deadline. Its program may also have died, so waiting need not help.
     pub(super) fn held_actions(facts: &Facts) -> impl Iterator<Item = Self> {
-        let is_acting = |run: &&MaintenanceSummary| {
-            let is_off = run.scope == POWER_OFF_SCOPE && !facts.nodes.named(&run.node_name).is_some_and(Node::is_ready);
-            let has_ended = run.request.is_cancelled || run.reboot.returned_at.is_some() || is_off;
-            run.phase == Phase::Held && run.request.has_running_command && !has_ended
-        };
-        facts.maintenances.valid().filter(is_acting).map(|run| {
+        facts.maintenances.valid().filter(|run| is_held_while_acting(run, facts)).map(|run| {
             let (name, node) = (&run.metadata.name, &run.node_name);
             let end = code!("maint cancel {} --accept", quoted(name));
             let detail = Some(format!("its action may still be running on {node}; if it is not, run {end}"));
@@ -137,21 +134,32 @@ impl Remaining {
 
     /// The volumes that stay attached when their pods have stopped, or because their node is off.
     pub(super) fn volumes(facts: &Facts, settings: &Settings) -> Vec<Self> {
-        let volume =
-            |name: &str, reason| Self { object: format!("Volume {name}"), reason, holds_data: true, detail: None };
-
         let attachments = facts.longhorn_attachments.valid();
         let for_tasks = attachments.filter(|one| one.tickets.iter().any(|ticket| !ticket.is_for_pod()));
-        let for_tasks = for_tasks.map(|one| volume(&one.volume, Stays::AttachedWithoutPod));
+        let for_tasks = for_tasks.map(|one| Self::of_volume(&one.volume, Stays::AttachedWithoutPod));
 
-        let is_off = |node: &str| facts.nodes.named(node).is_some_and(|node| node.is_ignored_and_down(settings));
-        let stranded = facts.volume_attachments.valid().filter(|one| is_off(&one.node_name)).map(|one| {
+        let stranded = facts
+            .volume_attachments
+            .valid()
+            .filter(|one| facts.nodes.named(&one.node_name).is_some_and(|node| node.is_ignored_and_down(settings)));
+        let stranded = stranded.map(|one| {
             let detail = format!("it is attached to {}, which is off; switch that node on", one.node_name);
             let name = one.persistent_volume.as_deref().unwrap_or(&one.metadata.name);
-            Self { detail: Some(detail), ..volume(name, Stays::NodeOff) }
+            Self { detail: Some(detail), ..Self::of_volume(name, Stays::NodeOff) }
         });
         for_tasks.chain(stranded).collect()
     }
+
+    fn of_volume(name: &str, reason: Stays) -> Self {
+        Self { object: format!("Volume {name}"), reason, holds_data: true, detail: None }
+    }
+}
+
+/// Whether the run is held, and nothing shows that the program of its action has ended.
+fn is_held_while_acting(run: &MaintenanceSummary, facts: &Facts) -> bool {
+    let is_off = run.scope == POWER_OFF_SCOPE && !facts.nodes.named(&run.node_name).is_some_and(Node::is_ready);
+    let has_ended = run.request.is_cancelled || run.reboot.returned_at.is_some() || is_off;
+    run.phase == Phase::Held && run.request.has_running_command && !has_ended
 }
 
 /// Whether a pod that stays for this reason can lose data.
@@ -176,8 +184,8 @@ pub(super) fn has_data(pod: &Pod) -> bool {
 
 /// Whether the pod has a claim or a network volume.
 pub(super) fn has_volume(pod: &Pod) -> bool {
-    let is_network = |storage| matches!(storage, Some(Storage::Files | Storage::Block));
-    !pod.placement.claims.is_empty() || pod.lasting_volumes.iter().any(|volume| is_network(volume.inline))
+    !pod.placement.claims.is_empty()
+        || pod.lasting_volumes.iter().any(|volume| matches!(volume.inline, Some(Storage::Files | Storage::Block)))
 }
 
 /// Why the pod is left to another procedure, if it is.
@@ -190,17 +198,20 @@ pub(super) fn not_covered(pod: &Pod) -> Option<Stays> {
 
 /// The volumes that are not known to be detached, by their claims if Longhorn names those.
 pub(super) fn attached_volumes(facts: &Facts) -> Vec<String> {
-    let name = |volume: &str| {
-        let of_longhorn =
-            facts.longhorn_volumes.valid().find(|one| one.persistent_volume == volume || one.metadata.name == volume);
-        of_longhorn.and_then(|one| one.claim.clone()).unwrap_or_else(|| volume.to_owned())
-    };
     let attachments = facts.volume_attachments.valid();
-    let of_kubernetes = attachments.map(|one| name(one.persistent_volume.as_deref().unwrap_or(&one.metadata.name)));
+    let of_kubernetes =
+        attachments.map(|one| claim_or_name(one.persistent_volume.as_deref().unwrap_or(&one.metadata.name), facts));
     let of_longhorn = facts.longhorn_volumes.valid().filter(|volume| volume.state != AttachState::Detached);
 
-    let mut names: Vec<String> = of_kubernetes.chain(of_longhorn.map(|volume| name(&volume.metadata.name))).collect();
+    let mut names: Vec<String> =
+        of_kubernetes.chain(of_longhorn.map(|volume| claim_or_name(&volume.metadata.name, facts))).collect();
     names.sort_unstable();
     names.dedup();
     names
+}
+
+fn claim_or_name(volume: &str, facts: &Facts) -> String {
+    let of_longhorn =
+        facts.longhorn_volumes.valid().find(|one| one.persistent_volume == volume || one.metadata.name == volume);
+    of_longhorn.and_then(|one| one.claim.clone()).unwrap_or_else(|| volume.to_owned())
 }

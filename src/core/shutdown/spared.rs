@@ -27,7 +27,7 @@ use crate::api::{WorkloadName, names};
 use crate::config::Settings;
 use crate::drain::{Operator, StateAtPowerOff, state_at_power_off, volume_clients};
 use crate::facts::components::{announces_addresses, is_storage_controller};
-use crate::facts::{DaemonSet, Facts, Pod, ServiceName, Webhook, network, services_of_receivers};
+use crate::facts::{DaemonSet, Facts, Pod, Webhook, network, services_of_receivers};
 use crate::gates::{is_instance_manager, resembles_node_service};
 
 crate::api::names! {
@@ -156,7 +156,7 @@ impl Spared {
     }
 
     fn add_component(&mut self, pod: &Pod) {
-        let (namespace, images) = (&pod.metadata.namespace, || pod.node_content.all_images());
+        let namespace = &pod.metadata.namespace;
 
         if is_instance_manager(pod) || Operator::of_pod(pod) == Some(Operator::Rook) {
             self.add_namespace(namespace, SparedFor::Storage);
@@ -164,7 +164,7 @@ impl Spared {
             self.add_namespace(namespace, SparedFor::KubeVirt);
         } else if is_storage_controller(pod) {
             self.add_workload(pod, SparedFor::Storage);
-        } else if images().any(|image| announces_addresses(image)) {
+        } else if pod.node_content.all_images().any(|image| announces_addresses(image)) {
             self.add_workload(pod, SparedFor::Address);
         }
     }
@@ -184,13 +184,14 @@ impl Spared {
 
     /// Why the pod keeps running in any namespace, if it does.
     pub(super) fn need_of(&self, pod: &Pod, settings: &Settings) -> Option<SparedFor> {
-        let namespace = pod.metadata.namespace.as_str();
-        let as_part = self.namespaces.get(namespace).filter(|_| {
-            let is_of_operator = matches!(Operator::of_pod(pod), Some(Operator::Longhorn | Operator::Rook));
-            let is_own = pod.is_own(&settings.namespace) || [names::CANARY, names::HOOKS].contains(&namespace);
-            is_of_operator || is_own || is_instance_manager(pod) || serves_its_node(pod)
-        });
-        pod.workload_name().and_then(|workload| self.workloads.get(&workload)).or(as_part).copied()
+        if let Some(workload) = pod.workload_name()
+            && let Some(reason) = self.workloads.get(&workload)
+        {
+            return Some(*reason);
+        }
+
+        let reason = self.namespaces.get(&pod.metadata.namespace)?;
+        is_part_of_component(pod, settings).then_some(*reason)
     }
 
     /// Whether the pod's namespace keeps it running.
@@ -201,6 +202,14 @@ impl Spared {
             None => false,
         }
     }
+}
+
+/// Whether a pod in a spared namespace belongs to maint, to the storage or to another service of its node.
+fn is_part_of_component(pod: &Pod, settings: &Settings) -> bool {
+    let namespace = pod.metadata.namespace.as_str();
+    let is_of_operator = matches!(Operator::of_pod(pod), Some(Operator::Longhorn | Operator::Rook));
+    let is_own = pod.is_own(&settings.namespace) || [names::CANARY, names::HOOKS].contains(&namespace);
+    is_of_operator || is_own || is_instance_manager(pod) || serves_its_node(pod)
 }
 
 /// Whether a pod beside a component looks like a part of it, such as a storage engine or a virtual switch. Its host paths
@@ -218,11 +227,14 @@ pub(super) fn backends<'a>(webhook: &Webhook, facts: &'a Facts) -> Option<Vec<&'
 
 /// The names of the receivers that run in the cluster, each with its pods.
 pub(super) fn receivers<'a>(facts: &'a Facts, settings: &Settings) -> Vec<(String, Vec<&'a Pod>)> {
-    let with_pods = |(receiver, service): (String, ServiceName)| {
-        let pods = selected_by(&service.namespace, &service.name, facts)?;
-        Some((receiver, pods.into_iter().filter(|pod| !pod.is_finished()).collect()))
-    };
-    services_of_receivers(facts, settings).into_iter().filter_map(with_pods).collect()
+    let mut receivers = Vec::new();
+    for (receiver, service) in services_of_receivers(facts, settings) {
+        if let Some(mut pods) = selected_by(&service.namespace, &service.name, facts) {
+            pods.retain(|pod| !pod.is_finished());
+            receivers.push((receiver, pods));
+        }
+    }
+    receivers
 }
 
 fn selected_by<'a>(namespace: &str, name: &str, facts: &'a Facts) -> Option<Vec<&'a Pod>> {
@@ -230,7 +242,10 @@ fn selected_by<'a>(namespace: &str, name: &str, facts: &'a Facts) -> Option<Vec<
     let found =
         facts.webhook_services.valid().find(|one| one.metadata.namespace == namespace && one.metadata.name == name);
     let Some(service) = found.filter(|service| !service.is_external_name) else { return Some(Vec::new()) };
+    if service.selector.is_empty() {
+        return None;
+    }
 
-    let is_backend = |pod: &&Pod| pod.metadata.namespace == namespace && service.selects(&pod.metadata.labels);
-    (!service.selector.is_empty()).then(|| facts.target_pods.valid().filter(is_backend).collect())
+    let neighbors = facts.target_pods.valid().filter(|pod| pod.metadata.namespace == namespace);
+    Some(neighbors.filter(|pod| service.selects(&pod.metadata.labels)).collect())
 }

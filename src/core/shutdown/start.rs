@@ -168,8 +168,11 @@ impl Start {
     /// Releases those of the pods that the user has agreed to. Returns whether there are any.
     fn release_agreed(&mut self, waiting: &Waiting) -> bool {
         let before = self.released.0.len();
-        let is_agreed = |(stopped, _): &&(StoppedPod, WaitCause)| self.agreed.pods().any(|agreed| agreed == stopped);
-        self.released.0.extend(waiting.0.iter().filter(is_agreed).cloned());
+        for (stopped, cause) in &waiting.0 {
+            if self.agreed.pods().any(|agreed| agreed == stopped) {
+                self.released.0.push((stopped.clone(), cause.clone()));
+            }
+        }
         self.released.0.len() > before
     }
 
@@ -183,6 +186,12 @@ impl Start {
 
     fn is_refused(&self, pod: &Pod) -> bool {
         self.attempts(pod).0 >= MAX_ATTEMPTS
+    }
+
+    /// A hold precedes each further attempt, so that refused pods cannot prevent it.
+    fn may_retry(&self, pod: &Pod) -> bool {
+        let (_, last) = self.attempts(pod);
+        last < self.held_at && self.seconds_since(last) >= RETRY_SECONDS
     }
 
     fn seconds_since(&self, earlier: SignedDuration) -> i64 {
@@ -230,10 +239,8 @@ impl Start {
     }
 
     fn bind(&mut self, sorted: &Sorted<'_>, since: Timestamp) -> Option<StartStep> {
-        // A hold precedes each further attempt, so that refused pods cannot prevent it.
-        let may_retry = |last: SignedDuration| last < self.held_at && self.seconds_since(last) >= RETRY_SECONDS;
         let mut due = sorted.admitted.clone();
-        due.retain(|(_, pod)| !self.is_refused(pod) || may_retry(self.attempts(pod).1));
+        due.retain(|(_, pod)| !self.is_refused(pod) || self.may_retry(pod));
         if due.is_empty() {
             return None;
         }
@@ -254,28 +261,34 @@ impl Start {
     /// The pods that are likely to return soon, each with its obstacle. `was_held` if any process has had a hold, so
     /// that the effects of the boot have had their time.
     fn awaited(&self, sorted: &Sorted<'_>, was_held: bool) -> BTreeSet<String> {
-        let has_time =
-            self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;
-        let is_awaited = |obstacle: &WaitCause| match obstacle {
-            // These have their own time limits.
-            WaitCause::HostNotExamined | WaitCause::NodeSilent { is_lasting: false } => true,
-            _ => has_time && (obstacle.is_brief() || (obstacle.follows_boot() && !was_held)),
-        };
-
         // Only a pod that waits justifies a delay of those that are left to the scheduler.
         let late = sorted.late.iter().map(|(stopped, obstacle)| (*stopped, obstacle));
         let late = late.filter(|(_, obstacle)| !sorted.has_left_pods || obstacle.is_absence());
         let waiting = sorted.waiting.0.iter().map(|(stopped, obstacle)| (stopped, obstacle));
 
-        let awaited = waiting.chain(late).filter(|(_, obstacle)| is_awaited(obstacle));
+        let awaited = waiting.chain(late).filter(|(_, obstacle)| self.is_worth_waiting_for(obstacle, was_held));
         awaited.map(|(one, obstacle)| format!("{} ({})", one.display_name(), obstacle.describe(&one.node))).collect()
+    }
+
+    fn is_worth_waiting_for(&self, obstacle: &WaitCause, was_held: bool) -> bool {
+        let has_time =
+            self.seconds_since(self.returned_at) < IDLE_SECONDS && self.seconds_since(self.held_at) < TOTAL_SECONDS;
+        match obstacle {
+            // These have their own time limits.
+            WaitCause::HostNotExamined | WaitCause::NodeSilent { is_lasting: false } => true,
+            _ => has_time && (obstacle.is_brief() || (obstacle.follows_boot() && !was_held)),
+        }
     }
 }
 
 /// The name of a webhook that changes new pods and fails open, and whose backend has not become Ready yet.
 fn unready_injector<'a>(facts: &'a Facts, settings: &Settings) -> Option<&'a str> {
     let statuses = PodStatuses::from_facts(facts, settings);
-    let is_unready = |pods: Vec<&Pod>| !pods.is_empty() && !pods.iter().any(|pod| statuses.is_ready(pod));
-    let unready = facts.injectors().find(|webhook| backends(webhook, facts).is_some_and(is_unready));
-    unready.map(|webhook| webhook.name.as_str())
+    for webhook in facts.injectors() {
+        let pods = backends(webhook, facts).unwrap_or_default();
+        if !pods.is_empty() && !pods.iter().any(|pod| statuses.is_ready(pod)) {
+            return Some(&webhook.name);
+        }
+    }
+    None
 }

@@ -54,8 +54,11 @@ impl Unread {
 
     /// Longhorn's volumes are read from the configured namespace, where there are none if it runs in another.
     fn longhorn_elsewhere(facts: &Facts, settings: &Settings) -> Option<Self> {
-        let namespaces = || longhorn::namespaces(&facts.daemon_sets);
-        let actual = namespaces().next().filter(|_| namespaces().all(|name| *name != settings.longhorn.namespace))?;
+        let actual = longhorn::namespaces(&facts.daemon_sets).next()?;
+        if longhorn::namespaces(&facts.daemon_sets).any(|name| *name == settings.longhorn.namespace) {
+            return None;
+        }
+
         let what =
             format!("{}: Longhorn runs in namespace {actual}; set [longhorn] namespace", SourceId::LonghornVolumes);
         Some(Self { failure: None, what })

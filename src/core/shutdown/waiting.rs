@@ -139,29 +139,33 @@ impl Waiting {
             causes.entry(obstacle.describe(&stopped.node)).or_default().insert(stopped.display_name());
         }
 
-        let more = (causes.len() > MAX_LINES).then(|| format!("and {} more", causes.len() - MAX_LINES));
-        let lines = causes.iter().map(|(cause, pods)| format!("{cause}; waiting: {}", list(pods, MAX_NAMES)));
-        lines.take(MAX_LINES).chain(more).collect()
+        let described = causes.iter().map(|(cause, pods)| format!("{cause}; waiting: {}", list(pods, MAX_NAMES)));
+        let mut lines: Vec<String> = described.take(MAX_LINES).collect();
+        if causes.len() > MAX_LINES {
+            lines.push(format!("and {} more", causes.len() - MAX_LINES));
+        }
+        lines
     }
 
     /// A sentence for each pod that its release can harm.
     pub fn risks(&self) -> Vec<String> {
-        let risk = |(stopped, obstacle): &(StoppedPod, WaitCause)| {
-            let (name, node) = (stopped.display_name(), &stopped.node);
-            match obstacle {
-                WaitCause::MissingDisk { mounts, .. } => {
-                    Some(format!("{name} starts without {} on {node}", list(mounts, MAX_NAMES)))
-                }
-                _ if !stopped.data_paths.is_empty() && stopped.needs_node => {
-                    Some(format!("{name} starts on another node, without its data on {node}"))
-                }
-                _ if stopped.needs_node => {
-                    Some(format!("{name} starts on another node, without what it has on {node}"))
-                }
-                _ if obstacle.is_absence() => Some(format!("{name} can start without its disk on {node}")),
-                _ => None,
-            }
-        };
-        self.0.iter().filter_map(risk).collect::<BTreeSet<_>>().into_iter().collect()
+        let risks: BTreeSet<String> = self.0.iter().filter_map(|(stopped, obstacle)| risk(stopped, obstacle)).collect();
+        risks.into_iter().collect()
+    }
+}
+
+/// How a release can harm the pod, if at all.
+fn risk(stopped: &StoppedPod, obstacle: &WaitCause) -> Option<String> {
+    let (name, node) = (stopped.display_name(), &stopped.node);
+    match obstacle {
+        WaitCause::MissingDisk { mounts, .. } => {
+            Some(format!("{name} starts without {} on {node}", list(mounts, MAX_NAMES)))
+        }
+        _ if !stopped.data_paths.is_empty() && stopped.needs_node => {
+            Some(format!("{name} starts on another node, without its data on {node}"))
+        }
+        _ if stopped.needs_node => Some(format!("{name} starts on another node, without what it has on {node}")),
+        _ if obstacle.is_absence() => Some(format!("{name} can start without its disk on {node}")),
+        _ => None,
     }
 }

@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 use super::plan::{Plan, keeps_running};
 use super::record;
 use super::remaining::Remaining;
-use crate::api::v1alpha1::HostStatus;
-use crate::api::{Policy, names};
+use crate::api::{HostRecords, Policy, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Node, Observation, Pod, cnpg};
 use crate::gates::host::GATE as HOST_GATE;
@@ -58,18 +57,21 @@ impl Warning {
         Self { summary: Some(Summary { heading, names: names.into_iter().collect() }), ..self }
     }
 
+    fn heading(&self) -> Option<&'static str> {
+        self.summary.as_ref().map(|summary| summary.heading)
+    }
+
     /// The warnings as lines for a user to read.
     pub fn lines(warnings: &[Self]) -> Vec<String> {
-        let heading = |warning: &Self| warning.summary.as_ref().map(|summary| summary.heading);
         let mut lines = Vec::new();
 
-        for group in warnings.chunk_by(|first, second| heading(first) == heading(second)) {
+        for group in warnings.chunk_by(|first, second| first.heading() == second.heading()) {
             let names: BTreeSet<&String> = group
                 .iter()
                 .filter_map(|warning| warning.summary.as_ref())
                 .flat_map(|summary| &summary.names)
                 .collect();
-            match group.first().and_then(heading) {
+            match group.first().and_then(Self::heading) {
                 None => lines.extend(group.iter().map(|warning| warning.text(Self::MAX_NAMES))),
                 Some(_) if names.is_empty() => {}
                 Some(heading) => lines.push(format!("{heading}: {}", list(names, Self::MAX_NAMES))),
@@ -115,11 +117,7 @@ pub(super) fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, secon
     }
     warnings.extend(of_finished_jobs(plan, facts).into_iter().chain(of_runs(facts)));
 
-    let stored = facts.shutdown(settings);
-    let is_awaited = |node: &Node| stored.active().is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
-    let is_down = |node: &&Node| !node.is_ready() && !node.is_ignored(settings) && !is_awaited(node);
-    let down = facts.nodes.valid().filter(is_down).map(|node| node.metadata.name.clone());
-    warnings.extend(Warning::listing("not Ready, and so not waited for after the power-on: ", down, ""));
+    warnings.extend(of_down_nodes(facts, settings));
 
     let ignored = facts.nodes.valid().filter(|node| node.is_ready() && node.is_ignored(settings));
     warnings.extend(Warning::listing(
@@ -138,16 +136,26 @@ pub(super) fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, secon
     warnings
 }
 
+/// The nodes that are not Ready, unless they are ignored or an active shutdown awaits them.
+fn of_down_nodes(facts: &Facts, settings: &Settings) -> Option<Warning> {
+    let stored = facts.shutdown(settings);
+    let down = facts.nodes.valid().filter(|node| !node.is_ready() && !node.is_ignored(settings));
+    let names = down.map(|node| node.metadata.name.clone());
+    let names = names.filter(|name| !stored.active().is_some_and(|shutdown| shutdown.awaits(name)));
+    Warning::listing("not Ready, and so not waited for after the power-on: ", names, "")
+}
+
 /// The pending pods of an active shutdown that replace no recorded pod.
 fn of_unrecorded_pods(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Option<Warning> {
+    if !facts.is_shut_down(settings) {
+        return None;
+    }
+
     let record = facts.stopped_pods(settings).map_or_default(|record| record.pods);
-    let is_unrecorded = |pod: &&Pod| {
-        pod.node_name.is_none()
-            && record::is_recordable(pod)
-            && keeps_running(pod, &plan.spared, settings).is_none()
-            && !record.iter().any(|stopped| stopped.is_succeeded_by(pod))
-    };
-    let pods = facts.target_pods.valid().filter(|_| facts.is_shut_down(settings)).filter(is_unrecorded);
+    let pending = facts.target_pods.valid().filter(|pod| pod.node_name.is_none() && record::is_recordable(pod));
+    let pods = pending
+        .filter(|pod| keeps_running(pod, &plan.spared, settings).is_none())
+        .filter(|pod| !record.iter().any(|stopped| stopped.is_succeeded_by(pod)));
     let before = "the active shutdown has recorded no node for these, so they can start on any, also away from their host paths: ";
     Warning::listing(before, pods.map(name_of), "")
 }
@@ -156,25 +164,29 @@ fn of_unrecorded_pods(plan: &Plan<'_>, facts: &Facts, settings: &Settings) -> Op
 fn of_unexamined_hosts(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Option<Warning> {
     facts.config_map(settings, names::STATE_CONFIG_MAP)?;
     let hosts = facts.host_records(settings);
-    let can_work =
-        |status: &HostStatus| status.before.is_some() || (status.skipped.is_empty() && status.error.is_empty());
-    let is_examined = |node: &Node| {
-        HOST_GATE.policy(settings) == Policy::Require && hosts.of(node).is_some_and(|one| can_work(&one.status))
-    };
 
     // A repeated command finds the pods of the first one only in its record.
-    let record = facts.stopped_pods(settings).filter(|_| facts.is_shut_down(settings));
+    let record = if facts.is_shut_down(settings) { facts.stopped_pods(settings) } else { None };
     let earlier = record.iter().flat_map(|record| &record.pods).filter(|pod| !pod.host_paths.is_empty());
     let running = stopped.iter().filter(|pod| !record::host_paths(pod, facts).is_empty());
     let names = running.filter_map(|pod| pod.node_name.as_ref()).chain(earlier.map(|pod| &pod.node));
 
-    let nodes = names.filter_map(|name| facts.nodes.named(name)).filter(|node| !is_examined(node));
+    let nodes = names.filter_map(|name| facts.nodes.named(name)).filter(|node| !is_examined(node, &hosts, settings));
     Warning::listing(
         "a pod would start even if its disk is missing after the power-on, because these hosts are not examined or gate host only \
          warns: ",
         nodes.map(|node| node.metadata.name.clone()),
         "",
     )
+}
+
+/// Whether gate `host` is required, and the examination of this host has worked or may still work.
+fn is_examined(node: &Node, hosts: &HostRecords, settings: &Settings) -> bool {
+    if HOST_GATE.policy(settings) != Policy::Require {
+        return false;
+    }
+    let Some(host) = hosts.of(node) else { return false };
+    host.status.before.is_some() || (host.status.skipped.is_empty() && host.status.error.is_empty())
 }
 
 /// The other waves and the volumes need their time too, so a database may take half.
@@ -194,11 +206,9 @@ fn of_databases(stopped: &[&Pod], facts: &Facts) -> impl Iterator<Item = Warning
         format!("a connection from outside or from a spared pod keeps PostgreSQL up for up to {}", duration(seconds))
     });
 
-    let keeps_running = |pod: &&Pod| {
-        pod.node_name.is_some() && !pod.is_finished() && !stopped.iter().any(|other| std::ptr::eq(*other, *pod))
-    };
-    let mut operators = facts.target_pods.valid().filter(|pod| cnpg::is_operator(&pod.metadata));
-    let operator = operators.find(keeps_running).map(|pod| {
+    let operators = facts.target_pods.valid().filter(|pod| cnpg::is_operator(&pod.metadata));
+    let mut running = operators.filter(|pod| pod.node_name.is_some() && !pod.is_finished());
+    let operator = running.find(|pod| !is_among(pod, stopped)).map(|pod| {
         format!(
             "CloudNativePG's operator keeps running in namespace {}, and may start a failover",
             pod.metadata.namespace
@@ -207,10 +217,14 @@ fn of_databases(stopped: &[&Pod], facts: &Facts) -> impl Iterator<Item = Warning
     connections.into_iter().chain(operator).map(Warning::new)
 }
 
+fn is_among(pod: &Pod, pods: &[&Pod]) -> bool {
+    pods.iter().any(|other| std::ptr::eq(*other, pod))
+}
+
 /// maint does not read CronJobs, but their finished Jobs show what the next ones will be.
 fn of_finished_jobs(plan: &Plan<'_>, facts: &Facts) -> Option<Warning> {
-    let is_stopped = |namespace: &String| !plan.spared.namespaces.contains_key(namespace);
-    let bound = facts.jobs.valid().filter(|job| job.node_name.is_some() && is_stopped(&job.metadata.namespace));
+    let stopped = facts.jobs.valid().filter(|job| !plan.spared.namespaces.contains_key(&job.metadata.namespace));
+    let bound = stopped.filter(|job| job.node_name.is_some());
     Warning::listing(
         "a Job with nodeName starts even during a shutdown; if one of these is from a CronJob, suspend that: ",
         bound.filter(|job| job.is_finished()).map(|job| job.metadata.full_name()),

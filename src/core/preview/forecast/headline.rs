@@ -40,10 +40,6 @@ enum Fate {
 impl Fate {
     /// `is_due` says that a node without a blocker would start now.
     fn for_node(input: &Input<'_>, node: &NodeForecast, is_due: bool) -> Option<Self> {
-        // A power-off ends with a new boot too, but the node may stay off for hours.
-        let reboots = |scope: &str| {
-            scope != POWER_OFF_SCOPE && Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots)
-        };
         let is_later = node.not_before > Some(after(input.at.unwrap_or(input.now), SAME_TIME_SECONDS));
         let is_delayed = if is_due { is_later || !node.blockers.is_empty() } else { is_later && is_manual(node) };
         Some(match node.expected {
@@ -53,7 +49,9 @@ impl Fate {
             Expectation::InFlight => Self::Running,
             Expectation::Starts if !node.failed_surges.is_empty() => Self::RepeatsSurge,
             Expectation::Starts if is_delayed => Self::Delayed,
-            Expectation::Starts if node.need.as_ref().is_some_and(|need| reboots(&need.scope)) => Self::Reboots,
+            Expectation::Starts if node.need.as_ref().is_some_and(|need| is_reboot(&need.scope, input)) => {
+                Self::Reboots
+            }
             Expectation::Starts => Self::Maintained,
             Expectation::Unknown => Self::Unknown,
             Expectation::Waits if node.needs_user() => Self::NeedsFix,
@@ -92,6 +90,17 @@ impl Fate {
             Self::Later => (Status::Warn, "waits for a later window", "wait for a later window"),
         }
     }
+
+    /// The sentence about these nodes.
+    fn sentence(self, names: &[&str]) -> String {
+        let (_, one, many) = self.words();
+        format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
+    }
+}
+
+/// A power-off ends with a new boot too, but the node may stay off for hours.
+fn is_reboot(scope: &str, input: &Input<'_>) -> bool {
+    scope != POWER_OFF_SCOPE && Scope::find(input.settings, scope).is_ok_and(|scope| scope.reboots)
 }
 
 fn is_manual(node: &NodeForecast) -> bool {
@@ -113,7 +122,7 @@ pub(super) fn summarize(
     // A run in flight is the first thing that the headline names, and explains why the others wait.
     let is_idle = nodes.iter().all(|node| node.expected != Expectation::InFlight);
     let is_ahead = window.is_some_and(|window| window.starts_at > input.now);
-    let has_closed = |at: Timestamp| window.and_then(|window| window.closes_at).is_some_and(|closes| closes <= at);
+    let closes_at = window.and_then(|window| window.closes_at);
 
     // That run and manual ones ignore the windows, so they are named with a window only while it is open.
     let [mut earlier, mut groups, mut later]: [BTreeMap<Fate, Vec<&str>>; 3] = Default::default();
@@ -121,31 +130,23 @@ pub(super) fn summarize(
         let Some(fate) = Fate::for_node(input, node, is_idle && (!is_ahead || is_manual(node))) else { continue };
         let part = match node.starts_at {
             Some(_) if is_manual(node) && is_ahead => &mut earlier,
-            Some(start) if is_manual(node) && has_closed(start) => &mut later,
+            Some(start) if is_manual(node) && closes_at.is_some_and(|closes| closes <= start) => &mut later,
             None if is_ahead && matches!(fate, Fate::Running | Fate::Paused) => &mut earlier,
             _ => &mut groups,
         };
         part.entry(fate).or_default().push(&node.node);
     }
 
-    let sentence = |fate: Fate, names: &[&str]| {
-        let (_, one, many) = fate.words();
-        format!("{} {}.", list(names, MAX_NAMED), plural(names.len(), one, many))
-    };
-    let before: String = earlier.iter().map(|(fate, names)| sentence(*fate, names) + " ").collect();
-    let afterwards = later.iter().map(|(fate, names)| format!("After the window, {}", sentence(*fate, names)));
+    let before: String = earlier.iter().map(|(fate, names)| fate.sentence(names) + " ").collect();
     let no_node = if before.is_empty() { "no node" } else { "no other node" };
 
     let zone = window.map_or(Zone::UTC, |window| window.time_zone.clone());
-    let is_open = |at: &Timestamp| {
-        let may_ask = nodes.iter().any(|node| node.expected == Expectation::NotNeeded);
-        groups.is_empty() || (may_ask && window.is_some_and(|window| *at <= window.latest_start))
-    };
-    let kured =
-        kured_silent_until(input).filter(is_open).map(|at| format!("kured asks only from {}.", local_time(at, &zone)));
+    let may_ask = nodes.iter().any(|node| node.expected == Expectation::NotNeeded);
+    let kured_asks_from = kured_silent_until(input)
+        .filter(|at| groups.is_empty() || (may_ask && window.is_some_and(|window| *at <= window.latest_start)));
     let lead = match groups.keys().next() {
         None if !later.is_empty() => Some("no start is planned so far.".to_owned()),
-        None if kured.is_some() => Some("no request so far.".to_owned()),
+        None if kured_asks_from.is_some() => Some("no request so far.".to_owned()),
         // A request can still arrive in an open window.
         None if window.is_some() && !is_ahead => Some(format!("so far, {no_node} needs a reboot.")),
         None => Some(format!("{no_node} needs a reboot.")),
@@ -154,18 +155,27 @@ pub(super) fn summarize(
         }
         Some(_) => None,
     };
-    let sentences = groups.iter().map(|(fate, names)| sentence(*fate, names));
-    let waiting = nodes.iter().filter(|node| node.expected != Expectation::NotNeeded).count();
-    let queue = input.queue();
-    let may_differ =
-        |node: &NodeForecast| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting);
-    let order = nodes.iter().any(may_differ).then(|| "The order in a zone can differ.".to_owned());
-    let sentences: Vec<String> =
-        lead.into_iter().chain(sentences).chain(afterwards).chain(order).chain(kured).collect();
+
+    let mut sentences = Vec::from_iter(lead);
+    sentences.extend(groups.iter().map(|(fate, names)| fate.sentence(names)));
+    sentences.extend(later.iter().map(|(fate, names)| format!("After the window, {}", fate.sentence(names))));
+    if may_order_differ(input, nodes) {
+        sentences.push("The order in a zone can differ.".to_owned());
+    }
+    if let Some(at) = kured_asks_from {
+        sentences.push(format!("kured asks only from {}.", local_time(at, &zone)));
+    }
 
     let fates = earlier.keys().chain(groups.keys()).chain(later.keys());
     let status = fates.map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
     (status, format!("{before}{when}: {}", sentences.join(" ")))
+}
+
+/// Whether the service may start the nodes in another order than the forecast has.
+fn may_order_differ(input: &Input<'_>, nodes: &[NodeForecast]) -> bool {
+    let waiting = nodes.iter().filter(|node| node.expected != Expectation::NotNeeded).count();
+    let queue = input.queue();
+    nodes.iter().any(|node| node.expected == Expectation::Starts && !queue.keeps_order(&node.node, waiting))
 }
 
 /// `Tonight 02:00-05:00 CET`, `Window of Sat 2026-12-05 02:00-05:00 CET` or `Now, until Mon 05:00 CET`.

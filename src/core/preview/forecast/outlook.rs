@@ -74,8 +74,12 @@ impl Evaluator {
         let mut outlook = Outlook { entry, window, blockers: Vec::new(), failed_surges };
         let query = gate_input(input, name, &preview.scope, preview.strategy, preview.trigger);
         let kured = outlook.kured_finding(&query);
-        let is_later = |finding: &Finding| outlook.window.is_some() && TIME_DEPENDENT_GATES.contains(&finding.gate);
-        let findings = preview.findings.iter().filter(|finding| !is_later(finding)).map(|finding| match &kured {
+        // With a window, `add_restrictions` evaluates the time-dependent gates.
+        let of_now = preview
+            .findings
+            .iter()
+            .filter(|finding| outlook.window.is_none() || !TIME_DEPENDENT_GATES.contains(&finding.gate));
+        let findings = of_now.map(|finding| match &kured {
             Some(then) if then.gate == finding.gate && finding.reason != Reason::KuredBlockingPod => then,
             _ => finding,
         });
@@ -134,7 +138,7 @@ impl Outlook {
 
     /// The earliest start that the windows allow, if they apply.
     pub(super) fn opens(&self) -> Option<Timestamp> {
-        self.entry.opens.filter(|_| !self.entry.manual)
+        if self.entry.manual { None } else { self.entry.opens }
     }
 
     pub(super) fn into_blockers(self) -> Vec<Blocker> {
@@ -150,7 +154,7 @@ impl Outlook {
             return;
         }
         let heals = if is_of_run { SelfResolving::Yes } else { finding.standing().heals };
-        let ends = wait_ends(&finding).filter(|_| !is_of_run);
+        let ends = if is_of_run { None } else { wait_ends(&finding) };
         // The timetable applies the timeout of a manual request, because only it knows when the request's turn comes.
         let is_in_time = self.entry.timeout.is_some()
             || ends.is_none_or(|ends| self.latest_start().is_some_and(|latest| ends <= latest));
@@ -195,7 +199,11 @@ impl Outlook {
 
     /// Evaluates gate `kured` for the node's start, which waits for kured's own window if that opens in time.
     fn kured_finding(&mut self, query: &GateInput<'_>) -> Option<Finding> {
-        let (earliest, latest) = self.entry.earliest.zip(self.latest_start()).filter(|_| self.entry.uses_kured)?;
+        if !self.entry.uses_kured {
+            return None;
+        }
+
+        let (earliest, latest) = (self.entry.earliest?, self.latest_start()?);
         let mut pods = query.facts.kured_pods.valid().filter(|pod| pod.node_name.as_deref() == Some(query.target));
         let own_window = kured::Window::from_flags(&pods.find_map(KuredPod::flags)?).ok()?;
         let at = own_window.opens_at(earliest).filter(|at| *at <= latest).unwrap_or(earliest);
@@ -215,8 +223,8 @@ impl Outlook {
 
     /// Whether the node could start at this time but for a blocker that is about to end.
     pub(super) fn is_skipped_at(&self, at: Timestamp) -> bool {
-        let is_own = |blocker: &Blocker| blocker.finding.standing().heals == SelfResolving::Yes;
-        self.entry.earliest.is_some_and(|earliest| earliest <= at) && self.blockers.iter().any(is_own)
+        self.entry.earliest.is_some_and(|earliest| earliest <= at)
+            && self.blockers.iter().any(|blocker| blocker.finding.standing().heals == SelfResolving::Yes)
     }
 
     /// The earliest start, whatever blocks the node.
@@ -226,10 +234,10 @@ impl Outlook {
 
     /// The earliest start, if it is after the window and needs no user.
     pub(super) fn next_attempt(&self) -> Option<Timestamp> {
-        let is_scheduled = |blocker: &Blocker| {
-            blocker.ends_in_time || (blocker.standing().is_chosen() && !blocker.standing().is_lasting())
-        };
-        self.entry.earliest.filter(|_| !self.entry.manual && self.blockers.iter().all(is_scheduled))
+        if self.entry.manual || !self.blockers.iter().all(has_scheduled_end) {
+            return None;
+        }
+        self.entry.earliest
     }
 
     /// The node's entry in the timetable. With `is_allowed`, the mode does not block it.
@@ -243,10 +251,8 @@ impl Outlook {
                 Some((LeftOutCause::Blocked, blocker.describe() + &next.unwrap_or_default()))
             }
             (None, Some(why)) => Some((LeftOutCause::Blocked, why.to_owned())),
-            (None, None) => {
-                let mode = stopping.next().filter(|_| !is_allowed && self.entry.earliest.is_some());
-                mode.map(|blocker| (LeftOutCause::Mode, blocker.finding.message.clone()))
-            }
+            (None, None) if is_allowed || self.entry.earliest.is_none() => None,
+            (None, None) => stopping.next().map(|mode| (LeftOutCause::Mode, mode.finding.message.clone())),
         };
 
         let delaying = self.blockers.iter().filter(|blocker| blocker.ends_in_time);
@@ -255,11 +261,20 @@ impl Outlook {
     }
 }
 
+/// Whether the blocker ends in time, or is a user's choice that ends by itself.
+fn has_scheduled_end(blocker: &Blocker) -> bool {
+    blocker.ends_in_time || (blocker.standing().is_chosen() && !blocker.standing().is_lasting())
+}
+
 /// The servers for whose new k3s gate `upgrades` makes the node wait.
 fn awaited_servers(input: &Input<'_>, preview: &Preview) -> Vec<String> {
     let Input { facts, settings, .. } = *input;
     let is_blocked = preview.findings.iter().any(|finding| finding.gate == GateId::Upgrades && finding.blocks());
-    let node = facts.nodes.named(&preview.node).filter(|_| is_blocked);
+    if !is_blocked {
+        return Vec::new();
+    }
+
+    let node = facts.nodes.named(&preview.node);
     let Some(upgrade) = node.and_then(|node| Upgrade::of_agent(node, settings)) else { return Vec::new() };
     upgrade.older_servers(facts.nodes.valid(), settings).iter().map(|server| server.metadata.name.clone()).collect()
 }
@@ -306,7 +321,11 @@ fn trigger_problem(query: &GateInput<'_>, need: &Need) -> Option<SetupFault> {
     let is_trigger = matches!(need.by, Requester::Other(cause) if cause != RequestCause::User);
     // The gates report unreadable DaemonSets.
     let is_due = is_trigger && need.maintenance.is_none() && query.facts.daemon_sets.known().is_some();
-    let node = is_due.then(|| query.facts.nodes.named(query.target))??;
+    if !is_due {
+        return None;
+    }
+
+    let node = query.facts.nodes.named(query.target)?;
     trigger_action(query.facts, query.settings, node).err().map(SetupFault::NoAction)
 }
 
@@ -330,17 +349,21 @@ fn leader_finding(input: &Input<'_>, query: &GateInput<'_>) -> Option<Finding> {
     }
     let own = input.facts.own_pods.valid().filter(|pod| pod.is_own(&input.settings.namespace));
     let others: Vec<_> = own.filter(|pod| pod.node_name.as_deref() != Some(query.target)).collect();
-    (!others.iter().any(|pod| pod.is_ready())).then(|| {
-        finding(query, GateId::Control, |check| {
-            check.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
-        })
-    })
+    if others.iter().any(|pod| pod.is_ready()) {
+        return None;
+    }
+    Some(finding(query, GateId::Control, |check| {
+        check.push(gates::leader_on_target(query).lasting_if(others.is_empty()));
+    }))
 }
 
 /// A forecast that probes nothing relies on what the leader has recorded in the request.
 fn recorded_matrix_finding(query: &GateInput<'_>, need: &Need) -> Option<Finding> {
-    let gate = gates::spec_of(GateId::KubeletReachability)
-        .filter(|_| matches!(query.facts.matrix, Observation::NotQueried))?;
+    if !matches!(query.facts.matrix, Observation::NotQueried) {
+        return None;
+    }
+
+    let gate = gates::spec_of(GateId::KubeletReachability)?;
     let (name, reason) = recorded_reason(query, need, gate.reasons)?;
     let message =
         format!("the leader's probe of the kubelets blocks the request; {} has the paths", code!("maint show {name}"));

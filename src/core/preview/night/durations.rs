@@ -61,9 +61,10 @@ impl<'a> Durations<'a> {
         runs.sort_by_key(|run| Reverse(run.ended()));
         let mut seconds: BTreeMap<Key<'a>, Vec<i64>> = BTreeMap::new();
         for run in runs {
-            let Some((start, end)) = run.started_at.zip(run.ended()).filter(|(start, end)| start < end) else {
+            let (Some(start), Some(end)) = (run.started_at, run.ended()) else { continue };
+            if end <= start {
                 continue;
-            };
+            }
             for key in keys(fleet, &run.node_name, &run.scope) {
                 let known = seconds.entry(key).or_default();
                 if known.len() < ESTIMATE_RUNS {
@@ -79,11 +80,12 @@ impl<'a> Durations<'a> {
 
     /// The estimate for a run of this scope on this node.
     pub(super) fn estimate(&self, fleet: &Fleet<'a>, node: &'a str, scope: &'a str) -> Estimate {
-        let median = |key: Key<'a>| {
-            let known = self.seconds.get(&key)?;
-            Some(Estimate { seconds: *known.get(known.len() / 2)?, basis: key.1, runs: known.len() })
-        };
         let configured = Estimate { seconds: self.configured, basis: Basis::Configured, runs: 0 };
-        keys(fleet, node, scope).find_map(median).unwrap_or(configured)
+        keys(fleet, node, scope).find_map(|key| self.median(key)).unwrap_or(configured)
+    }
+
+    fn median(&self, key: Key<'a>) -> Option<Estimate> {
+        let known = self.seconds.get(&key)?;
+        Some(Estimate { seconds: *known.get(known.len() / 2)?, basis: key.1, runs: known.len() })
     }
 }

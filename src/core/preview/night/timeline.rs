@@ -9,7 +9,7 @@ use super::durations::Durations;
 use super::{Entry, LeftOut, LeftOutCause, Night, NightRun, NightWindow};
 use crate::api::{Action, after};
 use crate::config::Pool;
-use crate::facts::{Node, Restriction};
+use crate::facts::Restriction;
 use crate::preview::Input;
 use crate::scheduling::fleet::{CanaryNode, Members, Order, Quorums, Stage, Topology, is_active};
 use crate::scheduling::queue::{Queue, Usage};
@@ -78,8 +78,8 @@ struct Timeline<'a> {
 pub(super) fn forecast<'a>(input: &Input<'a>, entries: &'a [Entry]) -> Night {
     let mut timeline = Timeline::new(*input);
     timeline.open_rounds(entries);
-    let can_start = |entry: &&Entry| entry.block.is_none() && timeline.window_obstacle(entry).is_none();
-    let queued: Vec<&Entry> = entries.iter().filter(can_start).collect();
+    let queued: Vec<&Entry> =
+        entries.iter().filter(|entry| entry.block.is_none() && timeline.window_obstacle(entry).is_none()).collect();
     timeline.play(&queued);
     let started: BTreeSet<&str> = timeline.runs.iter().map(|run| run.node.as_str()).collect();
     let remaining = entries.iter().filter(|entry| !started.contains(entry.node.as_str()));
@@ -127,28 +127,16 @@ impl<'a> Timeline<'a> {
     /// The runs in flight, the nodes that soak, and those that are unavailable for another reason and stay so.
     fn occupied_slots(&self) -> Vec<Slot<'a>> {
         let Input { facts, settings, now, .. } = self.input;
-        let idle = |node: &'a str, frees| {
-            let topology = self.queue.fleet.topology(node);
-            (
-                node,
-                Slot {
-                    node,
-                    topology,
-                    members: Members::new(),
-                    scope: "",
-                    uses_kured: false,
-                    ends: Timestamp::MIN,
-                    frees,
-                },
-            )
-        };
         let mut slots: BTreeMap<&str, Slot<'a>> = BTreeMap::new();
-        let soaking = settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now));
-        slots.extend(soaking.map(|(node, frees)| idle(node, frees)));
-        let is_down = |node: &&Node| node.is_unavailable() && !node.is_ignored(settings);
-        slots.extend(facts.nodes.valid().filter(is_down).map(|node| idle(&node.metadata.name, Timestamp::MAX)));
+        for (node, frees) in settings.pools.iter().flat_map(|pool| self.queue.fleet.soaking(pool, now)) {
+            slots.insert(node, self.slot_without_run(node, frees));
+        }
+
+        let down = facts.nodes.valid().filter(|node| node.is_unavailable() && !node.is_ignored(settings));
         let held = facts.maintenances.valid().filter(|run| run.in_flight() && !is_active(run));
-        slots.extend(held.map(|run| idle(&run.node_name, Timestamp::MAX)));
+        for node in down.map(|node| node.metadata.name.as_str()).chain(held.map(|run| run.node_name.as_str())) {
+            slots.insert(node, self.slot_without_run(node, Timestamp::MAX));
+        }
 
         // A halt pauses every run, even after its reboot.
         let earliest_end = match facts.halt(settings, now) {
@@ -175,6 +163,11 @@ impl<'a> Timeline<'a> {
         slots.into_values().collect()
     }
 
+    fn slot_without_run(&self, node: &'a str, frees: Timestamp) -> Slot<'a> {
+        let topology = self.queue.fleet.topology(node);
+        Slot { node, topology, members: Members::new(), scope: "", uses_kured: false, ends: Timestamp::MIN, frees }
+    }
+
     /// Finds the first window occurrence in which a node of each pool may start.
     fn open_rounds(&mut self, entries: &'a [Entry]) {
         let mut firsts: BTreeMap<Option<&str>, (Timestamp, Option<&Pool>)> = BTreeMap::new();
@@ -199,16 +192,20 @@ impl<'a> Timeline<'a> {
 
     /// Why the windows exclude a node from its pool's round.
     fn window_obstacle(&self, entry: &Entry) -> Option<(LeftOutCause, String)> {
-        let round = self.rounds.get(&self.queue.fleet.topology(&entry.node).pool_name());
-        match round.zip(entry.earliest) {
-            _ if entry.manual => None,
-            Some((round, earliest)) if earliest <= round.window.latest_start => None,
-            Some((round, earliest)) => {
-                let at = local(earliest, &round.window.time_zone);
-                Some((LeftOutCause::LaterWindow, format!("may start only in a later window; next attempt at {at}")))
-            }
-            None => Some((LeftOutCause::NoWindow, "no window allows an unattended run".to_owned())),
+        if entry.manual {
+            return None;
         }
+
+        let round = self.rounds.get(&self.queue.fleet.topology(&entry.node).pool_name());
+        let (Some(round), Some(earliest)) = (round, entry.earliest) else {
+            return Some((LeftOutCause::NoWindow, "no window allows an unattended run".to_owned()));
+        };
+        if earliest <= round.window.latest_start {
+            return None;
+        }
+
+        let at = local(earliest, &round.window.time_zone);
+        Some((LeftOutCause::LaterWindow, format!("may start only in a later window; next attempt at {at}")))
     }
 
     /// The node before this one in a rolling reboot, until its run has ended.
@@ -242,9 +239,11 @@ impl<'a> Timeline<'a> {
         // The first timeout in a roll ends all later requests.
         let roll = iter::successors(Some(entry), |later| remaining.get(later.follows.as_deref()?).copied());
         let times_out_at = roll.take(remaining.len()).find_map(|entry| self.times_out_at(entry));
-        let message = match entry.timeout.filter(|_| self.times_out_at(entry).is_some()) {
-            Some(timeout) => format!("{cause}; the request times out after a wait of {}", duration(timeout.seconds)),
-            None => cause,
+        let message = match entry.timeout {
+            Some(timeout) if self.times_out_at(entry).is_some() => {
+                format!("{cause}; the request times out after a wait of {}", duration(timeout.seconds))
+            }
+            _ => cause,
         };
         LeftOut { node: entry.node.clone(), reason, times_out_at, message }
     }
@@ -275,24 +274,26 @@ impl<'a> Timeline<'a> {
         if round.is_some_and(|round| matches!(round.canary, CanaryNode::Soaking(_, until) if until == Timestamp::MAX)) {
             return (LeftOutCause::Blocked, "the canary of its pool has not recovered".to_owned());
         }
-        match self.queue.fleet.nodes_per_window(topology.pool).filter(|_| self.is_window_full(&topology)) {
-            Some(limit) => {
+        match self.queue.fleet.nodes_per_window(topology.pool) {
+            Some(limit) if self.is_window_full(&topology) => {
                 let of_pool = topology.pool_name().map_or_default(|pool| format!(" of pool {pool}"));
                 let limit = count(limit, "node");
                 (LeftOutCause::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
             }
-            None => (LeftOutCause::NoTime, "the latest start passes before its turn".to_owned()),
+            _ => (LeftOutCause::NoTime, "the latest start passes before its turn".to_owned()),
         }
+    }
+
+    fn lane_of(&self, entry: &Entry, order: &Order<'_, 'a>) -> Lane<'a> {
+        let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
+        Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.topology(&entry.node).pool_name() }
     }
 
     /// Starts as many of the nodes as the night allows.
     fn play(&mut self, entries: &[&'a Entry]) {
         let order = Order::from_fleet(&self.queue.fleet, self.input.now);
-        let lane_of = |entry: &Entry| {
-            let stage = if entry.manual { Stage::default() } else { order.stage(&entry.node) };
-            Lane { is_unattended: !entry.manual, stage, pool: self.queue.fleet.topology(&entry.node).pool_name() }
-        };
-        let mut entries: Vec<(Lane<'a>, &'a Entry)> = entries.iter().map(|entry| (lane_of(entry), *entry)).collect();
+        let mut entries: Vec<(Lane<'a>, &'a Entry)> =
+            entries.iter().map(|entry| (self.lane_of(entry, &order), *entry)).collect();
         entries.sort_by_key(|(lane, _)| (lane.is_unattended, lane.stage));
         let mut lanes: Vec<(Lane<'a>, Topology<'a>, usize)> = Vec::new();
         let mut waiting = Vec::new();
@@ -363,8 +364,8 @@ impl<'a> Timeline<'a> {
 
     /// Whether the node's window admits another run now.
     fn is_window_open(&self, topology: &Topology<'_>) -> bool {
-        let is_now = |round: &Round<'_>| (round.window.starts_at..=round.window.latest_start).contains(&self.now);
-        self.rounds.get(&topology.pool_name()).is_some_and(is_now) && !self.is_window_full(topology)
+        let Some(Round { window, .. }) = self.rounds.get(&topology.pool_name()) else { return false };
+        (window.starts_at..=window.latest_start).contains(&self.now) && !self.is_window_full(topology)
     }
 
     fn running(&self) -> impl Iterator<Item = &Slot<'a>> {
@@ -374,43 +375,47 @@ impl<'a> Timeline<'a> {
     /// Checks the rules that apply to all nodes of a lane. Each lane has its first place and its number of due requests.
     fn is_turn_of(&self, request: &Waiting<'a>, lanes: &[(Lane<'a>, Topology<'a>, usize)]) -> bool {
         let Some((own, ..)) = lanes.get(request.lane) else { return false };
-        let is_ahead = |(lane, topology, left): &(Lane<'a>, Topology<'a>, usize)| {
-            lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage) && self.is_window_open(topology)
-        };
-        if own.is_unattended && (!self.is_window_open(&request.topology) || lanes.iter().any(is_ahead)) {
+        let mut ahead =
+            lanes.iter().filter(|(lane, _, left)| lane.is_unattended && *left > 0 && lane.stage.precedes(&own.stage));
+        if own.is_unattended
+            && (!self.is_window_open(&request.topology) || ahead.any(|(_, topology, _)| self.is_window_open(topology)))
+        {
             return false;
         }
         let (node, now) = (request.entry.node.as_str(), self.now);
-        let nodes =
-            |soaking| self.slots.iter().filter(move |slot| slot.is_soaking(now) == soaking).map(|slot| slot.node);
-        let window = self.rounds.get(&own.pool).filter(|_| own.is_unattended).map(|round| match round.canary {
+        let round = if own.is_unattended { self.rounds.get(&own.pool) } else { None };
+        let window = round.map(|round| match round.canary {
             CanaryNode::Soaking(_, until) if until <= now => (round.started.len(), CanaryNode::Passed),
             canary => (round.started.len(), canary),
         });
-        let left_of_limit = self.queue.fleet.free_slots_beside(node, nodes(false), nodes(true));
+        let down = self.slots.iter().filter(|slot| !slot.is_soaking(now)).map(|slot| slot.node);
+        let soaking = self.slots.iter().filter(|slot| slot.is_soaking(now)).map(|slot| slot.node);
+        let left_of_limit = self.queue.fleet.free_slots_beside(node, down, soaking);
         self.queue.free_slots(node, Usage { left_of_limit, running: self.running().count(), window }) > 0
     }
 
     /// Checks whether the node may be down together with the nodes that are in a run.
     fn fits(&self, request: &mut Waiting<'a>) -> bool {
         let node = request.entry.node.as_str();
-        // The leader hands over only while no run is in flight.
-        let is_alone = self.input.leader == Some(node);
-        let excludes = |slot: &&Slot<'a>| {
-            is_alone
-                || slot.node == node
-                // Another action holds kured's lock for the entire run.
-                || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
-                || request.topology.separation(&slot.topology).is_some()
-                || self.quorums.shared_volume(node, slot.node).is_some()
-                || self.queue.fleet.shared_hook([(node, &request.entry.scope), (slot.node, slot.scope)]).is_some()
-        };
-        if let Some(ends) = self.running().find(excludes).map(|slot| slot.ends) {
+        if let Some(ends) = self.running().find(|slot| self.excludes(slot, request)).map(|slot| slot.ends) {
             request.not_before = ends;
             return false;
         }
         let others: Vec<(&str, &Members)> = self.running().map(|slot| (slot.node, &slot.members)).collect();
         self.quorums.conflict(node, &others).is_none()
+    }
+
+    /// Whether the run in this slot must end before the request can start.
+    fn excludes(&self, slot: &Slot<'a>, request: &Waiting<'a>) -> bool {
+        let node = request.entry.node.as_str();
+        // The leader hands over only while no run is in flight.
+        self.input.leader == Some(node)
+            || slot.node == node
+            // Another action holds kured's lock for the entire run.
+            || (self.queue.concurrency.is_some() && slot.uses_kured != request.entry.uses_kured)
+            || request.topology.separation(&slot.topology).is_some()
+            || self.quorums.shared_volume(node, slot.node).is_some()
+            || self.queue.fleet.shared_hook([(node, &request.entry.scope), (slot.node, slot.scope)]).is_some()
     }
 
     fn start(&mut self, request: &Waiting<'a>) {
@@ -420,7 +425,9 @@ impl<'a> Timeline<'a> {
         let ends = after(self.now, duration.seconds.max(1));
         let frees = soak_end(&topology, ends);
         let (mut occurrence, mut canary) = (None, false);
-        if let Some(round) = self.rounds.get_mut(&topology.pool_name()).filter(|_| !entry.manual) {
+        if !entry.manual
+            && let Some(round) = self.rounds.get_mut(&topology.pool_name())
+        {
             occurrence = Some(round.window.occurrence.clone());
             canary = round.canary == CanaryNode::Next;
             if canary {
@@ -433,7 +440,7 @@ impl<'a> Timeline<'a> {
         self.runs.push(NightRun {
             node: entry.node.clone(),
             pool: topology.pool_name().map(str::to_owned),
-            zone: Some(topology.zone).filter(|zone| !zone.is_empty()).map(str::to_owned),
+            zone: if topology.zone.is_empty() { None } else { Some(topology.zone.to_owned()) },
             canary,
             group: latest + usize::from(!overlaps),
             occurrence,

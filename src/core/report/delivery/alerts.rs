@@ -40,10 +40,9 @@ impl AlertState<'_> {
 /// Until when the resolved alerts of an outbox are repeated, or `None` if that time has passed. It counts from the
 /// latest notification or expiry, which every leader knows, or from `changed_at` if that is later.
 pub fn repeat_until(outbox: &[OutboxEntry], changed_at: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
-    let times = |entry: &OutboxEntry| {
-        [entry.created_at.instant(), entry.content.as_ref().and_then(|content| content.expires_at.instant())]
-    };
-    let stored = outbox.iter().flat_map(times).flatten().filter(|at| *at <= after(now, SKEW_SECONDS));
+    let queued = outbox.iter().filter_map(|entry| entry.created_at.instant());
+    let expiries = outbox.iter().filter_map(|entry| entry.content.as_ref()?.expires_at.instant());
+    let stored = queued.chain(expiries).filter(|at| *at <= after(now, SKEW_SECONDS));
     stored.chain(changed_at).max().map(|at| after(at, REPEAT_SECONDS)).filter(|until| now < *until)
 }
 

@@ -69,21 +69,28 @@ pub fn layout(entry: &OutboxEntry, resolved: bool, origin: &Origin) -> Layout {
     if !title.text.contains(&inert(without_reminder(headline))) {
         lines.insert(0, headline);
     }
-    let late = resolved.then_some(LATE);
-    let details: Vec<String> = late.into_iter().chain(lines).map(inert).collect();
+    if resolved {
+        lines.insert(0, LATE);
+    }
+    let details: Vec<String> = lines.into_iter().map(inert).collect();
 
-    let local = entry.created_at.instant().map(|at| at.to_zoned(origin.zone.rules().clone()));
-    let footer = [
-        urgency_sentence(attention(entry)).filter(|_| !resolved).map(str::to_owned),
-        (!title.has_cluster).then(|| format!("{},", inert(&origin.cluster))),
-        local.map(|at| at.strftime("%Y-%m-%d %H:%M %Z").to_string()),
-    ];
+    let mut footer = Vec::new();
+    if !resolved && let Some(sentence) = urgency_sentence(attention(entry)) {
+        footer.push(sentence.to_owned());
+    }
+    if !title.has_cluster {
+        footer.push(format!("{},", inert(&origin.cluster)));
+    }
+    if let Some(at) = entry.created_at.instant() {
+        footer.push(at.to_zoned(origin.zone.rules().clone()).strftime("%Y-%m-%d %H:%M %Z").to_string());
+    }
+
     Layout {
         title: title.text,
         details: details.join("\n"),
         command: if resolved { String::new() } else { inert(command) },
         steps: Vec::new(),
-        footer: footer.into_iter().flatten().collect::<Vec<_>>().join(" "),
+        footer: footer.join(" "),
     }
 }
 
@@ -109,9 +116,13 @@ impl Layout {
     pub fn commands(&self) -> Vec<(String, &str)> {
         let at = self.details.find(&format!("`{}`", self.command));
         let is_quoted = !self.details.ends_with(':') && at.is_some_and(|at| at + self.command.len() < UNCUT_BYTES);
-        let closing = (!is_quoted && !self.command.is_empty()).then(|| (String::new(), self.command.as_str()));
 
-        self.steps.iter().map(|(advice, command)| (format!("{advice}:  "), command.as_str())).chain(closing).collect()
+        let mut commands: Vec<(String, &str)> =
+            self.steps.iter().map(|(advice, command)| (format!("{advice}:  "), command.as_str())).collect();
+        if !is_quoted && !self.command.is_empty() {
+            commands.push((String::new(), &self.command));
+        }
+        commands
     }
 
     /// Everything after the title in at most `bytes`. The details are cut first.

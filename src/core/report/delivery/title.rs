@@ -56,7 +56,6 @@ impl Title {
         let of_headline = ShortForm::of_headline(content);
         let ShortForm { subject, clauses, .. } = content.short.as_deref().unwrap_or(&of_headline);
 
-        let fits = |text: &String| text.chars().count() <= TITLE_CHARACTERS;
         let start = format!("{}{}", label(entry, is_outdated), inert(subject));
         let with_cluster = format!("{}: {start}", shorten_name(&inert(cluster), NAME_CHARACTERS));
         let has_cluster = fits(&with_cluster);
@@ -67,10 +66,17 @@ impl Title {
             return Self { text: shorten(&words.join(" "), TITLE_CHARACTERS), has_cluster };
         }
         for clause in clauses {
-            text = Some(format!("{text}{}", inert(clause))).filter(fits).unwrap_or(text);
+            let longer = format!("{text}{}", inert(clause));
+            if fits(&longer) {
+                text = longer;
+            }
         }
         Self { text, has_cluster }
     }
+}
+
+fn fits(title: &str) -> bool {
+    title.chars().count() <= TITLE_CHARACTERS
 }
 
 /// What comes before the subject. Only the notification's author can know that no action is needed.

@@ -110,9 +110,8 @@ impl FinishedRuns {
     /// The latest runs of the last day that did not simply succeed. They block, so a user may delete them, and kured's
     /// queries are recorded in them. Also the runs that wait for a workload.
     pub fn may_change(&self, now: Timestamp) -> impl Iterator<Item = &str> {
-        let blocks = |run: &&MaintenanceSummary| run.phase != Phase::Succeeded || run.troubled_at().is_some();
-        let mut runs: Vec<&MaintenanceSummary> =
-            self.runs().filter(blocks).filter(|run| run.ended() > Some(after(now, -DAY))).collect();
+        let blocking = self.runs().filter(|run| run.phase != Phase::Succeeded || run.troubled_at().is_some());
+        let mut runs: Vec<&MaintenanceSummary> = blocking.filter(|run| run.ended() > Some(after(now, -DAY))).collect();
         runs.sort_by_key(|run| run.ended());
         runs.extend(self.runs().filter(|run| !run.unrecovered.is_empty() || run.suspected_kernel.is_some()));
         runs.into_iter().rev().take(MAX_CHANGING).map(|run| run.metadata.name.as_str())
@@ -150,9 +149,12 @@ impl FinishedRuns {
         let (ended, failed_at) = (newest(run.ended()), breaker::failed_at(run));
         let nodes = self.nodes.as_ref().map_or(0, BTreeSet::len);
         let many = OF_CLUSTER + nodes;
-        let node =
-            Some(run.node_name.as_str()).filter(|node| self.nodes.as_ref().is_some_and(|all| all.contains(*node)));
-        let expiring = node.map_or(OLDEST, |_| (OLDEST / nodes).max(repeats::MIN_RUNS + 1));
+        let node = run.node_name.as_str();
+        let (owner, expiring) = if self.nodes.as_ref().is_some_and(|all| all.contains(node)) {
+            (node, (OLDEST / nodes).max(repeats::MIN_RUNS + 1))
+        } else {
+            ("", OLDEST)
+        };
         let members = [
             (true, (Series::Created(""), NEWEST, newest(run.created))),
             (true, (ended_series("", run), 1, ended)),
@@ -162,7 +164,7 @@ impl FinishedRuns {
             (run.record.has_recorded_harm(), (Series::Harmful, NEWEST, ended)),
             (failed_at.is_some(), (Series::Failures, OF_CLUSTER, newest(failed_at))),
             (breaker::is_success(run), (Series::Successes, many, ended)),
-            (self.has_retention, (Series::Oldest(node.unwrap_or_default()), expiring, oldest(run.ended()))),
+            (self.has_retention, (Series::Oldest(owner), expiring, oldest(run.ended()))),
         ];
         members.into_iter().filter_map(|(applies, member)| applies.then_some(member)).collect()
     }

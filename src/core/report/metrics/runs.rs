@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{MAX_LABELED_NODES, Metric, count, label};
-use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
+use crate::api::v1alpha1::{Maintenance, MaintenanceStatus};
 use crate::api::{GateId, Phase, Reason, Status, Time, Trigger};
 use crate::config::Settings;
 use crate::facts::Facts;
@@ -89,16 +89,22 @@ impl Runs {
             return phase_durations(status);
         }
         let decision = maintenance.status.as_ref().map(|status| decision_of(phase, status));
-        if let Some(decision) = decision.filter(|_| before.is_none_or(|before| before.decision != decision)) {
-            *self.decisions.entry(decision).or_default() += 1;
+        if let Some(current) = decision
+            && before.is_none_or(|before| before.decision != decision)
+        {
+            *self.decisions.entry(current).or_default() += 1;
         }
-        let finding = |finding: &FindingStatus| {
-            let since = finding.since.as_ref().or(status.blocked_since.as_ref()).and_then(Time::instant);
-            Some((finding.gate.parse().ok()?, finding.status.known()?, since))
-        };
-        let findings = status.findings.iter().filter_map(finding).collect();
+
+        let mut findings = Vec::new();
+        for finding in &status.findings {
+            if let (Ok(gate), Some(known)) = (finding.gate.parse(), finding.status.known()) {
+                let since = finding.since.as_ref().or(status.blocked_since.as_ref()).and_then(Time::instant);
+                findings.push((gate, known, since));
+            }
+        }
+
         let is_waiting = phase == Phase::Pending && maintenance.spec.trigger == Trigger::Unattended;
-        let waits_since = self.requested.since(maintenance).filter(|_| is_waiting);
+        let waits_since = if is_waiting { self.requested.since(maintenance) } else { None };
         let run = Unfinished { node: node.clone(), phase, waits_since, entered, decision, findings };
         self.unfinished.insert(maintenance.name().to_owned(), run);
         Vec::new()

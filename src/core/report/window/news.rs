@@ -135,18 +135,21 @@ fn of_wait(request: &Skipped, input: &WindowInput<'_>, earlier: &[MaintenanceRep
 /// The receivers that have got a quiet report in this calendar week.
 fn served_this_week(input: &WindowInput<'_>, earlier: &[MaintenanceReport]) -> BTreeSet<String> {
     let zone = input.settings.zone().cloned().unwrap_or(Zone::UTC);
-    let week = |at: Timestamp| {
-        let date = at.to_zoned(zone.rules().clone()).date().iso_week_date();
-        (date.year(), date.week())
-    };
+    let this_week = week_of(input.now, &zone);
 
     let mut served = BTreeSet::new();
     for entry in earlier.iter().flat_map(|report| &report.status).flat_map(|status| &status.outbox) {
         let Some(content) = &entry.content else { continue };
-        if content.quiet && entry.created_at.instant().map(week) == Some(week(input.now)) {
+        if content.quiet && entry.created_at.instant().is_some_and(|at| week_of(at, &zone) == this_week) {
             // A short retention deletes the first report of the week, so the later ones pass its receivers on.
             served.extend(entry.delivered_to.iter().chain(&content.omitted_for).cloned());
         }
     }
     served
+}
+
+/// The year and the number of the ISO week.
+fn week_of(at: Timestamp, zone: &Zone) -> (i16, i8) {
+    let date = at.to_zoned(zone.rules().clone()).date().iso_week_date();
+    (date.year(), date.week())
 }

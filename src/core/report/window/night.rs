@@ -76,6 +76,10 @@ fn tells(status: &MaintenanceReportStatus, run: &str) -> bool {
     is_listed && status.outbox.iter().flat_map(|entry| &entry.content).any(|content| content.short.is_none())
 }
 
+fn is_told(run: &Maintenance, reports: &[MaintenanceReport]) -> bool {
+    reports.iter().flat_map(|report| &report.status).any(|status| tells(status, run.name()))
+}
+
 /// The routine results that no report has told the chats.
 #[derive(Debug)]
 pub struct Night<'a> {
@@ -91,11 +95,8 @@ impl<'a> Night<'a> {
     /// `None` if every result has been told.
     pub fn untold(maintenances: &'a [Maintenance], reports: &[MaintenanceReport], now: Timestamp) -> Option<Self> {
         mutant!(LosesRoutineResults => return None);
-        let is_told = |run: &Maintenance| {
-            reports.iter().flat_map(|report| &report.status).any(|status| tells(status, run.name()))
-        };
         let mut runs: Vec<&Maintenance> =
-            maintenances.iter().filter(|run| routine_result(run, now).is_some() && !is_told(run)).collect();
+            maintenances.iter().filter(|run| routine_result(run, now).is_some() && !is_told(run, reports)).collect();
         runs.sort_by_cached_key(|run| (routine_result(run, now), run.name().to_owned()));
         // A report lists no more, so the rest gets another.
         runs.truncate(MAX_LISTED);
@@ -148,17 +149,17 @@ impl<'a> Night<'a> {
 
 /// The receivers that have accepted the result of each of a window's runs in the message of a night.
 pub(super) fn informed_receivers(results: &Results<'_>, earlier: &[MaintenanceReport]) -> Vec<String> {
-    let nights = earlier.iter().filter(|report| report.spec.kind == ReportKind::Night.as_str());
-    let receivers_of = |run: &WindowRun<'_>| -> Vec<String> {
-        let telling =
-            nights.clone().flat_map(|report| &report.status).filter(|status| tells(status, run.maintenance.name()));
-        telling.flat_map(|status| &status.outbox).flat_map(|entry| entry.delivered_to.clone()).collect()
-    };
-
-    let mut informed = results.runs.first().map_or_default(receivers_of);
+    let mut informed = results.runs.first().map_or_default(|run| receivers_of(run, earlier));
     for run in &results.runs {
-        let receivers = receivers_of(run);
+        let receivers = receivers_of(run, earlier);
         informed.retain(|name| receivers.contains(name));
     }
     informed
+}
+
+/// The receivers that have accepted the message of a night with this run's result.
+fn receivers_of(run: &WindowRun<'_>, reports: &[MaintenanceReport]) -> Vec<String> {
+    let nights = reports.iter().filter(|report| report.spec.kind == ReportKind::Night.as_str());
+    let telling = nights.flat_map(|report| &report.status).filter(|status| tells(status, run.maintenance.name()));
+    telling.flat_map(|status| &status.outbox).flat_map(|entry| entry.delivered_to.clone()).collect()
 }

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{WindowInput, is_ready_to_report, was_evaluated_in, window_report_name};
-use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportSpec, MaintenanceStatus, WindowSpan};
+use crate::api::v1alpha1::{Maintenance, MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
 use crate::mutant;
@@ -43,15 +43,20 @@ pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
 /// Whether maint was responsible for the occurrence: it ended after `since`, when the configured windows took effect,
 /// or a request was evaluated in it. An occurrence before the installation, or before its window was added, is not.
 pub fn was_covered(input: &WindowInput<'_>, since: Timestamp) -> bool {
-    // A window that was moved keeps its name, so the ID alone may stand for other hours.
-    let existed = |run: &Maintenance| {
-        let started = run.status.as_ref().and_then(MaintenanceStatus::started_at);
-        let window = run.status.as_ref().and_then(|status| status.window.as_ref());
-        let since = started.filter(|_| window.is_some_and(|window| window.occurrence == input.span.occurrence));
-        since.or(run.created()) <= input.span.ends_at.instant()
-    };
     input.span.ends_at.instant().is_some_and(|ended| ended >= since)
-        || input.maintenances.iter().any(|run| was_evaluated_in(input.span, run) && existed(run))
+        || input.maintenances.iter().any(|run| was_evaluated_in(input.span, run) && existed_in(input.span, run))
+}
+
+/// Whether the run is no newer than the end of the occurrence. A window that was moved keeps its name, so the ID alone
+/// may stand for other hours.
+fn existed_in(span: &WindowSpan, run: &Maintenance) -> bool {
+    let started = match &run.status {
+        Some(status) if status.window.as_ref().is_some_and(|window| window.occurrence == span.occurrence) => {
+            status.started_at()
+        }
+        _ => None,
+    };
+    started.or(run.created()) <= span.ends_at.instant()
 }
 
 /// Whether the report for this window occurrence is due.

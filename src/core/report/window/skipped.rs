@@ -10,7 +10,6 @@ use crate::scheduling::backlog;
 /// The unattended requests that are still pending, oldest first.
 pub(super) fn find(input: &WindowInput<'_>, facts: &Facts) -> Vec<Skipped> {
     let late = backlog::overdue(facts, input.settings, input.now);
-    let is_overdue = |name: &str| late.iter().any(|one| !one.is_intended && one.request.metadata.name == name);
 
     let (ends, stopped) = (input.span.ends_at.instant().unwrap_or(input.now), stopped_by(input));
     let mut found: Vec<Skipped> = input
@@ -21,7 +20,8 @@ pub(super) fn find(input: &WindowInput<'_>, facts: &Facts) -> Vec<Skipped> {
         .filter(|maintenance| maintenance.created().is_none_or(|at| at < ends))
         .filter(|maintenance| uses_window(input, maintenance))
         .map(|maintenance| {
-            skip(maintenance, cause(input, maintenance, stopped.as_deref()), is_overdue(maintenance.name()))
+            let is_overdue = late.iter().any(|one| !one.is_intended && one.request.metadata.name == maintenance.name());
+            skip(maintenance, cause(input, maintenance, stopped.as_deref()), is_overdue)
         })
         .collect();
     found.sort_by_cached_key(|skipped| (skipped.reported.requested_at.clone(), skipped.reported.maintenance.clone()));
@@ -62,12 +62,6 @@ fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
 fn cause(input: &WindowInput<'_>, maintenance: &Maintenance, stopped: Option<&str>) -> WaitStatus {
     let waited = maintenance.status.as_ref().and_then(|status| status.waited.clone());
     let waited = waited.filter(|waited| waited.ends_at.instant() > input.span.starts_at.instant());
-    let of_window = |reason: Reason, message: &str| WaitStatus {
-        gate: GateId::Window.to_string(),
-        reason: reason.to_string(),
-        message: message.to_owned(),
-        ..WaitStatus::default()
-    };
     let reason = waited.as_ref().and_then(|waited| waited.reason.parse::<Reason>().ok());
     match (reason, stopped, waited) {
         (Some(Reason::WindowStopped | Reason::WindowTooShort), Some(why), _) | (_, Some(why), None) => {
@@ -84,6 +78,16 @@ fn cause(input: &WindowInput<'_>, maintenance: &Maintenance, stopped: Option<&st
             message: "maint did not evaluate the request while the window was open".to_owned(),
             ..WaitStatus::default()
         },
+    }
+}
+
+/// A wait that gate `window` has caused.
+fn of_window(reason: Reason, message: &str) -> WaitStatus {
+    WaitStatus {
+        gate: GateId::Window.to_string(),
+        reason: reason.to_string(),
+        message: message.to_owned(),
+        ..WaitStatus::default()
     }
 }
 

@@ -94,15 +94,15 @@ pub fn install_access(settings: &Settings) -> BTreeSet<Access> {
         (RBAC, "clusterrolebindings", ""),
         ("apps", "deployments", settings.namespace.as_str()),
     ];
-    let create = |(group, resource, namespace): (&'static str, &'static str, &str)| Access {
+    let needed = kinds.into_iter().map(|(group, resource, namespace)| Access {
         account: None,
         verb: "create",
         group,
         resource,
         namespace: namespace.to_owned(),
         name: String::new(),
-    };
-    kinds.into_iter().map(create).collect()
+    });
+    needed.collect()
 }
 
 #[cfg(test)]

@@ -39,19 +39,24 @@ fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, 
 
 /// The pods that this configuration lets maint create.
 pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight> {
-    let paths = sentinels(facts).filter_map(|(_, path)| path.ok()).filter(|_| settings.kured.sentinel.is_enabled());
-    let examines = settings.action.pod.enabled && crate::gates::host::GATE.policy(settings) != Policy::Off;
-    let example_image = settings.image.clone().unwrap_or_else(|| "registry.k8s.io/pause:3.10".to_owned());
-    let others = [
-        (settings.action.pod.enabled, Preflight::ActionPod),
-        (settings.canary.enabled, Preflight::Canary),
-        (examines, Preflight::Host),
-        (settings.pre_pulls(), Preflight::Pull { image: example_image, is_always: false }),
-    ];
-    paths
-        .map(Preflight::Sentinel)
-        .chain(others.into_iter().filter_map(|(enabled, pod)| enabled.then_some(pod)))
-        .collect()
+    let mut pods = BTreeSet::new();
+    if settings.kured.sentinel.is_enabled() {
+        pods.extend(sentinels(facts).filter_map(|(_, path)| path.ok()).map(Preflight::Sentinel));
+    }
+    if settings.action.pod.enabled {
+        pods.insert(Preflight::ActionPod);
+        if crate::gates::host::GATE.policy(settings) != Policy::Off {
+            pods.insert(Preflight::Host);
+        }
+    }
+    if settings.canary.enabled {
+        pods.insert(Preflight::Canary);
+    }
+    if settings.pre_pulls() {
+        let example_image = settings.image.clone().unwrap_or_else(|| "registry.k8s.io/pause:3.10".to_owned());
+        pods.insert(Preflight::Pull { image: example_image, is_always: false });
+    }
+    pods
 }
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
@@ -116,14 +121,19 @@ fn check_image(input: &Input<'_>, image: &PodImage<'_>) -> Option<CheckResult> {
     if let Some((why, remedy)) = image.obstacle() {
         return Some(CheckResult::new(Status::Block, None, why).help(remedy));
     }
-    let lacks = |node: &&Node| image.seems_missing_on(node, input.facts) && !node.is_ignored(input.settings);
-    let nodes: Vec<&Node> = input.facts.nodes.valid().filter(lacks).collect();
+
+    let lacking = input.facts.nodes.valid().filter(|node| image.seems_missing_on(node, input.facts));
+    let nodes: Vec<&Node> = lacking.filter(|node| !node.is_ignored(input.settings)).collect();
+    if nodes.is_empty() {
+        return None;
+    }
+
     let names = list(nodes.iter().map(|node| &node.metadata.name), MAX_NAMES);
     let message = format!("image {} cannot be pulled, and seems to be missing on {names}", image.name);
     let mut result = CheckResult::new(Status::Warn, None, message);
     result.remedy.extend(nodes.iter().take(MAX_NAMES).map(|node| image.remedy(node)));
     result.remedy.dedup();
-    (!nodes.is_empty()).then(|| result.help("if you have just loaded it, check again in five minutes"))
+    Some(result.help("if you have just loaded it, check again in five minutes"))
 }
 
 fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {

@@ -39,7 +39,9 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results.extend(look_alikes(input.facts).iter().map(|found| {
         CheckResult::new(Status::Warn, Some(Reason::NamespaceNotTrusted), found.to_string()).help(found.remedy())
     }));
-    if let Some(live) = input.live.filter(|_| input.stage == Stage::BeforeInstall) {
+    if input.stage == Stage::BeforeInstall
+        && let Some(live) = input.live
+    {
         results.push(match &live.denied {
             Observation::Known { value, .. } if value.is_empty() => {
                 CheckResult::pass("you may create maint's CRDs, roles and Deployment")

@@ -72,9 +72,10 @@ fn check_receivers(input: &Input<'_>) -> Vec<CheckResult> {
 
 fn check_heartbeat(input: &Input<'_>) -> Option<CheckResult> {
     let why = crate::setup::heartbeat::why_needed(input.facts, input.settings)?;
-    input.settings.notify.heartbeat.is_empty().then(|| {
-        CheckResult::new(Status::Warn, None, why).help("add a [[notify.heartbeat]] (runbooks/guide/notifications.md)")
-    })
+    if !input.settings.notify.heartbeat.is_empty() {
+        return None;
+    }
+    Some(CheckResult::new(Status::Warn, None, why).help("add a [[notify.heartbeat]] (runbooks/guide/notifications.md)"))
 }
 
 fn check_prometheus(input: &Input<'_>) -> Option<CheckResult> {

@@ -23,23 +23,28 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
         ))];
     }
 
+    let blocks_every_node = review.blocks_every_node();
+    let mut results: Vec<CheckResult> = obstacles.into_iter().map(|one| result_of(one, blocks_every_node)).collect();
+    for message in &review.bypasses {
+        results.push(CheckResult::new(Status::Warn, Some(Reason::UpgradeNotGated), message));
+    }
+    results
+}
+
+fn result_of(obstacle: &Obstacle, blocks_every_node: bool) -> CheckResult {
     // What is unknown or only predicted may pass before the next window, and matters less while some node can reboot.
-    let is_useless = review.blocks_every_node();
-    let result = |obstacle: &Obstacle| {
-        let counts = obstacle.is_lasting && (obstacle.status == Status::Block || is_useless);
-        let status = if counts { obstacle.status } else { Status::Warn };
-        let verb = match obstacle.status {
-            Status::Block => "blocks",
-            Status::Warn => "after the first reboot, blocks",
-            _ if obstacle.is_during_run => "blocks",
-            _ => "may block",
-        };
-        let when = if obstacle.is_during_run { " now, while a run is in progress" } else { "" };
-        let message = format!("{verb} {}{when}", obstacle.where_it_blocks());
-        CheckResult { remedy: lines(obstacle), ..CheckResult::new(status, Some(obstacle.reason), message) }
+    let counts = obstacle.is_lasting && (obstacle.status == Status::Block || blocks_every_node);
+    let status = if counts { obstacle.status } else { Status::Warn };
+
+    let verb = match obstacle.status {
+        Status::Block => "blocks",
+        Status::Warn => "after the first reboot, blocks",
+        _ if obstacle.is_during_run => "blocks",
+        _ => "may block",
     };
-    let bypass = |message: &String| CheckResult::new(Status::Warn, Some(Reason::UpgradeNotGated), message);
-    obstacles.into_iter().map(result).chain(review.bypasses.iter().map(bypass)).collect()
+    let when = if obstacle.is_during_run { " now, while a run is in progress" } else { "" };
+    let message = format!("{verb} {}{when}", obstacle.where_it_blocks());
+    CheckResult { remedy: lines(obstacle), ..CheckResult::new(status, Some(obstacle.reason), message) }
 }
 
 /// The lines of `maint init`. A dump for the doctor lacks most sources of the gates, so those are abbreviated.

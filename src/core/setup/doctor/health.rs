@@ -9,20 +9,23 @@ pub(super) const FAMILY: Family =
 
 fn check(input: &Input<'_>) -> Vec<CheckResult> {
     let Some(live) = input.live else { return vec![CheckResult::not_applicable("this needs a live cluster")] };
-    // Families `kured-lock` and `kured-settings` report these, at no lower level.
-    let is_own = |problem: &&HealthEntry| {
-        !matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated | ProblemKind::KuredDoesNotDrain)
-    };
-    // Family `gates` has the present state of what a request has recorded.
-    let obstacles = || input.review.iter().flat_map(|review| &review.obstacles);
-    let is_told =
-        |problem: &HealthEntry| problem.blocked.iter().any(|(_, reason)| obstacles().any(|one| one.reason == *reason));
-    let problems = live.health.problems.iter().filter(is_own).filter(|problem| !is_told(problem));
+    let problems = live.health.problems.iter().filter(|problem| !is_told_by_other_family(problem, input));
     let results: Vec<CheckResult> = problems.map(result_of).collect();
     if results.is_empty() {
         return vec![CheckResult::pass("a leader is elected; no run is held, has failed or is overdue")];
     }
     results
+}
+
+fn is_told_by_other_family(problem: &HealthEntry, input: &Input<'_>) -> bool {
+    // Families `kured-lock` and `kured-settings` report these, at no lower level.
+    if matches!(problem.kind, ProblemKind::LockStuck | ProblemKind::KuredNotGated | ProblemKind::KuredDoesNotDrain) {
+        return true;
+    }
+
+    // Family `gates` has the present state of what a request has recorded.
+    let Some(review) = input.review else { return false };
+    problem.blocked.iter().any(|(_, reason)| review.obstacles.iter().any(|one| one.reason == *reason))
 }
 
 /// The doctor does not suggest itself: the details have what it knows of the cause.

@@ -55,8 +55,7 @@ fn check_rollout(
         Err(_) => "(unknown version)".to_owned(),
     };
     let (updated, desired) = (daemon_set.updated, daemon_set.desired);
-    let mut revisions: Vec<_> =
-        pods.map_or_else(Vec::new, |pods| pods_of(daemon_set, pods).map(|pod| &pod.revision).collect());
+    let mut revisions: Vec<_> = pods_of(daemon_set, pods.unwrap_or_default()).map(|pod| &pod.revision).collect();
     revisions.sort_unstable();
     revisions.dedup();
     if daemon_set.is_rolled_out() && revisions.len() <= 1 {

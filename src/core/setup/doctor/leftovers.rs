@@ -122,7 +122,9 @@ fn check_cordon(input: &Input<'_>, node: &Node, locks: &NodeLocks, results: &mut
 }
 
 fn check_exclusion(input: &Input<'_>, node: &Node, results: &mut Vec<CheckResult>) {
-    if let Some((message, commands)) = exclusion(node).filter(|_| input.facts.maintenances.is_complete_or_absent()) {
+    if input.facts.maintenances.is_complete_or_absent()
+        && let Some((message, commands)) = exclusion(node)
+    {
         results.push(CheckResult::new(Status::Warn, None, message).help(Command::chain(&commands)));
     }
 }

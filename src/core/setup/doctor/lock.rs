@@ -174,7 +174,7 @@ fn check_lock(
 fn check_holder(location: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
     let object = location.object();
     let free = holder.release_command().with(lock_flag);
-    let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
+    let since = holder.created.map_or_default(|created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
     let (status, reason, message, help) = if let Some(maintenance) = &holder.maintenance {
@@ -216,8 +216,8 @@ fn check_orphaned_lock(
     lock_flag: &str,
     results: &mut Vec<CheckResult>,
 ) {
-    let of = |set: &&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
-    let carrier = input.facts.daemon_sets.valid().find(of);
+    let mut sets = input.facts.daemon_sets.valid();
+    let carrier = sets.find(|set| set.metadata.namespace == location.namespace && set.metadata.name == location.name);
     if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && !holders.is_empty() {
         let message = format!("{} has a lock but does not run kured", location.object());
         let commands: Vec<Command> = holders.iter().map(|holder| holder.release_command().with(lock_flag)).collect();

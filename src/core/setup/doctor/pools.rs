@@ -14,7 +14,22 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
         return Vec::new();
     }
     let fleet = Fleet::from_facts(facts, settings);
-    let describe = |pool: &Pool| match fleet.size(pool) {
+    let mut results: Vec<CheckResult> = settings.pools.iter().map(|pool| check_pool(pool, &fleet)).collect();
+
+    let limit = fleet.total_limit();
+    if let Some(slots) = kured_concurrency(facts)
+        && u32::try_from(slots).is_ok_and(|slots| slots < limit)
+    {
+        let message = format!("the limits allow {limit} runs at once, but kured's --concurrency allows {slots}");
+        let daemon_sets: Vec<_> = facts.daemon_sets.valid().collect();
+        let place = super::lock::places(&daemon_sets, Flag::Concurrency);
+        results.push(CheckResult::new(Status::Warn, None, message).help(format!("set {place}: {limit}")));
+    }
+    results
+}
+
+fn check_pool(pool: &Pool, fleet: &Fleet<'_>) -> CheckResult {
+    match fleet.size(pool) {
         0 => CheckResult::new(Status::Warn, None, format!("pool {} has no nodes", pool.name)).help(format!(
             "compare its selector, and those of the pools before it, with {}",
             code!("kubectl get nodes --show-labels")
@@ -25,17 +40,7 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
             count(size, "node"),
             fleet.describe_limit(pool)
         )),
-    };
-    let mut results: Vec<CheckResult> = settings.pools.iter().map(describe).collect();
-    let limit = fleet.total_limit();
-    if let Some(slots) = kured_concurrency(facts).filter(|slots| u32::try_from(*slots).is_ok_and(|slots| slots < limit))
-    {
-        let message = format!("the limits allow {limit} runs at once, but kured's --concurrency allows {slots}");
-        let daemon_sets: Vec<_> = facts.daemon_sets.valid().collect();
-        let place = super::lock::places(&daemon_sets, Flag::Concurrency);
-        results.push(CheckResult::new(Status::Warn, None, message).help(format!("set {place}: {limit}")));
     }
-    results
 }
 
 #[cfg(test)]

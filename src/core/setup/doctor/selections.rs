@@ -12,22 +12,20 @@ pub(super) fn check(facts: &Facts, settings: &Settings) -> Vec<CheckResult> {
     if facts.nodes.known().is_none_or(|all| all.len() != nodes.len()) {
         return Vec::new();
     }
-    let warning = |message: String, help: &str| CheckResult::new(Status::Warn, None, message).help(help);
+
     let mut results = Vec::new();
     for hook in &settings.hooks {
         if !nodes.iter().any(|node| hook.selector.selector().matches(&node.metadata.labels)) {
             let message =
                 format!("hook {} selects no node (`{}`), so nodes reboot without it", hook.name, hook.selector);
-            results.push(warning(
-                message,
-                &format!("compare its selector with {}", code!("kubectl get nodes --show-labels")),
-            ));
+            let help = format!("compare its selector with {}", code!("kubectl get nodes --show-labels"));
+            results.push(CheckResult::new(Status::Warn, None, message).help(help));
         }
     }
     for name in &settings.limits.ignore_nodes {
         if !nodes.iter().any(|node| node.metadata.name == *name) {
             let message = format!("[limits] ignore_nodes names {name}, which is not a node of this cluster");
-            results.push(warning(message, "correct or remove the name"));
+            results.push(CheckResult::new(Status::Warn, None, message).help("correct or remove the name"));
         }
     }
     results

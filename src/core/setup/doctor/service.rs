@@ -91,21 +91,22 @@ fn check_policy(
 }
 
 fn check_history(input: &Input<'_>, live: &Live) -> Option<CheckResult> {
-    (live.stored >= LONG_HISTORY && input.settings.retention.days == 0).then(|| {
-        let message = format!(
-            "{} runs and reports are stored and retention is off, so they fill etcd and slow down subcommands",
-            live.stored
-        );
-        CheckResult::new(Status::Warn, None, message).help("set [retention] days = 90")
-    })
+    if live.stored < LONG_HISTORY || input.settings.retention.days != 0 {
+        return None;
+    }
+
+    let message = format!(
+        "{} runs and reports are stored and retention is off, so they fill etcd and slow down subcommands",
+        live.stored
+    );
+    Some(CheckResult::new(Status::Warn, None, message).help("set [retention] days = 90"))
 }
 
 /// A dump has the pods of all namespaces.
 fn check_dump(input: &Input<'_>, results: &mut Vec<CheckResult>) {
     let (label, value) = names::LABEL_OWN_PODS;
-    let is_own = |pod: &&Pod| pod.metadata.labels.get(label).is_some_and(|found| found == value);
-    if let Some(pods) = read(SourceId::TargetPods, &input.facts.target_pods, results) {
-        let pods: Vec<&Pod> = pods.into_iter().filter(is_own).collect();
+    if let Some(mut pods) = read(SourceId::TargetPods, &input.facts.target_pods, results) {
+        pods.retain(|pod| pod.metadata.labels.get(label).is_some_and(|found| found == value));
         results.push(if pods.is_empty() { not_installed(input) } else { check_replicas(&pods) });
     }
 }

@@ -38,11 +38,10 @@ fn check(input: &Input<'_>) -> Vec<CheckResult> {
     results.extend(UnwrittenSentinel::find(input.facts, input.settings).into_iter().map(sentinel_result));
     if let LockLocations::Found(locations) = find_locks_in(&daemon_sets) {
         for location in locations {
-            let of =
-                |set: &&&DaemonSet| set.metadata.namespace == location.namespace && set.metadata.name == location.name;
-            let Some((label, manager)) =
-                daemon_sets.iter().find(of).and_then(|set| flux_strips_lock(set, &location.key))
-            else {
+            let carrier = daemon_sets
+                .iter()
+                .find(|set| set.metadata.namespace == location.namespace && set.metadata.name == location.name);
+            let Some((label, manager)) = carrier.and_then(|set| flux_strips_lock(set, &location.key)) else {
                 continue;
             };
             let message = format!(

@@ -21,8 +21,11 @@ pub(super) fn uses_flux(input: &ValuesInput<'_>) -> bool {
     }
 
     // Flux's CRDs can outlast its controllers, and a caller may not be allowed to list the releases.
-    let is_controller = |pod: &Pod| pod.metadata.labels.get("app").is_some_and(|app| app == "helm-controller");
-    releases.valid().next().is_some() || facts.target_pods.valid().any(is_controller)
+    releases.valid().next().is_some() || facts.target_pods.valid().any(is_helm_controller)
+}
+
+fn is_helm_controller(pod: &Pod) -> bool {
+    pod.metadata.labels.get("app").is_some_and(|app| app == "helm-controller")
 }
 
 /// Installs maint by a commit.
@@ -60,8 +63,10 @@ pub(super) fn kyverno(input: &ValuesInput<'_>) -> Vec<Step> {
 }
 
 fn has_kyverno(facts: &Facts) -> bool {
-    let is_its =
-        |pod: &Pod| pod.metadata.labels.get("app.kubernetes.io/part-of").is_some_and(|name| name.contains("kyverno"));
     facts.fail_closed_webhooks().any(|webhook| webhook.service.contains("kyverno"))
-        || facts.target_pods.valid().any(is_its)
+        || facts.target_pods.valid().any(is_part_of_kyverno)
+}
+
+fn is_part_of_kyverno(pod: &Pod) -> bool {
+    pod.metadata.labels.get("app.kubernetes.io/part-of").is_some_and(|name| name.contains("kyverno"))
 }

@@ -33,10 +33,6 @@ impl FromStr for Image {
 
     fn from_str(text: &str) -> Result<Self, InvalidImage> {
         let name @ ImageName { repository, tag, digest } = ImageName::parse(text);
-        let is_word = |word: &str, signs: &str| {
-            !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
-        };
-        let is_hash = |hash: &str| hash.len() == 64 && hash.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f'));
         let is_valid = repository.split('/').all(|part| is_word(part, "._-:"))
             && tag.is_none_or(|tag| is_word(tag, "._-"))
             && digest.is_none_or(|digest| digest.strip_prefix("sha256:").is_some_and(is_hash));
@@ -50,6 +46,15 @@ impl FromStr for Image {
             Ok(image)
         }
     }
+}
+
+/// Whether the text is not empty, and has only ASCII letters, digits and these signs.
+fn is_word(text: &str, signs: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+}
+
+fn is_hash(text: &str) -> bool {
+    text.len() == 64 && text.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f'))
 }
 
 impl fmt::Display for Image {
@@ -74,13 +79,15 @@ impl Image {
             Some(format!("{} ({found})", node.metadata.name))
         });
         let others: Vec<String> = others.collect();
-        (!others.is_empty()).then(|| {
-            format!(
-                "the image is for {built}, and cannot run on {}, unless they have an archive of their own: see \
-                 \"Another architecture\" in deploy/image/README.md",
-                text::list(&others, MAX_NODES)
-            )
-        })
+        if others.is_empty() {
+            return None;
+        }
+
+        Some(format!(
+            "the image is for {built}, and cannot run on {}, unless they have an archive of their own: see \
+             \"Another architecture\" in deploy/image/README.md",
+            text::list(&others, MAX_NODES)
+        ))
     }
 }
 

@@ -16,11 +16,8 @@ pub(super) fn all_flags(facts: &Facts) -> impl Iterator<Item = Flags> + '_ {
 
 /// Adds the window of the first kured that has one, or else an example.
 pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
-    let is_limited = |flags: &Flags| {
-        [Flag::RebootDays, Flag::StartTime, Flag::EndTime].iter().any(|flag| flags.origin(*flag) != FlagOrigin::Default)
-    };
     let found: Vec<Window> =
-        all_flags(facts).filter(is_limited).filter_map(|flags| Window::from_flags(&flags).ok()).collect();
+        all_flags(facts).filter(has_own_window).filter_map(|flags| Window::from_flags(&flags).ok()).collect();
     let Some((first, windows)) = found.first().and_then(|first| Some((first, first.to_windows()?))) else {
         let zone = all_flags(facts).find_map(|flags| Window::from_flags(&flags).ok()?.zone());
         let keys = format!(
@@ -37,6 +34,10 @@ pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
     file.add(&(sentences.join(". ") + "."), &keys.join("\n\n"));
 }
 
+fn has_own_window(flags: &Flags) -> bool {
+    [Flag::RebootDays, Flag::StartTime, Flag::EndTime].iter().any(|flag| flags.origin(*flag) != FlagOrigin::Default)
+}
+
 fn keys_of(window: &config::Window) -> String {
     let config::Window { name, days, start, end, zone, .. } = window;
     let days: Vec<String> = days.iter().flatten().map(|day| quoted(&day.to_string())).collect();
@@ -50,11 +51,7 @@ fn keys_of(window: &config::Window) -> String {
 
 /// Adds the Prometheus that kured queries, because kured will query maint in its place.
 pub(super) fn add_alerts(file: &mut Proposal, facts: &Facts) {
-    let prometheus = |flags: Flags| {
-        let url = flags.text(Flag::PrometheusUrl).ok().filter(|url| !url.is_empty() && !url.contains("/kured/"))?;
-        Some((redact_urls(&url), flags))
-    };
-    let Some((url, flags)) = all_flags(facts).find_map(prometheus) else { return };
+    let Some((url, flags)) = all_flags(facts).find_map(|flags| Some((prometheus_url(&flags)?, flags))) else { return };
     let comment = "kured waits for the alerts of this Prometheus. Once kured queries maint instead, maint does.";
     file.add(comment, "[kured]");
     file.set(&format!("prometheus = {}", quoted(&url)));
@@ -85,6 +82,12 @@ pub(super) fn add_alerts(file: &mut Proposal, facts: &Facts) {
             file.add(&comment, "ignore_alerts = []");
         }
     }
+}
+
+/// The redacted URL that kured queries, unless that is already maint's.
+fn prometheus_url(flags: &Flags) -> Option<String> {
+    let url = flags.text(Flag::PrometheusUrl).ok().filter(|url| !url.is_empty() && !url.contains("/kured/"))?;
+    Some(redact_urls(&url))
 }
 
 /// The names that a filter lists.

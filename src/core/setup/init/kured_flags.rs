@@ -44,79 +44,78 @@ enum Change {
 
 /// The steps for each kured that does not query maint yet, or does not leave the drain to it.
 pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
-    let step = |set: &DaemonSet| {
-        let container = kured_container(set)?;
-        let current = Flags::from_container(container, Some(NODE));
-        let is_connected =
-            current.text(Flag::PrometheusUrl).is_ok_and(|url| validate_url(&url, NODE, settings).is_ok());
+    facts.daemon_sets.valid().filter_map(|set| steps_for(set, facts, settings)).flatten().collect()
+}
 
-        // The selector is set only together with the URL, or after it. Alone, it would let kured reboot undrained nodes.
-        let mut flags = if is_connected { Vec::new() } else { missing(container, settings) };
-        let selector = current.text(Flag::DrainPodSelector).unwrap_or_default();
-        let sets_selector = current.supports_drain_selector() && selector != DRAIN_SELECTOR;
-        if sets_selector {
-            flags.push((Flag::DrainPodSelector, DRAIN_SELECTOR.to_owned()));
-        }
-        if flags.is_empty() {
-            return None;
-        }
+/// `None` if the DaemonSet is not kured's, or needs no change.
+fn steps_for(set: &DaemonSet, facts: &Facts, settings: &Settings) -> Option<Vec<Step>> {
+    let container = kured_container(set)?;
+    let current = Flags::from_container(container, Some(NODE));
+    let is_connected = current.text(Flag::PrometheusUrl).is_ok_and(|url| validate_url(&url, NODE, settings).is_ok());
 
-        let release = set.metadata.annotations.get(Manager::HELM_ANNOTATION).map(String::as_str);
-        let source = reconciler(facts, set, release);
-        let (how, change) = change(set, container, &flags, source.as_deref(), release);
-        let (is_run, mut lines) = match change {
-            Change::Run(command) => (true, vec![command]),
-            Change::Edit(text) => (false, text.iter().map(Command::verbatim).collect()),
-        };
+    // The selector is set only together with the URL, or after it. Alone, it would let kured reboot undrained nodes.
+    let mut flags = if is_connected { Vec::new() } else { missing(container, settings) };
+    let selector = current.text(Flag::DrainPodSelector).unwrap_or_default();
+    let sets_selector = current.supports_drain_selector() && selector != DRAIN_SELECTOR;
+    if sets_selector {
+        flags.push((Flag::DrainPodSelector, DRAIN_SELECTOR.to_owned()));
+    }
+    if flags.is_empty() {
+        return None;
+    }
 
-        let mut first = String::new();
-        if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
-            // kured's chart has no value for it.
-            first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
-            let patch = json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}});
-            // A reconciler would undo the patch.
-            if source.is_none() {
-                lines.insert(0, patch_command(set, "merge", &patch));
-            }
-        }
-        let is_set = |variable: &String| container.env.iter().any(|(name, _)| name == variable);
-        let variables: Vec<String> = flags.iter().map(|(flag, _)| flag.variable()).filter(is_set).collect();
-        if !variables.is_empty() {
-            let names = variables.join(", ");
-            let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
-            if source.is_none() && chart_version(set).is_none() {
-                let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
-                lines.push(command!("kubectl -n {namespace} set env daemonset {name} {}-", variables.join("- ")));
-            }
-        }
-
-        if sets_selector && !selector.is_empty() {
-            let _ = write!(
-                first,
-                " This replaces its --drain-pod-selector {selector}; set that again if you remove maint."
-            );
-        }
-
-        let name = set.metadata.full_name();
-        let text = if is_connected {
-            format!(
-                "Let kured leave the drain to maint (DaemonSet {name}), so that pods can stay for a reboot.{first}{how}"
-            )
-        } else {
-            format!(
-                "Connect kured (DaemonSet {name}). Until then it reboots nodes without asking maint, and afterwards only in \
-                 mode \"auto\" or \"approve\".{first}{how}"
-            )
-        };
-        let finish = rollout::finish(set);
-        Some(if is_run {
-            vec![Step::new(&text, lines.into_iter().chain([finish]))]
-        } else {
-            let words = "Once that change has reached the cluster, let kured's pods be replaced.";
-            vec![Step::new(&text, lines), Step::new(words, [finish])]
-        })
+    let release = set.metadata.annotations.get(Manager::HELM_ANNOTATION).map(String::as_str);
+    let source = reconciler(facts, set, release);
+    let (how, change) = change(set, container, &flags, source.as_deref(), release);
+    let (is_run, mut lines) = match change {
+        Change::Run(command) => (true, vec![command]),
+        Change::Edit(text) => (false, text.iter().map(Command::verbatim).collect()),
     };
-    facts.daemon_sets.valid().filter_map(step).flatten().collect()
+
+    let mut first = String::new();
+    if let Some(policy) = dns_policy(facts, set, &with_flags(container, &flags), settings) {
+        // kured's chart has no value for it.
+        first = format!(" Its pods need dnsPolicy {policy} to resolve maint's Service.");
+        let patch = json!({"spec": {"template": {"spec": {"dnsPolicy": policy}}}});
+        // A reconciler would undo the patch.
+        if source.is_none() {
+            lines.insert(0, patch_command(set, "merge", &patch));
+        }
+    }
+    let mut variables: Vec<String> = flags.iter().map(|(flag, _)| flag.variable()).collect();
+    variables.retain(|variable| container.env.iter().any(|(name, _)| name == variable));
+    if !variables.is_empty() {
+        let names = variables.join(", ");
+        let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
+        if source.is_none() && chart_version(set).is_none() {
+            let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
+            lines.push(command!("kubectl -n {namespace} set env daemonset {name} {}-", variables.join("- ")));
+        }
+    }
+
+    if sets_selector && !selector.is_empty() {
+        let _ =
+            write!(first, " This replaces its --drain-pod-selector {selector}; set that again if you remove maint.");
+    }
+
+    let name = set.metadata.full_name();
+    let text = if is_connected {
+        format!(
+            "Let kured leave the drain to maint (DaemonSet {name}), so that pods can stay for a reboot.{first}{how}"
+        )
+    } else {
+        format!(
+            "Connect kured (DaemonSet {name}). Until then it reboots nodes without asking maint, and afterwards only in \
+             mode \"auto\" or \"approve\".{first}{how}"
+        )
+    };
+    let finish = rollout::finish(set);
+    Some(if is_run {
+        vec![Step::new(&text, lines.into_iter().chain([finish]))]
+    } else {
+        let words = "Once that change has reached the cluster, let kured's pods be replaced.";
+        vec![Step::new(&text, lines), Step::new(words, [finish])]
+    })
 }
 
 fn argument((flag, value): &(Flag, String)) -> String {
@@ -179,17 +178,19 @@ fn chart_values(container: &Container, flags: &[(Flag, String)]) -> Vec<(&'stati
 fn reconciler(facts: &Facts, set: &DaemonSet, release: Option<&str>) -> Option<String> {
     let (labels, annotations) = (&set.metadata.labels, &set.metadata.annotations);
     let manager = Manager::find(|key| labels.get(key).cloned(), |key| annotations.get(key).cloned());
-    let continuous = manager.filter(|manager| !matches!(manager, Manager::Helm(_)));
+    if let Some(manager) = manager
+        && !matches!(manager, Manager::Helm(_))
+    {
+        return Some(manager.to_string());
+    }
+
     // The Helm controller of k3s and RKE2 keeps the Job that installed a HelmChart.
-    let helm_chart = release.filter(|release| {
-        facts.jobs.valid().any(|job| job.metadata.name.strip_prefix("helm-install-") == Some(*release))
-    });
-    continuous
-        .map(|manager| manager.to_string())
-        .or_else(|| helm_chart.map(|name| format!("HelmChart {name}")))
-        .or_else(|| {
-            labels.contains_key("objectset.rio.cattle.io/hash").then(|| "its auto-deployed manifest".to_owned())
-        })
+    if let Some(release) = release
+        && facts.jobs.valid().any(|job| job.metadata.name.strip_prefix("helm-install-") == Some(release))
+    {
+        return Some(format!("HelmChart {release}"));
+    }
+    labels.contains_key("objectset.rio.cattle.io/hash").then(|| "its auto-deployed manifest".to_owned())
 }
 
 /// The version of kured's chart, if that has rendered the DaemonSet. Its older releases have the short label.

@@ -56,11 +56,12 @@ impl Prometheus {
         labels.remove(PART_OF.0);
         let all: Labels = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).chain([PART_OF]).collect();
         let of_namespace = Labels::from_iter([("kubernetes.io/metadata.name", namespace)]);
-        let selects_objects = |selector: &Option<LabelSelector>| selector.as_ref().is_some_and(|by| by.matches(&all));
-        let selects_namespace = |selector: &Option<LabelSelector>| {
-            selector.as_ref().map_or(self.metadata.namespace == namespace, |by| by.matches(&of_namespace))
-        };
-        (self.objects.iter().all(selects_objects) && self.namespaces.iter().all(selects_namespace)).then_some(labels)
+        let selects_objects = self.objects.iter().all(|selector| selector.as_ref().is_some_and(|by| by.matches(&all)));
+        let selects_namespace = self.namespaces.iter().all(|selector| match selector {
+            Some(by) => by.matches(&of_namespace),
+            None => self.metadata.namespace == namespace,
+        });
+        (selects_objects && selects_namespace).then_some(labels)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::drain::{
 };
 use crate::facts::{Facts, MaintenanceSummary};
 use crate::gates::{BatchEvaluation, drain_input};
-use crate::kured::{Flags, lint_flags};
+use crate::kured::lint_flags;
 use crate::preview::obstacles::{Obstacle, at_sources, distinct};
 use crate::text::list;
 
@@ -49,12 +49,10 @@ impl Review {
             let fixes = || pods().filter_map(|one| one.fix.as_ref());
 
             lines.extend(pods().map(|one| format!("{} on {}: {}", one.pod, one.node, one.needs)));
-            lines.push(
-                purpose.map_or_else(
-                    || "no single command pins such a pod".to_owned(),
-                    |purpose| format!("{purpose}, run:"),
-                ),
-            );
+            lines.push(match purpose {
+                Some(purpose) => format!("{purpose}, run:"),
+                None => "no single command pins such a pod".to_owned(),
+            });
             lines.extend(distinct(fixes().map(|fix| &fix.command)).map(|command| format!("  {command}")));
             lines.extend(at_sources(fixes().filter_map(|fix| fix.at_source.as_ref()), is_brief));
         }
@@ -145,9 +143,9 @@ fn of_gates(facts: &mut Facts, settings: &Settings, now: Timestamp) -> Review {
     }
     Obstacle::generalize(&mut found, nodes.len());
 
+    let effects = findings.iter().flatten().flat_map(Finding::lasting_effects);
     // A manual run does not wait for a pod that blocks kured, but an unattended one does.
-    let is_other = |part: &&Problem| part.reason != Reason::KuredBlockingPod && !is_predicted(part.reason);
-    let effects = findings.iter().flatten().flat_map(Finding::lasting_effects).filter(is_other);
+    let effects = effects.filter(|part| part.reason != Reason::KuredBlockingPod && !is_predicted(part.reason));
     let bypasses = effects.clone().filter(|part| part.reason == Reason::UpgradeNotGated);
     let bypasses = distinct(bypasses.map(|part| &part.message)).cloned().collect();
     let lasting_effects = distinct(effects.map(|part| &part.message)).cloned().collect();
@@ -199,8 +197,9 @@ fn findings_of(
     let unattended = BatchEvaluation { settings: &only_workloads, trigger: Trigger::Unattended, ..manual };
 
     let drains = unattended.map(facts, nodes, |facts, at, replacements| {
-        let old = findings[at].iter_mut().find(|finding| finding.gate == GateId::Workloads);
-        if let Some((old, new)) = old.zip(replacements.into_iter().find(|finding| finding.gate == GateId::Workloads)) {
+        if let Some(old) = findings[at].iter_mut().find(|finding| finding.gate == GateId::Workloads)
+            && let Some(new) = replacements.into_iter().find(|finding| finding.gate == GateId::Workloads)
+        {
             *old = new;
         }
 
@@ -217,20 +216,22 @@ fn is_predicted(reason: Reason) -> bool {
 
 /// The problems of a finding that waiting is not certain to resolve. In a large cluster, only the worst is known.
 fn persistent_problems(finding: &Finding) -> Vec<Problem> {
-    let persists = |part: &Problem| {
-        (part.status >= Status::Unknown || (part.status == Status::Warn && is_predicted(part.reason)))
-            && part.outlook.heals != SelfResolving::Yes
-    };
-    finding.problems_where(persists)
+    finding.problems_where(|part| {
+        let blocks = part.status >= Status::Unknown || (part.status == Status::Warn && is_predicted(part.reason));
+        blocks && part.outlook.heals != SelfResolving::Yes
+    })
 }
 
 /// The problems of kured's flags, one by one. Its gate would report only the worst.
 fn of_kured(facts: &Facts, settings: &Settings, now: Timestamp) -> Vec<Obstacle> {
-    let with_remedies = |flags: Flags| {
-        let issues = lint_flags(&flags, NODE, settings, now);
-        issues.into_iter().map(move |issue| (issue.clone(), issue.remedy(&flags, settings)))
-    };
-    let issues: BTreeSet<_> = all_flags(facts).flat_map(with_remedies).collect();
+    let mut issues = BTreeSet::new();
+    for flags in all_flags(facts) {
+        for issue in lint_flags(&flags, NODE, settings, now) {
+            let remedy = issue.remedy(&flags, settings);
+            issues.insert((issue, remedy));
+        }
+    }
+
     let blocking = issues
         .into_iter()
         .filter(|(issue, _)| issue.status >= Status::Unknown && issue.reason != Reason::KuredWindowTooNarrow);

@@ -44,7 +44,6 @@ pub(super) fn word(value: &str) -> String {
 /// The steps that the cluster does not show as done. `image` is the one in the values.
 pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image>, needs_trigger: bool) -> Vec<Step> {
     let facts = input.init.facts;
-    let is_talos = |node: &Node| node.distribution == Distribution::Talos;
 
     let mut steps: Vec<Step> =
         provide_image(input, image).into_iter().chain(gitops::kyverno(input)).chain(install(input, file)).collect();
@@ -73,6 +72,10 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
     };
     steps.push(Step::new(&words, [command!("maint doctor")]));
     steps
+}
+
+fn is_talos(node: &Node) -> bool {
+    node.distribution == Distribution::Talos
 }
 
 /// Adds the step for the problems that would block the first reboot.
@@ -111,12 +114,12 @@ fn provide_image(input: &ValuesInput<'_>, image: Option<&Image>) -> Option<Step>
     // A node's list of images may be incomplete. The image of a running installation counts as loaded unless the list
     // says otherwise, and any other only if it is listed.
     let (parts, is_running) = (ImageName::parse(&name), input.installed_image().as_ref() == image);
-    let lacks = |node: &&Node| match &node.local_images {
+    let mut lacking: Vec<&Node> = nodes().collect();
+    lacking.retain(|node| match &node.local_images {
         Some(_) if is_running => input.init.facts.seems_to_lack_image(node, &parts),
         Some(listed) => listed.size_of(&parts).is_none(),
         None => !is_running,
-    };
-    let lacking: Vec<&Node> = nodes().filter(lacks).collect();
+    });
     if lacking.is_empty() {
         return None;
     }
@@ -148,8 +151,10 @@ fn install(input: &ValuesInput<'_>, file: &Values) -> Option<Step> {
     };
 
     if gitops::uses_flux(input) {
-        let update = || Step::new(&words.replace("apply them", "commit them"), [gitops::watch_release(input)]);
-        return Some(if input.installed.is_some() { update() } else { gitops::commit_release(input) });
+        if input.installed.is_none() {
+            return Some(gitops::commit_release(input));
+        }
+        return Some(Step::new(&words.replace("apply them", "commit them"), [gitops::watch_release(input)]));
     }
 
     let chart = input.chart.map_or("deploy/chart".to_owned(), |chart| format!("{} --version {VERSION}", word(chart)));

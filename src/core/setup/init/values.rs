@@ -52,7 +52,11 @@ pub struct Values {
 pub fn values(input: &ValuesInput<'_>) -> Values {
     let facts = input.init.facts;
     // Without a name, a released chart has the image of its version.
-    let image = input.image.cloned().or_else(|| input.installed_image().filter(|_| input.chart.is_none()));
+    let image = match input.image {
+        Some(image) => Some(image.clone()),
+        None if input.chart.is_some() => None,
+        None => input.installed_image(),
+    };
     let others =
         input.chart.map_or("deploy/chart/values.yaml".to_owned(), |chart| format!("`helm show values {chart}`"));
     let mut file = Values {

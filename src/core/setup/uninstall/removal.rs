@@ -25,6 +25,9 @@ use crate::{command, const_code};
 
 pub use node::exclusion;
 
+const KURED_STILL_QUERIES: &str = "kured still queries maint, and starts no reboot until you remove its flags; \
+                                   remove --drain-pod-selector too, or kured drains no node";
+
 /// What was found.
 #[derive(Default)]
 struct Findings {
@@ -37,9 +40,12 @@ struct Findings {
 }
 
 impl Findings {
-    fn add(&mut self, leftover: String, commands: impl IntoIterator<Item = Command>) {
+    /// Adds a leftover. Its commands are left out unless they are safe now.
+    fn add(&mut self, leftover: String, commands: impl IntoIterator<Item = Command>, is_safe: bool) {
         self.leftovers.push(leftover);
-        self.commands.extend(commands);
+        if is_safe {
+            self.commands.extend(commands);
+        }
     }
 }
 
@@ -51,11 +57,7 @@ pub fn after_removal(input: &HealthInput<'_>, presence: &Presence) -> Option<Hea
         return None;
     }
     let Findings { obstacles, leftovers, commands } = find(input);
-    let kured = queries_any_installation(input.facts).then(|| {
-        "kured still queries maint, and starts no reboot until you remove its flags; \
-         remove --drain-pod-selector too, or kured drains no node"
-            .to_owned()
-    });
+    let kured = queries_any_installation(input.facts).then(|| KURED_STILL_QUERIES.to_owned());
     if leftovers.is_empty() {
         return Some(not_installed(input, kured));
     }
@@ -112,7 +114,7 @@ fn find(input: &HealthInput<'_>) -> Findings {
         let is_involved =
             !own.is_empty() || node.is_cordoned_by_maint() || entries().any(|entry| hold::node_of(entry) == Some(name));
         let is_locked_by_kured = entries().any(|entry| entry.node_id == *name && !entry.is_expired(input.now));
-        if let Some(why) = node::why_rebooting(node, &own, is_locked_by_kured).filter(|_| is_involved) {
+        if is_involved && let Some(why) = node::why_rebooting(node, &own, is_locked_by_kured) {
             found.obstacles.push(format!("{name} may be rebooting, so leave its cordon and kured's lock: {why}"));
             rebooting.push(name);
         }
@@ -120,7 +122,10 @@ fn find(input: &HealthInput<'_>) -> Findings {
 
     for cleanup in cleanups(facts) {
         match cleanup {
-            Ok(cleanup) => found.add(cleanup.to_string(), [cleanup.command()]),
+            Ok(cleanup) => {
+                found.leftovers.push(cleanup.to_string());
+                found.commands.push(cleanup.command());
+            }
             Err(why) if facts.released_pods.valid().next().is_some() => found.leftovers.push(why),
             Err(why) => found.obstacles.push(why),
         }
@@ -128,14 +133,14 @@ fn find(input: &HealthInput<'_>) -> Findings {
     let is_safe = |node: &String| is_known && !rebooting.contains(&node);
     for node in facts.nodes.valid() {
         for (leftover, commands) in node::leftovers(node, input.now) {
-            found.add(leftover, commands.into_iter().filter(|_| is_safe(&node.metadata.name)));
+            found.add(leftover, commands, is_safe(&node.metadata.name));
         }
     }
     for run in runs {
         let (name, node) = (run.name(), &run.spec.node_name);
         let leftover =
             format!("run {name} of {node} stopped in phase {}, and keeps its CRD from being deleted", run.phase());
-        found.add(leftover, deletion(run).into_iter().filter(|_| is_safe(node)));
+        found.add(leftover, deletion(run), is_safe(node));
         found.leftovers.extend(node::notes(run, facts.nodes.named(node)));
         found
             .leftovers
@@ -147,7 +152,7 @@ fn find(input: &HealthInput<'_>) -> Findings {
             let holder = &entry.node_id;
             let command =
                 crate::kured::release::command(holder, false).with(&format!(" --daemon-set {}", quoted(&lock)));
-            found.add(format!("{holder} holds kured's lock"), (is_known && rebooting.is_empty()).then_some(command));
+            found.add(format!("{holder} holds kured's lock"), [command], is_known && rebooting.is_empty());
         }
     }
     found
@@ -160,11 +165,13 @@ fn locks(input: &HealthInput<'_>) -> Option<Vec<(LockLocation, Vec<Entry>)>> {
         LockLocations::NotInstalled => Vec::new(),
         LockLocations::Unreadable(_) => return None,
     };
-    let with_entries = |location: LockLocation| {
+
+    let mut locks = Vec::new();
+    for location in locations {
         let entries = location.lock().ok()?.map_or_default(|lock| lock.entries);
-        Some((location, entries))
-    };
-    locations.into_iter().map(with_entries).collect()
+        locks.push((location, entries));
+    }
+    Some(locks)
 }
 
 /// The commands that delete a run. They keep the finalizers of other programs.
@@ -184,9 +191,10 @@ fn deletion(run: &Maintenance) -> Vec<Command> {
 
 /// The hooks whose post step has yet to revert their pre step.
 fn open_hooks(run: &Maintenance) -> impl Iterator<Item = &str> {
-    let is_open = |hook: &&HookStatus| {
-        let post = hook.post.as_ref();
-        hook.started && post.is_some_and(|step| !matches!(step.state(), HookState::Passed | HookState::Accepted))
-    };
-    run.status.iter().flat_map(|status| &status.hooks).filter(is_open).map(|hook| hook.name.as_str())
+    run.status.iter().flat_map(|status| &status.hooks).filter(|hook| is_open(hook)).map(|hook| hook.name.as_str())
+}
+
+fn is_open(hook: &HookStatus) -> bool {
+    let Some(post) = &hook.post else { return false };
+    hook.started && !matches!(post.state(), HookState::Passed | HookState::Accepted)
 }

@@ -30,7 +30,7 @@ pub(super) fn new(
     };
 
     for pod in facts.target_pods.valid().filter(|pod| is_primary(pod, facts)) {
-        let Some((cluster, node)) = cnpg::instance_of(pod).zip(pod.node_name.as_ref()) else { continue };
+        let (Some(cluster), Some(node)) = (cnpg::instance_of(pod), &pod.node_name) else { continue };
         let name = format!("{}/{cluster}", pod.metadata.namespace);
         if is_pinned(pod, node, facts) && pinned_databases.values().all(|names| !names.contains(&name)) {
             pinned_databases.entry(node.clone()).or_default().push(name);
@@ -79,15 +79,17 @@ pub(super) fn current(shutdown: &Shutdown, facts: &Facts, settings: &Settings) -
 /// A node that is not Ready is expected only if a run has taken it down, or if the `active` shutdown has it. The user may have
 /// switched that one off already.
 fn boots(active: Option<&Shutdown>, facts: &Facts, settings: &Settings) -> BTreeMap<String, String> {
-    let is_rebooting = |node: &Node| {
-        let mut runs = facts.maintenances.valid().filter(|run| run.in_flight() && run.node_name == node.metadata.name);
-        runs.any(|run| {
-            run.scope != POWER_OFF_SCOPE && matches!(run.phase.effective(), Phase::Acting | Phase::Returning)
-        })
-    };
-    let is_awaited = |node: &Node| active.is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
-    let is_expected =
-        |node: &&Node| (node.is_ready() || is_awaited(node) || is_rebooting(node)) && !node.is_ignored(settings);
-    let expected = facts.nodes.valid().filter(is_expected);
-    expected.map(|node| (node.metadata.name.clone(), node.boot_id.clone())).collect()
+    let mut boots = BTreeMap::new();
+    for node in facts.nodes.valid() {
+        let is_awaited = active.is_some_and(|shutdown| shutdown.awaits(&node.metadata.name));
+        if (node.is_ready() || is_awaited || is_rebooted_by_run(node, facts)) && !node.is_ignored(settings) {
+            boots.insert(node.metadata.name.clone(), node.boot_id.clone());
+        }
+    }
+    boots
+}
+
+fn is_rebooted_by_run(node: &Node, facts: &Facts) -> bool {
+    let mut runs = facts.maintenances.valid().filter(|run| run.in_flight() && run.node_name == node.metadata.name);
+    runs.any(|run| run.scope != POWER_OFF_SCOPE && matches!(run.phase.effective(), Phase::Acting | Phase::Returning))
 }

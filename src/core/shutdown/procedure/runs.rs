@@ -9,9 +9,12 @@ fn in_flight(facts: &Facts) -> impl Iterator<Item = &MaintenanceSummary> {
 
 /// The names of the runs that can still be cancelled.
 pub(super) fn to_cancel(facts: &Facts) -> Vec<String> {
-    let is_open = |phase: Phase| !phase.is_committed() && phase != Phase::BackingOut;
-    let open = in_flight(facts).filter(|run| is_open(run.phase.effective()) && !run.request.is_cancelled);
+    let open = in_flight(facts).filter(|run| can_cancel_in(run.phase.effective()) && !run.request.is_cancelled);
     open.map(|run| run.metadata.name.clone()).collect()
+}
+
+fn can_cancel_in(phase: Phase) -> bool {
+    !phase.is_committed() && phase != Phase::BackingOut
 }
 
 /// A run that is rolled back, or whose node has not returned.

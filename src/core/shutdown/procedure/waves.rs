@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::api::after;
-use crate::facts::{Facts, Pod};
+use crate::facts::Facts;
 use crate::shutdown::order::Position;
 use crate::shutdown::plan::{Plan, PlannedWave};
 
@@ -36,8 +36,8 @@ impl Waves {
     }
 
     fn split<'p, 'a>(&self, plan: &'p Plan<'a>) -> (&'p [PlannedWave<'a>], &'p [PlannedWave<'a>]) {
-        let has_started = |wave: &PlannedWave<'_>| self.0.is_some_and(|(latest, _)| wave.position <= latest);
-        plan.waves.split_at(plan.waves.partition_point(has_started))
+        let Some((latest, _)) = self.0 else { return (&[], &plan.waves) };
+        plan.waves.split_at(plan.waves.partition_point(|wave| wave.position <= latest))
     }
 }
 
@@ -51,7 +51,11 @@ fn shares(waves: &[PlannedWave<'_>]) -> i64 {
 
 /// Whether a volume is still attached that no pod uses any longer.
 fn is_detaching(facts: &Facts) -> bool {
-    let running = || facts.target_pods.valid().filter(|pod: &&Pod| pod.node_name.is_some() && !pod.is_finished());
-    let is_used = |name: &str| running().any(|pod| facts.volumes_in_use(pod).any(|volume| volume.name == name));
-    facts.volume_attachments.valid().filter_map(|one| one.persistent_volume.as_deref()).any(|name| !is_used(name))
+    let mut attached = facts.volume_attachments.valid().filter_map(|one| one.persistent_volume.as_deref());
+    attached.any(|name| !is_in_use(name, facts))
+}
+
+fn is_in_use(volume_name: &str, facts: &Facts) -> bool {
+    let mut running = facts.target_pods.valid().filter(|pod| pod.node_name.is_some() && !pod.is_finished());
+    running.any(|pod| facts.volumes_in_use(pod).any(|volume| volume.name == volume_name))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::config::Settings;
-use crate::facts::{Facts, Lease, Node};
+use crate::facts::{Facts, Lease};
 use crate::shutdown::release::has_booted;
 use crate::shutdown::waiting::WaitCause;
 
@@ -33,19 +33,18 @@ impl Kubelets {
         let latest = renewals.values().max();
         let shutdown = facts.shutdown(settings);
 
-        // A new boot is proof enough, unless the node has since fallen silent.
-        let has_just_reported = |node: &Node, renewed: Timestamp| {
-            shutdown.document().is_some_and(|shutdown| has_booted(shutdown, node))
-                && latest.is_some_and(|latest| latest.duration_since(renewed).as_secs() < LEASE_SECONDS)
-        };
-
         let mut earlier = std::mem::take(&mut self.0);
         for node in facts.nodes.valid().filter(|node| node.is_ready()) {
             let renewed = renewals.get(&node.metadata.name).copied();
             let known = earlier.remove(&node.metadata.name).filter(|known| known.boot_id == node.boot_id);
             let (ready_for, unconfirmed) = match known {
                 Some(known) => (known.ready_for + observed, known.unconfirmed.filter(|first| Some(*first) == renewed)),
-                None => (SignedDuration::ZERO, renewed.filter(|renewed| !has_just_reported(node, *renewed))),
+                None => {
+                    // A new boot is proof enough, unless the node has since fallen silent.
+                    let is_new_boot = shutdown.document().is_some_and(|shutdown| has_booted(shutdown, node));
+                    let is_proven = is_new_boot && is_recent(renewed, latest.copied());
+                    (SignedDuration::ZERO, if is_proven { None } else { renewed })
+                }
             };
             self.0
                 .insert(node.metadata.name.clone(), Kubelet { boot_id: node.boot_id.clone(), ready_for, unconfirmed });
@@ -63,4 +62,10 @@ impl Kubelets {
     pub(super) fn ready_seconds(&self, node: &str) -> i64 {
         self.0.get(node).map_or(0, |kubelet| kubelet.ready_for.as_secs())
     }
+}
+
+/// Whether a renewal is less than the duration of a Lease behind the latest one of any node.
+fn is_recent(renewed: Option<Timestamp>, latest: Option<Timestamp>) -> bool {
+    let (Some(renewed), Some(latest)) = (renewed, latest) else { return false };
+    latest.duration_since(renewed).as_secs() < LEASE_SECONDS
 }

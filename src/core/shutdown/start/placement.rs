@@ -33,21 +33,22 @@ pub(super) fn obstacle(
         return Some(WaitCause::NeedsScheduler("an unbound claim"));
     }
 
-    // A plain power cycle leaves a pod on its node despite a cordon, and despite the taints with which it ran.
-    let is_ignored = |taint: &Taint| {
-        let is_known = record.taints.get(&stopped.node).is_some_and(|keys| keys.contains(&taint.key));
-        taint.effect == TaintEffect::NoSchedule && (is_known || taint.key == Node::UNSCHEDULABLE_TAINT)
-    };
-    let repels = |taint: &&Taint| Taints::All.includes(taint) && !is_ignored(taint) && !pod.placement.tolerates(taint);
-    if let Some(taint) = node.taints.iter().find(repels) {
+    let mut taints = node.taints.iter().filter(|taint| Taints::All.includes(taint));
+    if let Some(taint) = taints.find(|taint| !is_ignored(taint, stopped, record) && !pod.placement.tolerates(taint)) {
         return Some(WaitCause::Taint(taint.key.clone()));
     }
     if let Some(device) = pod.devices.iter().find(|device| node.devices.allocatable(device) <= 0) {
         return Some(WaitCause::Device(device.clone()));
     }
 
-    let is_predecessor = |other: &Pod| other.is_terminating() && !other.is_finished() && stopped.is_occupied_by(other);
-    facts.target_pods.valid().any(is_predecessor).then_some(WaitCause::PredecessorTerminating)
+    let mut terminating = facts.target_pods.valid().filter(|other| other.is_terminating() && !other.is_finished());
+    terminating.any(|other| stopped.is_occupied_by(other)).then_some(WaitCause::PredecessorTerminating)
+}
+
+/// A plain power cycle leaves a pod on its node despite a cordon, and despite the taints with which it ran.
+fn is_ignored(taint: &Taint, stopped: &StoppedPod, record: &StoppedPods) -> bool {
+    let is_known = record.taints.get(&stopped.node).is_some_and(|keys| keys.contains(&taint.key));
+    taint.effect == TaintEffect::NoSchedule && (is_known || taint.key == Node::UNSCHEDULABLE_TAINT)
 }
 
 /// By node, the pods that are there or have a place there.

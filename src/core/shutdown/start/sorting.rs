@@ -63,7 +63,9 @@ impl<'a> Sorter<'a, '_> {
         // Another pod of the workload stands in for one that does not exist yet.
         let example = pod.or_else(|| facts.target_pods.valid().find(|other| other.belongs_to(&stopped.workload)));
 
-        if pod.zip(node).is_some_and(|(pod, node)| !Constraints::for_pod(pod, facts).select(node)) {
+        if let (Some(pod), Some(node)) = (pod, node)
+            && !Constraints::for_pod(pod, facts).select(node)
+        {
             self.sorted.has_left_pods = true;
             return;
         }
@@ -81,7 +83,7 @@ impl<'a> Sorter<'a, '_> {
             self.sorted.admitted.push((stopped, pod));
         } else if (waits || is_late)
             && stopped.uses_node()
-            && let Some((pod, node)) = example.zip(node)
+            && let (Some(pod), Some(node)) = (example, node)
             && self.reserved.obstacle(pod, node).is_none()
         {
             self.reserved.take(pod, &stopped.node);
@@ -107,10 +109,7 @@ impl<'a> Sorter<'a, '_> {
         }
 
         let Some(pod) = pod else {
-            let precedes = |(other, obstacle): &(StoppedPod, WaitCause)| {
-                other.workload == stopped.workload && *obstacle != WaitCause::NotCreated
-            };
-            let follows = self.sorted.waiting.0.iter().any(precedes);
+            let follows = self.has_waiting_member(stopped);
             return Some(if follows { WaitCause::EarlierMember } else { WaitCause::NotCreated });
         };
         // Only the scheduler knows all that a new template can require. That matters less than what the node has.
@@ -118,16 +117,26 @@ impl<'a> Sorter<'a, '_> {
             return Some(WaitCause::NeedsScheduler("a new template"));
         }
 
-        // The old pod of a rolling update stays until this one is Ready, so waiting does not help.
-        let is_older = |other: &Pod| {
-            other.is_live() && stopped.is_occupied_by(other) && other.template_digest() != pod.template_digest()
-        };
-        let explain = |lack| if self.facts.target_pods.valid().any(is_older) { WaitCause::RollingUpdate } else { lack };
-
         placement::obstacle(stopped, pod, node, self.record, self.facts)
-            .or_else(|| self.taken.obstacle(pod, node).map(explain))
+            .or_else(|| self.lack_of_place(stopped, pod, node))
             .or_else(|| self.reserved.obstacle(pod, node).and(Some(WaitCause::Reserved)))
             .or_else(|| start.is_refused(pod).then_some(WaitCause::Refused))
+    }
+
+    /// Whether another pod of the workload waits, and not merely for its creation.
+    fn has_waiting_member(&self, stopped: &StoppedPod) -> bool {
+        let mut waiting = self.sorted.waiting.0.iter();
+        waiting.any(|(other, obstacle)| other.workload == stopped.workload && *obstacle != WaitCause::NotCreated)
+    }
+
+    /// Why the pod does not fit beside those that are on the node or were admitted to it.
+    fn lack_of_place(&self, stopped: &StoppedPod, pod: &Pod, node: &Node) -> Option<WaitCause> {
+        let lack = self.taken.obstacle(pod, node)?;
+
+        // The old pod of a rolling update stays until this one is Ready, so waiting does not help.
+        let mut there = self.facts.target_pods.valid().filter(|other| other.is_live() && stopped.is_occupied_by(other));
+        let has_older = there.any(|other| other.template_digest() != pod.template_digest());
+        Some(if has_older { WaitCause::RollingUpdate } else { lack })
     }
 
     /// Whether the scheduler could start the pod without its data, or in the place of another pod that waits.

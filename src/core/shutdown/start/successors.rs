@@ -19,20 +19,22 @@ pub(in crate::shutdown) fn unreturned<'r, 'a>(record: &'r StoppedPods, facts: &'
     // A replacement with the same template is preferred.
     for is_exact in [true, false] {
         for (stopped, successor) in pairs.iter_mut().filter(|(_, successor)| successor.is_none()) {
-            let fits = |pod: &&Pod| {
-                // Each replacement of a DaemonSet is for one node.
-                let is_for_other_node = pod.is_controlled_by("DaemonSet") && !pod.placement.names_only(&stopped.node);
-                stopped.is_succeeded_by(pod)
-                    && !is_for_other_node
-                    && (!is_exact || pod.template_digest() == stopped.template)
-            };
-            *successor = pending.iter().position(fits).map(|at| pending.remove(at));
+            let at = pending
+                .iter()
+                .position(|pod| can_replace(pod, stopped) && (!is_exact || pod.template_digest() == stopped.template));
+            *successor = at.map(|at| pending.remove(at));
         }
     }
 
     let is_known = facts.target_pods.known().is_some() && facts.stateful_sets.known().is_some();
     pairs.retain(|(stopped, pod)| !is_known || pod.is_some() || is_expected(stopped, facts));
     pairs
+}
+
+fn can_replace(pod: &Pod, stopped: &StoppedPod) -> bool {
+    // Each replacement of a DaemonSet is for one node.
+    let is_for_other_node = pod.is_controlled_by("DaemonSet") && !pod.placement.names_only(&stopped.node);
+    stopped.is_succeeded_by(pod) && !is_for_other_node
 }
 
 /// Adds the further pods of rolling updates. Such a pod takes over from the one that returns, so it needs that node.
@@ -43,17 +45,21 @@ pub(super) fn add_rollouts<'r, 'a>(pairs: &mut Vec<Pair<'r, 'a>>, record: &'r St
         }
 
         let places = || record.pods.iter().filter(|stopped| stopped.needs_node && stopped.is_succeeded_by(pod));
-        let lacks_template = |stopped: &&StoppedPod| {
-            let bound = facts.target_pods.valid().filter(|other| other.is_live() && stopped.is_occupied_by(other));
-            let paired = pairs.iter().filter(|(one, _)| one.node == stopped.node && one.workload == stopped.workload);
-            let there = bound.chain(paired.filter_map(|(_, other)| *other));
-            let alike = there.filter(|other| other.template_digest() == pod.template_digest());
-            alike.count() < places().filter(|one| one.node == stopped.node).count()
-        };
-        if let Some(stopped) = places().find(lacks_template) {
-            pairs.push((stopped, Some(pod)));
+        for stopped in places() {
+            if count_alike(pod, stopped, pairs, facts) < places().filter(|one| one.node == stopped.node).count() {
+                pairs.push((stopped, Some(pod)));
+                break;
+            }
         }
     }
+}
+
+/// How many pods with the template of `pod` are on the node of `stopped`, or are paired with a place there.
+fn count_alike(pod: &Pod, stopped: &StoppedPod, pairs: &[Pair<'_, '_>], facts: &Facts) -> usize {
+    let bound = facts.target_pods.valid().filter(|other| other.is_live() && stopped.is_occupied_by(other));
+    let paired = pairs.iter().filter(|(one, _)| one.node == stopped.node && one.workload == stopped.workload);
+    let there = bound.chain(paired.filter_map(|(_, other)| *other));
+    there.filter(|other| other.template_digest() == pod.template_digest()).count()
 }
 
 fn pending(facts: &Facts) -> impl Iterator<Item = &Pod> {
@@ -79,11 +85,16 @@ fn is_expected(stopped: &StoppedPod, facts: &Facts) -> bool {
 
 /// How many pods the ReplicaSets of the workload want.
 fn replicas(workload: &WorkloadName, facts: &Facts) -> usize {
-    let is_of_workload = |set: &&ReplicaSet| match workload.kind.as_str() {
+    let sets: Vec<&ReplicaSet> = facts.replica_sets.valid().filter(|set| is_of_workload(set, workload)).collect();
+    usize::try_from(recovery::desired_by(&sets, facts)).unwrap_or(0)
+}
+
+fn is_of_workload(set: &ReplicaSet, workload: &WorkloadName) -> bool {
+    if set.metadata.namespace != workload.namespace {
+        return false;
+    }
+    match workload.kind.as_str() {
         "ReplicaSet" => set.metadata.name == workload.name,
         kind => set.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == workload.name),
-    };
-    let sets = facts.replica_sets.valid().filter(|set| set.metadata.namespace == workload.namespace);
-    let sets: Vec<&ReplicaSet> = sets.filter(is_of_workload).collect();
-    usize::try_from(recovery::desired_by(&sets, facts)).unwrap_or(0)
+    }
 }

@@ -6,6 +6,7 @@ use super::{Warning, name_of};
 use crate::config::Settings;
 use crate::drain::{DeletionCheck, NodeDependencies, Treatment, erased_volumes, node_selector, own_state, workload_of};
 use crate::facts::{Facts, Pod, Webhook};
+use crate::failures::host_data::AwayFromData;
 use crate::post_check::pods_away_from_data;
 use crate::shutdown::record;
 use crate::shutdown::start::needs_scheduler;
@@ -19,8 +20,6 @@ pub(super) fn warnings(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> 
     let moved = pods_away_from_data(facts, settings);
     let away = moved.iter().map(ToString::to_string).chain(facts.moved_by_runs().map(|(_, one)| one.message.clone()));
     let away = away.map(|away| format!("{away}; the start will leave it there"));
-    let is_away =
-        |pod: &Pod| facts.is_moved_by_run(pod) || moved.iter().any(|one| one.pod.metadata.uid == pod.metadata.uid);
 
     let (stateful, others): (Vec<&Pod>, Vec<&Pod>) =
         stopped.iter().partition(|pod| own_state(pod, facts, settings).is_some());
@@ -29,7 +28,7 @@ pub(super) fn warnings(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> 
         Some(format!("{kind} {} loses the data in its emptyDir or ephemeral volumes: {volumes}", name_of(pod)))
     });
 
-    let (unreturned, returned) = dependencies(stopped, is_away, facts, settings);
+    let (unreturned, returned) = dependencies(stopped, &moved, facts, settings);
     let mut seen = BTreeSet::new();
     let sentences = lost.chain(away).chain(rejected).chain(unreturned).filter(|sentence| seen.insert(sentence.clone()));
     let mut warnings: Vec<Warning> = sentences.map(Warning::new).collect();
@@ -46,12 +45,7 @@ pub(super) fn warnings(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> 
 
 /// A pod that restarts in place needs no admission, but its replacement does.
 fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl Iterator<Item = Warning> {
-    let is_unavailable = |webhook: &&Webhook| {
-        facts.webhook_endpoints.is_complete()
-            && webhook.ready_endpoints(facts.webhook_endpoints.valid()).is_empty()
-            && !webhook.is_external(facts)
-    };
-    facts.fail_closed_webhooks().filter(is_unavailable).filter_map(|webhook| {
+    facts.fail_closed_webhooks().filter(|webhook| is_unavailable(webhook, facts)).filter_map(|webhook| {
         let before = format!(
             "webhook {} fails closed and has no ready endpoint; until it has, these cannot start: ",
             webhook.name
@@ -61,19 +55,34 @@ fn of_unavailable_webhooks<'a>(stopped: &'a [&Pod], facts: &'a Facts) -> impl It
     })
 }
 
+/// Whether the webhook runs in the cluster, and is known to have no ready endpoint.
+fn is_unavailable(webhook: &Webhook, facts: &Facts) -> bool {
+    facts.webhook_endpoints.is_complete()
+        && webhook.ready_endpoints(facts.webhook_endpoints.valid()).is_empty()
+        && !webhook.is_external(facts)
+}
+
 /// The sentences about the workloads that depend on their nodes: those that the start cannot return there, and the others.
 fn dependencies(
     stopped: &[&Pod],
-    is_away: impl Fn(&Pod) -> bool,
+    moved: &[AwayFromData],
     facts: &Facts,
     settings: &Settings,
 ) -> (Vec<String>, Vec<Warning>) {
     let record = record::extended(&record::empty(jiff::Timestamp::MIN), stopped.iter().copied(), facts);
     let (mut unreturned, mut returned) = (Vec::new(), BTreeMap::<_, BTreeSet<&str>>::new());
 
-    for pod in stopped.iter().filter(|pod| !is_away(pod) && !Treatment::for_pod(pod, &settings.drain).accepts_move) {
+    for pod in stopped {
+        let is_away = facts.is_moved_by_run(pod) || moved.iter().any(|one| one.pod.metadata.uid == pod.metadata.uid);
+        if is_away || Treatment::for_pod(pod, &settings.drain).accepts_move {
+            continue;
+        }
         let dependencies = NodeDependencies::for_pod(pod, facts);
-        let Some(node) = pod.node_name.as_deref().filter(|_| !dependencies.is_empty()) else { continue };
+        let Some(node) = pod.node_name.as_deref() else { continue };
+        if dependencies.is_empty() {
+            continue;
+        }
+
         let obstacle = match record.pods.iter().find(|entry| entry.is_occupied_by(pod)) {
             Some(_) => {
                 needs_scheduler(pod).map(|what| format!("will wait for you at the start, because it has {what}"))
@@ -92,12 +101,9 @@ fn dependencies(
         }
     }
 
-    let sentence = |((name, dependencies), nodes): ((String, String), BTreeSet<&str>)| {
-        format!("{name} needs {dependencies} on {}; it starts there, or waits", list(nodes, usize::MAX))
-    };
     let returned = returned.into_iter().map(|((name, dependencies), nodes)| {
-        Warning::new(sentence(((name.clone(), dependencies), nodes)))
-            .summarized("these need their nodes, to which maint returns them", [name])
+        let sentence = format!("{name} needs {dependencies} on {}; it starts there, or waits", list(nodes, usize::MAX));
+        Warning::new(sentence).summarized("these need their nodes, to which maint returns them", [name])
     });
     (unreturned, returned.collect())
 }

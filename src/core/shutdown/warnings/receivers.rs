@@ -1,14 +1,14 @@
 //! Warns about the receivers of notifications that run in the cluster, and are stopped because they hold data.
 
-use super::Warning;
+use super::{Warning, is_among};
 use crate::config::{ReceiverKind, Settings};
 use crate::facts::{Facts, Pod};
 use crate::shutdown::spared::receivers;
 
 /// `stopped` are the pods of all waves.
 pub(super) fn warning(stopped: &[&Pod], facts: &Facts, settings: &Settings) -> Option<Warning> {
-    let is_stopped = |pod: &&Pod| stopped.iter().any(|other| std::ptr::eq(*other, *pod));
-    let silent = receivers(facts, settings).into_iter().filter(|(_, pods)| pods.iter().any(is_stopped));
+    let all = receivers(facts, settings).into_iter();
+    let silent = all.filter(|(_, pods)| pods.iter().any(|pod| is_among(pod, stopped)));
     let names: Vec<String> = silent.map(|(name, _)| name).collect();
 
     let mut configured = settings.notify.receivers();

@@ -42,30 +42,31 @@ fn has_rebooted(run: &Maintenance, node: &Node) -> bool {
 pub fn exclusion(node: &Node) -> Option<(String, Vec<Command>)> {
     node.metadata.annotations.get(ANNOTATION_EXCLUDED)?;
     let (name, (key, _)) = (quoted(&node.metadata.name), LABEL_EXCLUDED);
-    let label = node.has_own_exclusion_label().then(|| command!("kubectl label node {name} {key}-"));
-    let commands = label.into_iter().chain([command!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-")]);
-    Some((format!("{name} is excluded from external load balancers"), commands.collect()))
+    let mut commands = Vec::new();
+    if node.has_own_exclusion_label() {
+        commands.push(command!("kubectl label node {name} {key}-"));
+    }
+    commands.push(command!("kubectl annotate node {name} {ANNOTATION_EXCLUDED}-"));
+    Some((format!("{name} is excluded from external load balancers"), commands))
 }
 
 /// Each leftover on the node, with the commands that remove it.
 pub(super) fn leftovers(node: &Node, now: Timestamp) -> Vec<(String, Vec<Command>)> {
     let (name, mut found) = (quoted(&node.metadata.name), Vec::from_iter(exclusion(node)));
-    let has_owner = node.metadata.annotations.contains_key(ANNOTATION_OWNER);
-    let owner = has_owner.then(|| command!("kubectl annotate node {name} {ANNOTATION_OWNER}-"));
-    // As in a rollback, the cordon of a hold stays, and so does one that maint has handed over to a hold.
-    match owner {
-        Some(owner) if node.is_cordoned_by_maint() && !Stop::hold_of_cordon(node, now).is_set() => {
+    if node.metadata.annotations.contains_key(ANNOTATION_OWNER) {
+        let owner = command!("kubectl annotate node {name} {ANNOTATION_OWNER}-");
+        // As in a rollback, the cordon of a hold stays, and so does one that maint has handed over to a hold.
+        if node.is_cordoned_by_maint() && !Stop::hold_of_cordon(node, now).is_set() {
             found.push((format!("{name} is cordoned by maint"), vec![command!("kubectl uncordon {name}"), owner]));
-        }
-        Some(owner) => {
+        } else {
             let cordon =
                 if node.unschedulable { "; its cordon is another client's or a hold's, and stays" } else { "" };
             found.push((format!("{name} has the annotation {ANNOTATION_OWNER}{cordon}"), vec![owner]));
         }
-        None => {}
     }
-    let is_own = |kind: &&str| node.condition(kind).is_some_and(|condition| condition.reason == CONDITION_REASON);
-    let kinds: Vec<&str> = NodeCondition::ALL.iter().map(|kind| kind.as_str()).filter(is_own).collect();
+
+    let mut kinds: Vec<&str> = NodeCondition::ALL.iter().map(|kind| kind.as_str()).collect();
+    kinds.retain(|kind| node.condition(kind).is_some_and(|condition| condition.reason == CONDITION_REASON));
     if !kinds.is_empty() {
         let deletions: Vec<Value> = kinds.iter().map(|kind| json!({"type": kind, "$patch": "delete"})).collect();
         let patch = json!({"status": {"conditions": deletions}}).to_string();
