@@ -28,13 +28,8 @@ pub const SELECTED_PODS: [SourceId; 4] =
 
 /// Distributes the pods of all nodes, which are in `target_pods`, to that source and to the [`SELECTED_PODS`].
 pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>) {
-    // A malformed pod may belong to any list.
-    let those = |all: &Listed<Pod>, is_selected: &dyn Fn(&Pod) -> bool| -> Listed<Pod> {
-        let keep = |item: &&Item<Pod>| if let Item::Valid(pod) = item { is_selected(pod) } else { true };
-        all.map(|items| items.iter().filter(keep).cloned().collect())
-    };
     let on_all_nodes = target.map(|node| {
-        let on_target = those(&facts.target_pods, &|pod| pod.node_name.as_deref() == Some(node));
+        let on_target = pods_where(&facts.target_pods, |pod| pod.node_name.as_deref() == Some(node));
         std::mem::replace(&mut facts.target_pods, on_target)
     });
     let all = on_all_nodes.as_ref().unwrap_or(&facts.target_pods);
@@ -49,7 +44,7 @@ pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>)
         if selections.is_empty() && all.known().is_some() {
             return Observation::NotQueried;
         }
-        those(all, &|pod| {
+        pods_where(all, |pod| {
             selections.iter().any(|(namespace, labels)| {
                 (namespace.is_empty() || *namespace == pod.metadata.namespace)
                     && labels.selector().matches(&pod.metadata.labels)
@@ -57,6 +52,17 @@ pub fn select_pods(facts: &mut Facts, settings: &Settings, target: Option<&str>)
         })
     });
     [facts.other_pods, facts.daemon_pods, facts.database_pods, facts.workload_pods] = selected;
+}
+
+/// The selected pods and the malformed ones, which may belong to any list.
+fn pods_where(all: &Listed<Pod>, is_selected: impl Fn(&Pod) -> bool) -> Listed<Pod> {
+    all.map(|items| {
+        let kept = items.iter().filter(|item| match item {
+            Item::Valid(pod) => is_selected(pod),
+            Item::Malformed(_) => true,
+        });
+        kept.cloned().collect()
+    })
 }
 
 /// Marks every list of pods as partial if the dump lacks pods that its other objects count.
@@ -84,6 +90,35 @@ struct Shortfall<'a> {
     conclusive: bool,
 }
 
+/// Compares the pods of a dump with the number that each object counts as ready.
+struct Comparison<'a, 's> {
+    by_namespace: BTreeMap<&'a str, Vec<&'a Pod>>,
+    settings: &'s Settings,
+    /// When the pods were listed.
+    at: Timestamp,
+    found: Vec<Shortfall<'a>>,
+}
+
+impl<'a> Comparison<'a, '_> {
+    /// Records the shortfall of an object, if it has one. `counts` selects its pods.
+    fn add(&mut self, kind: &'static str, object: &'a Metadata, ready: i64, counts: impl Fn(&Pod) -> bool) {
+        let ready = usize::try_from(ready).unwrap_or_default();
+        let is_new = object.created.is_some_and(|created| self.at.duration_since(created).as_secs() < SKEW_SECONDS);
+        // The Longhorn gates evaluate Longhorn's own objects, so a dump need not have its pods.
+        let is_of_longhorn = object.namespace == self.settings.longhorn.namespace;
+        if ready == 0 || is_new || object.deletion_timestamp.is_some() || is_of_longhorn {
+            return;
+        }
+
+        let pods = self.by_namespace.get(object.namespace.as_str()).map_or(&[][..], Vec::as_slice);
+        let listed = pods.iter().filter(|pod| counts(pod)).count();
+        if listed * 2 < ready {
+            let conclusive = pods.is_empty() || (listed == 0 && ready > 1);
+            self.found.push(Shortfall { kind, object, ready, listed, conclusive });
+        }
+    }
+}
+
 /// Returns a conclusive shortfall, or the first of several inconclusive ones.
 fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Option<Shortfall<'a>> {
     let mut by_namespace: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
@@ -92,45 +127,36 @@ fn contradiction<'a>(facts: &'a Facts, settings: &Settings, at: Timestamp) -> Op
         let Item::Valid(pod) = item else { return None };
         by_namespace.entry(&pod.metadata.namespace).or_default().push(pod);
     }
-    let mut found = Vec::new();
-    let mut compare = |kind, object: &'a Metadata, ready: i64, counts: &dyn Fn(&Pod) -> bool| {
-        let ready = usize::try_from(ready).unwrap_or_default();
-        let is_new = object.created.is_some_and(|created| at.duration_since(created).as_secs() < SKEW_SECONDS);
-        // The Longhorn gates evaluate Longhorn's own objects, so a dump need not have its pods.
-        if ready == 0
-            || is_new
-            || object.deletion_timestamp.is_some()
-            || object.namespace == settings.longhorn.namespace
-        {
-            return;
-        }
-        let pods = by_namespace.get(object.namespace.as_str()).map_or(&[][..], Vec::as_slice);
-        let listed = pods.iter().filter(|pod| counts(pod)).count();
-        if listed * 2 < ready {
-            let conclusive = pods.is_empty() || (listed == 0 && ready > 1);
-            found.push(Shortfall { kind, object, ready, listed, conclusive });
-        }
-    };
+    let mut comparison = Comparison { by_namespace, settings, at, found: Vec::new() };
     for set in facts.replica_sets.valid() {
-        // A rollout moves pods between the ReplicaSets of a Deployment, which are named `DEPLOYMENT-HASH`.
+        // A rollout moves pods between the ReplicaSets of a Deployment.
         let deployment = set.controller.as_ref().map(|owner| owner.name.as_str());
-        let is_revision = |name: &str| name.rsplit_once('-').is_some_and(|(prefix, _)| Some(prefix) == deployment);
-        compare("ReplicaSet", &set.metadata, set.ready_replicas, &|pod| {
-            owner(pod, "ReplicaSet").is_some_and(|name| name == set.metadata.name || is_revision(name))
+        comparison.add("ReplicaSet", &set.metadata, set.ready_replicas, |pod| {
+            owner(pod, "ReplicaSet").is_some_and(|name| name == set.metadata.name || is_revision(name, deployment))
         });
     }
     let stateful = facts.stateful_sets.valid().map(|set| ("StatefulSet", &set.metadata, set.ready_replicas));
     let daemons = facts.daemon_sets.valid().map(|set| ("DaemonSet", &set.metadata, set.ready));
     for (kind, object, ready) in stateful.chain(daemons) {
-        compare(kind, object, ready, &|pod| owner(pod, kind) == Some(object.name.as_str()));
+        comparison.add(kind, object, ready, |pod| owner(pod, kind) == Some(object.name.as_str()));
     }
     // A budget that is not observed or failed to sync keeps old counts (`failSafe` in Kubernetes' `disruption.go`).
     for budget in
         facts.pod_disruption_budgets.valid().filter(|budget| budget.is_observed() && budget.sync_failure().is_none())
     {
-        compare("PodDisruptionBudget", &budget.metadata, budget.current_healthy, &|pod| budget.covers(&pod.metadata));
+        comparison
+            .add("PodDisruptionBudget", &budget.metadata, budget.current_healthy, |pod| budget.covers(&pod.metadata));
     }
-    found.iter().find(|evidence| evidence.conclusive).or(found.first().filter(|_| found.len() > 1)).copied()
+    match comparison.found.as_slice() {
+        [] => None,
+        [only] if !only.conclusive => None,
+        all @ [first, ..] => Some(*all.iter().find(|shortfall| shortfall.conclusive).unwrap_or(first)),
+    }
+}
+
+/// The ReplicaSets of a Deployment are named `DEPLOYMENT-HASH`.
+fn is_revision(replica_set: &str, deployment: Option<&str>) -> bool {
+    replica_set.rsplit_once('-').is_some_and(|(prefix, _)| Some(prefix) == deployment)
 }
 
 /// The name of the pod's controller, if it is of this kind.

@@ -36,20 +36,22 @@ pub fn time_allowance(nodes: usize) -> Duration {
 
 /// What a passing sweep of these API servers does not verify. Shown with every verdict.
 pub fn caveats(probe: Probe, servers: &[ApiServer]) -> Vec<String> {
-    let weak = (probe == Probe::PodLog).then(|| {
-        "the pod-log probe is weak: its results may be minutes old, do not cover kubelet health, and can pass \
-         falsely while another maint instance is probing"
-            .to_owned()
-    });
+    let mut caveats = Vec::new();
+    if probe == Probe::PodLog {
+        let weak = "the pod-log probe is weak: its results may be minutes old, do not cover kubelet health, and can \
+             pass falsely while another maint instance is probing";
+        caveats.push(weak.to_owned());
+    }
     let hidden = match servers {
         _ if servers.iter().any(|server| server.node.is_some()) => None,
         [] => None,
         [only] => Some(format!("the control plane has a single address, {}", only.address)),
         _ => Some("no control plane address belongs to a node".to_owned()),
     };
-    let hidden =
-        hidden.map(|what| format!("{what}; behind a load balancer, only the API server that responded is verified"));
-    weak.into_iter().chain(hidden).collect()
+    if let Some(what) = hidden {
+        caveats.push(format!("{what}; behind a load balancer, only the API server that responded is verified"));
+    }
+    caveats
 }
 
 /// An expected API server and its readiness.

@@ -30,20 +30,26 @@ pub fn shorten(text: &str, limit: usize) -> String {
 /// words unless that loses over half of the text, so that an address or a number is not mistaken for a shorter one.
 /// A command is kept whole or dropped, because a part of it would do something else.
 pub fn shorten_by(text: &str, limit: usize, size: impl Fn(char) -> usize) -> String {
-    let first_beyond = |limit: usize| {
-        let mut used = 0;
-        text.char_indices().find_map(|(at, character)| {
-            used += size(character);
-            (used > limit).then_some(at)
-        })
-    };
-    let Some(end) = first_beyond(limit).and(first_beyond(limit.saturating_sub(size('…')))) else {
+    if first_beyond(text, limit, &size).is_none() {
         return text.to_owned();
-    };
+    }
+    let Some(end) = first_beyond(text, limit.saturating_sub(size('…')), &size) else { return text.to_owned() };
     let spaces = text.char_indices().take_while(|(at, _)| *at <= end).filter(|(_, c)| c.is_whitespace());
     let end = spaces.last().map(|(at, _)| at).filter(|at| *at >= end / 2).unwrap_or(end);
     let end = command_around(text, end).map_or(end, |place| place.start);
     format!("{}…", text.split_at(end).0.trim_end())
+}
+
+/// The offset of the first character that does not fit within a limit.
+fn first_beyond(text: &str, limit: usize, size: impl Fn(char) -> usize) -> Option<usize> {
+    let mut used = 0;
+    for (at, character) in text.char_indices() {
+        used += size(character);
+        if used > limit {
+            return Some(at);
+        }
+    }
+    None
 }
 
 /// The place of the command that a cut at this byte would divide.
@@ -133,12 +139,15 @@ pub(crate) fn uppercase_first(text: &str) -> String {
 
 /// Quotes an argument for a shell.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@+,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    if !word.is_empty() && word.chars().all(is_literal_in_shell) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', "'\\''"))
     }
+}
+
+fn is_literal_in_shell(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "-_./:=@+,".contains(character)
 }
 
 /// The start value of [`fnv1a`].

@@ -37,21 +37,19 @@ const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
 const REPLACEABLE: &[&str] = &["approved", "resume", "cancel"];
 
 fn rules() -> Vec<Value> {
-    let list =
-        |names: Vec<&str>| format!("[{}]", names.iter().map(|n| format!("'{n}'")).collect::<Vec<_>>().join(", "));
     let mut rules = vec![
         rule(
-            format!("self.action in {}", list(Action::ALL.iter().map(|action| action.as_str()).collect())),
+            format!("self.action in {}", cel_list(Action::ALL.iter().map(|action| action.as_str()))),
             "spec.action must be one of: kured, pod, external",
         ),
         rule(
-            format!("self.trigger in {}", list(Trigger::ALL.iter().map(|trigger| trigger.as_str()).collect())),
+            format!("self.trigger in {}", cel_list(Trigger::ALL.iter().map(|trigger| trigger.as_str()))),
             "spec.trigger must be one of: manual, unattended",
         ),
         rule(
             format!(
                 "!has(self.strategy) || self.strategy in {}",
-                list(Strategy::ALL.iter().map(|strategy| strategy.as_str()).collect())
+                cel_list(Strategy::ALL.iter().map(|strategy| strategy.as_str()))
             ),
             "spec.strategy must be one of: cordon-only, drain",
         ),
@@ -70,6 +68,12 @@ fn rules() -> Vec<Value> {
     }
     rules.extend(REPLACEABLE.iter().copied().map(author_rule));
     rules
+}
+
+/// A list of strings in CEL, such as `['a', 'b']`.
+fn cel_list<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let quoted: Vec<String> = names.map(|name| format!("'{name}'")).collect();
+    format!("[{}]", quoted.join(", "))
 }
 
 /// A command is identified by its time, and keeps its author.

@@ -17,9 +17,7 @@ pub struct InternedName(&'static str);
 impl InternedName {
     fn new(text: &str) -> Option<Self> {
         static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-        // Empty segments are rejected, which prevents path traversal when the name is used in a URL.
-        let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '-');
-        if text.len() > MAX_BYTES || !text.split(['.', '/']).all(plain) {
+        if text.len() > MAX_BYTES || !text.split(['.', '/']).all(is_name_segment) {
             return None;
         }
         let mut interned = INTERNED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -33,6 +31,11 @@ impl InternedName {
     pub const fn as_str(self) -> &'static str {
         self.0
     }
+}
+
+/// Empty segments are rejected, which prevents path traversal when the name is used in a URL.
+fn is_name_segment(part: &str) -> bool {
+    !part.is_empty() && part.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '-')
 }
 
 impl<'de> Deserialize<'de> for InternedName {
@@ -51,9 +54,10 @@ pub struct CustomId(InternedName);
 impl CustomId {
     /// Returns `None` if the text is not a valid custom gate ID.
     pub fn parse(text: &str) -> Option<Self> {
-        let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9'));
-        let fits = text.len() <= 63 && text.strip_prefix("custom-")?.split('-').all(plain);
-        fits.then(|| InternedName::new(text))?.map(Self)
+        if text.len() > 63 || !text.strip_prefix("custom-")?.split('-').all(is_lowercase_word) {
+            return None;
+        }
+        InternedName::new(text).map(Self)
     }
 
     /// Returns the serialized ID.
@@ -62,11 +66,17 @@ impl CustomId {
     }
 }
 
+fn is_lowercase_word(part: &str) -> bool {
+    !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9'))
+}
+
 impl<'de> Deserialize<'de> for CustomId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let invalid =
-            || format!("`{text}` is not a valid custom gate ID, expected up to 63 characters such as custom-ceph");
-        Self::parse(&text).ok_or_else(|| de::Error::custom(invalid()))
+        Self::parse(&text).ok_or_else(|| {
+            de::Error::custom(format!(
+                "`{text}` is not a valid custom gate ID, expected up to 63 characters such as custom-ceph"
+            ))
+        })
     }
 }

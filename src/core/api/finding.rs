@@ -188,8 +188,8 @@ impl Finding {
 
     /// The problems that pass a test. None is worse than the finding, which stands for itself if no problem explains its status.
     pub fn problems_where(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<Problem> {
-        let lowered = |part: &Problem| Problem { status: part.status.min(self.status), ..part.clone() };
-        let parts: Vec<Problem> = self.problems.iter().map(lowered).filter(&is_wanted).collect();
+        let lowered = self.problems.iter().map(|part| Problem { status: part.status.min(self.status), ..part.clone() });
+        let mut parts: Vec<Problem> = lowered.filter(&is_wanted).collect();
         if parts.iter().any(|part| part.status == self.status) {
             return parts;
         }
@@ -197,7 +197,10 @@ impl Finding {
         let whole = Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
             .since(self.since)
             .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::default_for(self.reason)));
-        Some(whole).filter(&is_wanted).into_iter().chain(parts).collect()
+        if is_wanted(&whole) {
+            parts.insert(0, whole);
+        }
+        parts
     }
 
     /// The problems that only warn.

@@ -2,7 +2,7 @@
 
 /// An unrecognized name, with the closest known name as a suggestion.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown {kind} `{name}`{}: {}", nearest.as_ref().map_or_else(|| "; known".to_owned(), |n| format!(", did you mean `{n}`? Known")), known.join(", "))]
+#[error("unknown {kind} `{name}`{}: {}", suggestion(nearest.as_deref()), known.join(", "))]
 pub struct UnknownName {
     /// The kind of name, such as `gate`, `moment` or `reason`.
     pub kind: &'static str,
@@ -12,6 +12,14 @@ pub struct UnknownName {
     pub nearest: Option<String>,
     /// All known names.
     pub known: Vec<String>,
+}
+
+/// The text between an unknown name and the list of known ones.
+fn suggestion(nearest: Option<&str>) -> String {
+    match nearest {
+        Some(nearest) => format!(", did you mean `{nearest}`? Known"),
+        None => "; known".to_owned(),
+    }
 }
 
 impl UnknownName {

@@ -48,8 +48,12 @@ pub fn overlaps(mount: &str, path: &str) -> bool {
 
 /// Whether a storage unit that was active is available among these active units, itself or through its socket.
 pub fn is_available(unit: &str, active: &[String]) -> bool {
-    let name = |unit: &'_ str| unit.rsplit_once('.').map(|(name, _)| name.to_owned());
-    ON_DEMAND_UNITS.contains(&unit) || active.iter().any(|other| name(other) == name(unit))
+    ON_DEMAND_UNITS.contains(&unit) || active.iter().any(|other| unit_name(other) == unit_name(unit))
+}
+
+/// The name of a unit without its type, such as `.service` or `.socket`.
+fn unit_name(unit: &str) -> Option<&str> {
+    unit.rsplit_once('.').map(|(name, _)| name)
 }
 
 /// Whether volumes depend on this systemd unit.
@@ -65,9 +69,12 @@ pub fn newer_kernel<'a>(running: &str, installed: impl IntoIterator<Item = &'a s
 
 /// Compares versions such as `v1.34.3+k3s1` or `containerd://2.1.5-k3s1`. Those of different programs have no order.
 pub(crate) fn is_newer_program(own: &str, other: &str) -> bool {
-    let is_of_name = |character: char| !character.is_ascii_digit();
-    let (version, other_version) = (own.trim_start_matches(is_of_name), other.trim_start_matches(is_of_name));
+    let (version, other_version) = (from_first_digit(own), from_first_digit(other));
     own.strip_suffix(version) == other.strip_suffix(other_version) && numbers(version) > numbers(other_version)
+}
+
+fn from_first_digit(text: &str) -> &str {
+    text.trim_start_matches(|character: char| !character.is_ascii_digit())
 }
 
 /// The numbers of a release without its flavor, whose digits say nothing about its age.
@@ -90,8 +97,8 @@ fn digit_groups(text: &str) -> Vec<u64> {
 /// What follows the version, such as `cloud-amd64` or `rpi-2712`. RHEL and Fedora have no such part, so their flavor is
 /// the letters of the release, which include `debug`, `rt` or `uek`.
 fn flavor(release: &str) -> String {
-    let is_version = |part: &&str| part.starts_with(|first: char| first.is_ascii_digit());
-    let rest: Vec<&str> = release.split('-').skip_while(is_version).collect();
+    let rest: Vec<&str> =
+        release.split('-').skip_while(|part| part.starts_with(|first: char| first.is_ascii_digit())).collect();
     if rest.is_empty() {
         release.chars().filter(|character| character.is_alphabetic()).collect()
     } else {

@@ -85,14 +85,13 @@ impl RebootFile {
 impl HostRecord {
     /// Whether the host must be compared with an earlier boot, and has no report of this one.
     pub fn lacks_report_of(&self, boot_id: &str) -> bool {
-        let is_of_boot = |report: &HostReport| report.boot_id == boot_id;
-        self.status.before.as_ref().is_some_and(|before| !is_of_boot(before))
-            && !self.status.after.as_ref().is_some_and(is_of_boot)
+        self.status.before.as_ref().is_some_and(|before| before.boot_id != boot_id)
+            && self.status.after.as_ref().is_none_or(|after| after.boot_id != boot_id)
     }
 
     /// The reports from before a boot and after it.
     pub fn reports(&self) -> Option<(&HostReport, &HostReport)> {
-        self.status.before.as_ref().zip(self.status.after.as_ref())
+        Some((self.status.before.as_ref()?, self.status.after.as_ref()?))
     }
 }
 

@@ -80,7 +80,10 @@ impl<T> Default for Lenient<T> {
 
 impl<T: FromStr> From<&str> for Lenient<T> {
     fn from(text: &str) -> Self {
-        text.parse().map_or_else(|_| Self::Unknown(text.to_owned()), Self::Known)
+        match text.parse() {
+            Ok(known) => Self::Known(known),
+            Err(_) => Self::Unknown(text.to_owned()),
+        }
     }
 }
 

@@ -116,10 +116,6 @@ fn request_cause(requested_by: &str) -> Option<RequestCause> {
 
 /// The finding that the outcome of a held run is named after, or that the message of a timeout names.
 fn stopped_by(status: &MaintenanceStatus) -> Option<StoppedBy> {
-    let is_in_message = |finding: &&FindingStatus| {
-        let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
-        causes.iter().any(|cause| !cause.is_empty() && status.message.contains(cause))
-    };
     let mut blocking = status.findings.iter().filter(|finding| finding.blocks());
     let finding = match status.outcome.known() {
         None if status.phase == Phase::Held => {
@@ -127,17 +123,26 @@ fn stopped_by(status: &MaintenanceStatus) -> Option<StoppedBy> {
         }
         Some(
             Outcome::NotSettled | Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable,
-        ) => blocking.find(is_in_message),
+        ) => blocking.find(|finding| mentions(&status.message, finding)),
         _ => None,
     }?;
     Some(StoppedBy { gate: finding.gate.clone(), reason: finding.reason.to_string() })
 }
 
+/// Whether a message contains the reason, the message or the cause of a finding.
+fn mentions(message: &str, finding: &FindingStatus) -> bool {
+    let causes = [finding.reason.as_str(), finding.message.as_str(), finding.cause()];
+    causes.iter().any(|cause| !cause.is_empty() && message.contains(cause))
+}
+
 fn message_topic(message: &str) -> Option<MessageTopic> {
     if message.starts_with("held; ") {
-        return Some(MessageTopic::Halt);
+        Some(MessageTopic::Halt)
+    } else if message == "examining the host" {
+        Some(MessageTopic::Host)
+    } else {
+        None
     }
-    (message == "examining the host").then_some(MessageTopic::Host)
 }
 
 /// The timeline has the sentence if the list of warnings was full.
@@ -168,11 +173,10 @@ fn is_surge(cause: &str) -> bool {
 fn remaining_pod(line: &str) -> RemainingPod {
     const LEAVING: &[&str] = &["is terminating, due ", "is ending, due ", "is being evicted", "was evicted"];
     const BLOCKED: &[&str] = &["was refused", "was denied", "was not evicted", "is blocked"];
-    let before_detail = |text: &str| text.split(": ").next().unwrap_or_default().to_owned();
     let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
     let (cause, since) = match rest.split_once(", since ") {
-        Some((cause, rest)) => (cause.to_owned(), Some(Time::from(before_detail(rest).as_str()))),
-        None => (before_detail(rest), None),
+        Some((cause, rest)) => (cause.to_owned(), Some(Time::from(before_detail(rest)))),
+        None => (before_detail(rest).to_owned(), None),
     };
     let wave = cause.strip_prefix("waits for the pods before it (").and_then(|rest| rest.strip_suffix(')'));
     let is_one_of = |starts: &[&str]| starts.iter().any(|start| cause.starts_with(start));
@@ -184,6 +188,10 @@ fn remaining_pod(line: &str) -> RemainingPod {
     };
     let wave = wave.map(str::to_owned);
     RemainingPod { name: name.to_owned(), state: state.into(), since, wave, cause, surges: false }
+}
+
+fn before_detail(text: &str) -> &str {
+    text.split(": ").next().unwrap_or_default()
 }
 
 /// Applies [`without_logs`] to every text of an object, also in the documents that a ConfigMap holds.

@@ -172,18 +172,23 @@ pub fn accept_command(name: &str) -> Command {
 impl MaintenanceStatus {
     /// The gate because of which a run is held or has failed. While a post-hook holds a rollback, that is no gate.
     pub(crate) fn stopping_gate(&self) -> Option<&StoppedBy> {
-        self.stopped_by.as_ref().filter(|_| self.held_from.is_none())
+        if self.held_from.is_some() {
+            return None;
+        }
+        self.stopped_by.as_ref()
     }
 
     /// The finding because of which a run is held or has failed. Of a held run, that is one that still blocks. `current`
     /// are the findings of this step, if there is one, whose text is newer than the stored.
     pub(crate) fn stopping_finding<'a>(&'a self, current: &'a [FindingStatus]) -> Option<&'a FindingStatus> {
         let all = if current.is_empty() { &self.findings } else { current };
-        let blocking = || all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
+        let mut blocking = all.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control.as_str());
         let by = self.stopping_gate()?;
 
-        let first = blocking().find(|finding| finding.gate == by.gate);
-        first.or_else(|| blocking().next().filter(|_| self.phase == Phase::Held))
+        match blocking.clone().find(|finding| finding.gate == by.gate) {
+            None if self.phase == Phase::Held => blocking.next(),
+            of_gate => of_gate,
+        }
     }
 
     /// Whether that finding is about workloads that lack pods.
@@ -203,9 +208,12 @@ struct Subject<'a> {
 impl Subject<'_> {
     /// The gate reason that is the outcome, or else that of the finding that has stopped the run or blocks first.
     fn cause(&self) -> Option<Reason> {
-        let first = || self.status.findings.iter().find(|finding| finding.blocks());
-        let blocking = || self.status.stopping_finding(&[]).or_else(first)?.reason.known();
-        self.status.outcome.reason().or_else(blocking)
+        if let Some(reason) = self.status.outcome.reason() {
+            return Some(reason);
+        }
+        let stopping = self.status.stopping_finding(&[]);
+        let finding = stopping.or_else(|| self.status.findings.iter().find(|finding| finding.blocks()))?;
+        finding.reason.known()
     }
 
     fn was_cordoned(&self) -> bool {
@@ -298,10 +306,10 @@ impl Subject<'_> {
                 Ok(Action::Pod) => {
                     // A run does not wait for an inhibitor if gate `host` is overridden or only warns.
                     let inhibitor = status.host.as_ref().and_then(|host| host.before.as_ref()?.inhibitors.first());
-                    let advice = inhibitor.map_or_else(
-                        || "Fix the reboot command, then retry".to_owned(),
-                        |holder| format!("Let the shutdown inhibitor end ({holder}), then retry"),
-                    );
+                    let advice = match inhibitor {
+                        Some(holder) => format!("Let the shutdown inhibitor end ({holder}), then retry"),
+                        None => "Fix the reboot command, then retry".to_owned(),
+                    };
                     vec![NextStep::required(advice, resume.clone())]
                 }
                 Ok(Action::Kured) => {
@@ -331,9 +339,11 @@ impl Subject<'_> {
     }
 
     fn newly_failing(&self) -> Option<NextStep> {
+        if self.status.newly_failing().is_empty() {
+            return None;
+        }
         let advice = "Check the other workloads that were failing at the end of the run";
-        let has_any = !self.status.newly_failing().is_empty();
-        has_any.then(|| NextStep::required(advice, command!("kubectl get pods --all-namespaces")))
+        Some(NextStep::required(advice, command!("kubectl get pods --all-namespaces")))
     }
 
     fn finished(&self) -> Vec<NextStep> {
@@ -372,13 +382,8 @@ impl Subject<'_> {
                 retry(concat!("Fix the cause (", const_code!("maint doctor"), " checks the setup)"))
             }
             Ok(Outcome::HandoverTimeout | Outcome::StartTimeout | Outcome::OtherNodeUnavailable) => {
-                // Only a run examines the host, pulls images and starts a canary.
-                let is_of_run = |finding: &&FindingStatus| {
-                    finding.gate == GateId::Host.as_str()
-                        || matches!(finding.reason.known(), Some(Reason::ImagePullFailed | Reason::CanaryFailed))
-                };
                 let is_pulling = self.status.pre_pull.as_ref().is_some_and(|state| !state.unfinished().is_empty());
-                match self.status.findings.iter().filter(|finding| finding.blocks()).find(is_of_run) {
+                match self.status.findings.iter().find(|finding| finding.blocks() && is_found_only_by_run(finding)) {
                     Some(finding) => retry(&format!("Follow {}", Command::explain(&finding.reason).code())),
                     None if is_pulling && self.status.node.is_none() => retry("Give the pull a longer --wait"),
                     None => retry(&format!("Fix what {} reports", self.check().code())),
@@ -426,4 +431,10 @@ impl Subject<'_> {
         }
         reboot_command(node, &spec.scope, spec.action.known())
     }
+}
+
+/// Only a run examines the host, pulls images and starts a canary.
+fn is_found_only_by_run(finding: &FindingStatus) -> bool {
+    finding.gate == GateId::Host.as_str()
+        || matches!(finding.reason.known(), Some(Reason::ImagePullFailed | Reason::CanaryFailed))
 }

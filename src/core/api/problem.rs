@@ -125,14 +125,16 @@ impl Problem {
 
     /// The objects that only cause a warning, if another one blocks.
     pub(crate) fn warned_beside_blocks(parts: &[Self]) -> Vec<String> {
-        let objects = |is_blocking: bool| {
-            let alike = parts.iter().filter(move |part| (part.status >= Status::Unknown) == is_blocking);
-            alike.filter_map(Self::subject).map(|evidence| &evidence.object)
-        };
-
-        let blocking: Vec<&Subject> = objects(true).collect();
-        let warned = objects(false).filter(|object| !blocking.is_empty() && !blocking.contains(object));
+        let blocking: Vec<&Subject> =
+            Self::objects(parts.iter().filter(|part| part.status >= Status::Unknown)).collect();
+        let others = Self::objects(parts.iter().filter(|part| part.status < Status::Unknown));
+        let warned = others.filter(|object| !blocking.is_empty() && !blocking.contains(object));
         warned.take(Finding::MAX_EVIDENCE).map(Subject::to_string).collect()
+    }
+
+    /// The objects that these problems are about.
+    fn objects<'a>(parts: impl Iterator<Item = &'a Self>) -> impl Iterator<Item = &'a Subject> {
+        parts.filter_map(Self::subject).map(|evidence| &evidence.object)
     }
 
     fn resolves(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {

@@ -65,7 +65,10 @@ impl Remediation {
             SelfResolving::Perhaps => "may resolve by itself",
             SelfResolving::No => "does not resolve by itself",
         };
-        self.wait_ends.map_or_else(|| heals.to_owned(), |at| format!("{heals} (wait ends at {at:.0})"))
+        match self.wait_ends {
+            Some(at) => format!("{heals} (wait ends at {at:.0})"),
+            None => heals.to_owned(),
+        }
     }
 
     /// Combines the remediations of several problems, or returns `None` if there are none.
@@ -81,11 +84,11 @@ impl Remediation {
             format!("{}, and also {}", first.needs, hardest.needs)
         };
         // An end time would be misleading if the problem needs user action.
-        let wait_ends = all
-            .iter()
-            .filter_map(|remediation| remediation.wait_ends)
-            .max()
-            .filter(|_| hardest.heals != SelfResolving::No);
+        let wait_ends = if hardest.heals == SelfResolving::No {
+            None
+        } else {
+            all.iter().filter_map(|remediation| remediation.wait_ends).max()
+        };
         Some(Self { needs, heals: hardest.heals, wait_ends })
     }
 }

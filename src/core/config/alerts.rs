@@ -69,14 +69,20 @@ impl Alerts {
 
     /// Returns the server type and the URL to query, or `None` if no server is configured.
     pub fn endpoint(&self) -> Option<(&'static str, String)> {
-        let of = |base: &str, path: &str| format!("{}{path}", base.trim_end_matches('/'));
         if !self.alertmanager.is_empty() {
             // maint's own silences must not hide an alert from the gate, so the reader filters silenced alerts.
             let path = format!("/api/v2/alerts?active=true&silenced={}&inhibited=false", self.silences.enabled);
-            return Some(("Alertmanager", of(&self.alertmanager, &path)));
+            return Some(("Alertmanager", join_url(&self.alertmanager, &path)));
         }
-        // The query is ALERTS{alertstate="firing"}.
-        let path = "/api/v1/query?query=ALERTS%7Balertstate%3D%22firing%22%7D";
-        (!self.prometheus.is_empty()).then(|| ("Prometheus", of(&self.prometheus, path)))
+        if !self.prometheus.is_empty() {
+            // The query is ALERTS{alertstate="firing"}.
+            let path = "/api/v1/query?query=ALERTS%7Balertstate%3D%22firing%22%7D";
+            return Some(("Prometheus", join_url(&self.prometheus, path)));
+        }
+        None
     }
+}
+
+fn join_url(base: &str, path: &str) -> String {
+    format!("{}{path}", base.trim_end_matches('/'))
 }

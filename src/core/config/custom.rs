@@ -205,10 +205,12 @@ impl CustomGate {
     /// Returns the check with `$node` substituted. Returns `None` for an invalid node name, which could alter the
     /// check.
     pub fn check_for(&self, node: &str) -> Option<CustomCheck> {
-        let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9' | '-'));
         let mut check = self.check()?;
         for text in check.texts().into_iter().filter(|text| text.contains(NODE)) {
-            *text = node.split('.').all(plain).then(|| text.replace(NODE, node))?;
+            if !is_node_name(node) {
+                return None;
+            }
+            *text = text.replace(NODE, node);
         }
         Some(check)
     }
@@ -225,16 +227,16 @@ impl CustomGate {
     }
 }
 
+fn is_node_name(name: &str) -> bool {
+    name.split('.').all(|part| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9' | '-')))
+}
+
 impl CustomCheck {
     /// Whether the check contains a misspelled `$node`. It would match no node, so a gate that expects no matches would
     /// always pass.
     pub(super) fn has_invalid_placeholder(mut self) -> bool {
-        let is_typo = |rest: &str| match rest.strip_prefix("node") {
-            Some(after) => after.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_'),
-            None => rest.trim_start_matches(['{', '(']).to_ascii_lowercase().starts_with("node"),
-        };
         matches!(&self, Self::PromQl(query) if query.url.contains('$'))
-            || self.texts().iter().any(|text| text.split('$').skip(1).any(is_typo))
+            || self.texts().iter().any(|text| text.split('$').skip(1).any(is_misspelled_node))
     }
 
     /// The fields in which `$node` is substituted.
@@ -244,6 +246,14 @@ impl CustomCheck {
             Self::PromQl(query) => vec![&mut query.query],
             Self::Http(probe) => vec![&mut probe.url, &mut probe.contains],
         }
+    }
+}
+
+/// Whether the text after a `$` resembles `node` without being that word, as in `$nodes` or `${node}`.
+fn is_misspelled_node(rest: &str) -> bool {
+    match rest.strip_prefix("node") {
+        Some(after) => after.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_'),
+        None => rest.trim_start_matches(['{', '(']).to_ascii_lowercase().starts_with("node"),
     }
 }
 
@@ -257,10 +267,15 @@ impl Http {
 impl Cel {
     /// Describes the selected objects.
     pub fn selection(&self) -> String {
-        let labels = (!self.labels.is_empty()).then(|| self.labels.to_string());
         let mut text = format!("{} ({})", self.resource.as_str(), self.api_version.as_str());
-        for (word, part) in [(" named ", &self.name), (" in ", &self.namespace), (" with ", &labels)] {
-            text.extend(part.iter().flat_map(|part| [word, part]));
+        if let Some(name) = &self.name {
+            text.extend([" named ", name]);
+        }
+        if let Some(namespace) = &self.namespace {
+            text.extend([" in ", namespace]);
+        }
+        if !self.labels.is_empty() {
+            text.extend([" with ", &self.labels.to_string()]);
         }
         text
     }

@@ -70,8 +70,10 @@ impl Exemption {
     /// The kind and the `namespace/name` of an object that can be exempt.
     pub fn parse_object(object: &str) -> Option<(ExemptibleKind, &str)> {
         let NamedObject { kind, full_name: name } = NamedObject::parse(object)?;
-        let is_name = !name.is_empty() && !name.contains([' ', '*']);
-        kind.parse().ok().filter(|_| is_name).map(|kind| (kind, name))
+        if name.is_empty() || name.contains([' ', '*']) {
+            return None;
+        }
+        Some((kind.parse().ok()?, name))
     }
 
     /// Whether a text gives a reason. A boolean does not.

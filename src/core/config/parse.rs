@@ -34,17 +34,27 @@ const IS_MISSING: &str = "is missing";
 /// Whether a key that a rule reports missing from a list entry was removed because of an error of its own.
 fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &DeTable<'_>) -> bool {
     let [list, number, key] = path else { return false };
-    let of =
-        |table: &DeTable<'_>, expected: &dyn Fn(usize, &Range<usize>) -> bool| -> Option<(Range<usize>, Vec<String>)> {
-            let (_, value) = table.iter().find(|(name, _)| name.get_ref() == list.as_str())?;
-            let entry = entries(value).iter().enumerate().find(|(index, entry)| expected(*index, &entry.span()))?.1;
-            let DeValue::Table(inner) = entry.get_ref() else { return None };
-            Some((entry.span(), inner.iter().map(|(key, _)| key.get_ref().to_string()).collect()))
-        };
-    let Some((span, left)) = of(rest, &|index, _| number.parse() == Ok(index)) else { return false };
-    let Some((_, written)) = of(original, &|_, found| *found == span) else { return false };
-    let is_mentioned = |name: &String| name == key || problem.contains(&format!("`{name}`"));
-    written.iter().any(|name| is_mentioned(name) && !left.contains(name))
+    let Ok(index) = number.parse::<usize>() else { return false };
+    let Some(left) = entries_of(rest, list).get(index) else { return false };
+    let Some(written) = entries_of(original, list).iter().find(|entry| entry.span() == left.span()) else {
+        return false;
+    };
+    let (DeValue::Table(left), DeValue::Table(written)) = (left.get_ref(), written.get_ref()) else { return false };
+
+    let mut removed = key_names(written).filter(|name| key_names(left).all(|kept| kept != *name));
+    removed.any(|name| name == key || problem.contains(&format!("`{name}`")))
+}
+
+/// The entries of the list at a key. A missing list has none.
+fn entries_of<'t, 'i>(table: &'t DeTable<'i>, key: &str) -> &'t [Spanned<DeValue<'i>>] {
+    match table.iter().find(|(name, _)| name.get_ref() == key) {
+        Some((_, value)) => entries(value),
+        None => &[],
+    }
+}
+
+fn key_names<'t>(table: &'t DeTable<'_>) -> impl Iterator<Item = &'t str> {
+    table.keys().map(|key| &**key.get_ref())
 }
 
 impl Settings {
@@ -65,15 +75,10 @@ impl Settings {
     /// # Errors
     /// See [`Settings::parse`].
     pub fn parse_with(text: &str, file_name: &str, compile: Compile<'_>) -> Result<Self, ConfigErrors> {
-        let fail = |mut errors: Vec<ConfigError>| {
-            errors.sort_by_key(|error| error.span.start);
-            let truncated = errors.len() > MAX_ERRORS;
-            errors.truncate(MAX_ERRORS);
-            Err(ConfigErrors { file_name: file_name.to_owned(), text: text.to_owned(), errors, truncated })
-        };
         let (document, syntax) = DeTable::parse_recoverable(text);
         if !syntax.is_empty() {
-            return fail(syntax.iter().take(MAX_ERRORS + 1).map(|error| syntax_error(error, text)).collect());
+            let errors = syntax.iter().take(MAX_ERRORS + 1).map(|error| syntax_error(error, text)).collect();
+            return Err(ConfigErrors::new(text, file_name, errors));
         }
         let durations = Durations::find(document.get_ref());
         // From here on, the document also borrows from `durations`.
@@ -100,7 +105,7 @@ impl Settings {
                     }
                     // Stop if the entry cannot be removed. The errors found so far are still valid.
                     if !can_continue || errors.len() > MAX_ERRORS {
-                        return fail(errors);
+                        return Err(ConfigErrors::new(text, file_name, errors));
                     }
                 }
             }
@@ -119,7 +124,7 @@ impl Settings {
             }
         }
         errors.extend(expression_errors(&settings, rest.get_ref(), compile));
-        if errors.is_empty() { Ok(settings) } else { fail(errors) }
+        if errors.is_empty() { Ok(settings) } else { Err(ConfigErrors::new(text, file_name, errors)) }
     }
 }
 
@@ -226,14 +231,11 @@ fn encloses(outer: &Range<usize>, span: &Range<usize>) -> bool {
 
 /// Maps a list index in a path back to its position in the file, where earlier entries might have been removed.
 fn as_written(path: &[String], rest: &DeTable<'_>, original: &DeTable<'_>) -> Vec<String> {
-    let list = |table: &DeTable<'_>, key: &str| -> Vec<Range<usize>> {
-        let found = table.iter().find(|(name, _)| name.get_ref() == key);
-        found.into_iter().flat_map(|(_, value)| entries(value)).map(Spanned::span).collect()
-    };
     let mut path = path.to_vec();
     if let [key, number, ..] = path.as_mut_slice()
-        && let Some(span) = number.parse().ok().and_then(|number: usize| list(rest, key).get(number).cloned())
-        && let Some(at) = list(original, key).iter().position(|written| *written == span)
+        && let Ok(index) = number.parse::<usize>()
+        && let Some(entry) = entries_of(rest, key).get(index)
+        && let Some(at) = entries_of(original, key).iter().position(|written| written.span() == entry.span())
     {
         *number = at.to_string();
     }
@@ -277,9 +279,16 @@ fn syntax_error(error: &toml::de::Error, text: &str) -> ConfigError {
     let error = from_toml_error(error, text);
     let line = text.lines().nth(position(text, error.span.start).0 - 1).unwrap_or_default();
     let lookalike = line.chars().find(|c| matches!(c, '\u{a0}' | '\u{2018}'..='\u{201f}'));
-    let help = lookalike.map(|c| format!("replace U+{:04X} in this line with a plain space or quote", u32::from(c)));
-    let fence = line.starts_with("```").then(|| "remove this line, which marks code in Markdown".to_owned());
-    ConfigError { help: error.help.or(help).or(fence), ..error }
+    let help = if error.help.is_some() {
+        error.help
+    } else if let Some(c) = lookalike {
+        Some(format!("replace U+{:04X} in this line with a plain space or quote", u32::from(c)))
+    } else if line.starts_with("```") {
+        Some("remove this line, which marks code in Markdown".to_owned())
+    } else {
+        None
+    };
+    ConfigError { help, ..error }
 }
 
 /// Converts a TOML or serde error, and suggests the closest key for an unknown one.
@@ -292,10 +301,10 @@ fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
     {
         let known: Vec<String> = expected.split('`').skip(1).step_by(2).map(str::to_owned).collect();
         let unknown = UnknownName::new("key", unknown, known);
-        let help = unknown.nearest.as_ref().map_or_else(
-            || format!("known keys: {}", unknown.known.join(", ")),
-            |nearest| format!("did you mean `{nearest}`?"),
-        );
+        let help = match &unknown.nearest {
+            Some(nearest) => format!("did you mean `{nearest}`?"),
+            None => format!("known keys: {}", unknown.known.join(", ")),
+        };
         return ConfigError { span, message: format!("unknown key `{}`", unknown.name), help: Some(help) };
     }
     if let Some((problem, help)) = message.split_once(HELP) {

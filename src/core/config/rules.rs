@@ -84,8 +84,10 @@ pub(super) const RULES: &[Rule] = &[
         help: "`coredns.min_nodes` cannot exceed `coredns.min_replicas`",
         check: |s| {
             let (nodes, replicas) = (s.coredns.min_nodes, s.coredns.min_replicas);
-            let problem = || (path(&["coredns", "min_nodes"]), format!("is {nodes}, expected at most {replicas}"));
-            if nodes > replicas { vec![problem()] } else { Vec::new() }
+            if nodes <= replicas {
+                return Vec::new();
+            }
+            vec![(path(&["coredns", "min_nodes"]), format!("is {nodes}, expected at most {replicas}"))]
         },
     },
     Rule {
@@ -105,16 +107,20 @@ pub(super) const RULES: &[Rule] = &[
         help: "the breaker stores each run that it counts; 0 disables it",
         check: |s| {
             let (runs, max) = (s.breaker.max_failed_runs, super::BreakerSettings::MAX_FAILED_RUNS);
-            let problem = || (path(&["breaker", "max_failed_runs"]), format!("is {runs}, expected at most {max}"));
-            if runs > max { vec![problem()] } else { Vec::new() }
+            if runs <= max {
+                return Vec::new();
+            }
+            vec![(path(&["breaker", "max_failed_runs"]), format!("is {runs}, expected at most {max}"))]
         },
     },
     Rule {
         help: "notifications and reports need the records of the last days; 0 keeps all",
         check: |s| {
             let (days, min) = (s.retention.days, super::Retention::MIN_DAYS);
-            let problem = || (path(&["retention", "days"]), format!("is {days}, expected 0 or at least {min}"));
-            if (1..min).contains(&days) { vec![problem()] } else { Vec::new() }
+            if !(1..min).contains(&days) {
+                return Vec::new();
+            }
+            vec![(path(&["retention", "days"]), format!("is {days}, expected 0 or at least {min}"))]
         },
     },
     Rule {
@@ -136,10 +142,11 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         help: "etcd runs either inside or outside the cluster; remove one of the two settings",
         check: |s| {
-            let both = s.control_plane.external_datastore && !s.control_plane.etcd_members.is_empty();
-            let problem =
-                (path(&["control_plane", "external_datastore"]), "is true, but `etcd_members` is not empty".to_owned());
-            both.then_some(problem).into_iter().collect()
+            if !s.control_plane.external_datastore || s.control_plane.etcd_members.is_empty() {
+                return Vec::new();
+            }
+            let problem = "is true, but `etcd_members` is not empty".to_owned();
+            vec![(path(&["control_plane", "external_datastore"]), problem)]
         },
     },
     Rule {
@@ -186,20 +193,22 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         help: "use a URL without credentials, such as http://alertmanager.monitoring:9093",
         check: |s| {
-            let urls = [("alertmanager", &s.alerts.alertmanager), ("prometheus", &s.alerts.prometheus)];
-            let problem = |(key, url): (&str, &String)| Some((path(&["alerts", key]), kured::url_problem(url)?));
-            urls.into_iter().filter_map(problem).collect()
+            let mut violations = Violations::new();
+            for (key, url) in [("alertmanager", &s.alerts.alertmanager), ("prometheus", &s.alerts.prometheus)] {
+                if let Some(problem) = kured::url_problem(url) {
+                    violations.push((path(&["alerts", key]), problem));
+                }
+            }
+            violations
         },
     },
     Rule {
         help: "set `alertmanager` or `prometheus` under [alerts]",
-        check: |s| {
-            let policy = s.gates.get(&GateId::Alerts).filter(|policy| **policy != Policy::Off);
-            let unconfigured = policy.filter(|_| s.alerts.endpoint().is_none());
-            let problem = |policy: &Policy| {
-                (path(&["gates", "alerts"]), format!("is {policy}, but no alert source is configured"))
-            };
-            unconfigured.map(problem).into_iter().collect()
+        check: |s| match s.gates.get(&GateId::Alerts) {
+            Some(policy) if *policy != Policy::Off && s.alerts.endpoint().is_none() => {
+                vec![(path(&["gates", "alerts"]), format!("is {policy}, but no alert source is configured"))]
+            }
+            _ => Vec::new(),
         },
     },
     Rule {
@@ -411,11 +420,10 @@ fn unique_names<T>(list: &[&str], noun: &str, entries: &[T], name_of: fn(&T) -> 
 }
 
 fn is_dns_label(name: &str) -> bool {
-    let ends = |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
     (1..=63).contains(&name.len())
         && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
-        && ends(name.chars().next())
-        && ends(name.chars().last())
+        && !name.starts_with('-')
+        && !name.ends_with('-')
 }
 
 fn is_address(address: &str) -> bool {

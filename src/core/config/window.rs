@@ -139,13 +139,16 @@ impl Window {
                 Some(WindowDuration::from_minutes(24 * 60))
             }
             (None, Some(end)) => {
-                let minutes = |time: TimeOfDay| i64::from(time.0.hour()) * 60 + i64::from(time.0.minute());
                 let day = 24 * 60;
-                Some(WindowDuration::from_minutes((minutes(end) - minutes(start)).rem_euclid(day)))
+                Some(WindowDuration::from_minutes((minute_of_day(end) - minute_of_day(start)).rem_euclid(day)))
             }
             (None, None) => None,
         }
     }
+}
+
+fn minute_of_day(time: TimeOfDay) -> i64 {
+    i64::from(time.0.hour()) * 60 + i64::from(time.0.minute())
 }
 
 /// A wall-clock time: `HH:MM`.
@@ -196,9 +199,10 @@ impl FromStr for WindowDuration {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("`{text}` is not a valid duration, expected whole minutes such as 6h, 1h30m or 2d");
-        let seconds = spelling::whole_seconds(text).filter(|seconds| seconds % 60 == 0).ok_or_else(invalid)?;
-        Ok(Self(SignedDuration::from_secs(seconds)))
+        match spelling::whole_seconds(text) {
+            Some(seconds) if seconds % 60 == 0 => Ok(Self(SignedDuration::from_secs(seconds))),
+            _ => Err(format!("`{text}` is not a valid duration, expected whole minutes such as 6h, 1h30m or 2d")),
+        }
     }
 }
 
@@ -249,19 +253,26 @@ fn unknown_zone(name: &str, database: &TimeZoneDatabase) -> String {
         );
     }
     let written = name.trim().to_lowercase().replace(' ', "_");
-    let city = |zone: &str| zone.rsplit('/').next().unwrap_or_default().to_owned();
-    let distance = |known: &str| match known.to_lowercase() {
-        known if known.contains('/') && city(&known) == city(&written) => Some(0),
-        known if written.contains('/') => {
-            Some(strsim::damerau_levenshtein(&known, &written)).filter(|edits| *edits == 1)
-        }
-        _ => None,
-    };
     let known = database.available().map(|known| known.as_str().to_owned());
-    match known.filter_map(|known| Some((distance(&known)?, known))).min() {
+    match known.filter_map(|known| Some((zone_distance(&known.to_lowercase(), &written)?, known))).min() {
         Some((_, nearest)) => format!("unknown time zone `{name}`, did you mean `{nearest}`?"),
         None => format!("unknown time zone `{name}`{HELP}use an IANA name in the form Area/City, or UTC"),
     }
+}
+
+/// Compares two zone names in lower case. Returns 0 for the same city, and 1 for one typo.
+fn zone_distance(known: &str, written: &str) -> Option<usize> {
+    if known.contains('/') && city(known) == city(written) {
+        Some(0)
+    } else if written.contains('/') && strsim::damerau_levenshtein(known, written) == 1 {
+        Some(1)
+    } else {
+        None
+    }
+}
+
+fn city(zone: &str) -> &str {
+    zone.rsplit('/').next().unwrap_or_default()
 }
 
 impl fmt::Display for Zone {

@@ -79,14 +79,17 @@ pub type SavedList = (ListPlan, Observation<Vec<String>>);
 /// The name of the list that contains a source: `pods`, `volumes.longhorn.io`, or `configmaps/cilium-config`.
 pub fn list_name(spec: &SourceSpec) -> String {
     let group = if spec.group.is_empty() { String::new() } else { format!(".{}", spec.group) };
-    let name = spec.only_name().map_or_else(String::new, |[name]| format!("/{name}"));
+    let name = match spec.only_name() {
+        Some([name]) => format!("/{name}"),
+        None => String::new(),
+    };
     format!("{}{group}{name}", spec.resource)
 }
 
 /// The sources to read before the lists: the live-only ones, and those that [`plan`] needs.
 pub fn live_sources() -> BTreeSet<SourceId> {
-    let is_listed = |id: &SourceId| SOURCES.iter().any(|spec| spec.id == *id);
-    SourceId::ALL.iter().copied().filter(|id| !is_listed(id)).chain([SourceId::DaemonSets]).collect()
+    let live_only = SourceId::ALL.iter().copied().filter(|id| SOURCES.iter().all(|spec| spec.id != *id));
+    live_only.chain([SourceId::DaemonSets]).collect()
 }
 
 /// The lists that cover all sources. Leases are last, because their age is measured from the end of the snapshot.
@@ -100,8 +103,10 @@ pub fn plan(facts: &Facts, settings: &Settings) -> Vec<ListPlan> {
         if spec.only_name().is_some() && namespaces.is_empty() {
             continue;
         }
-        let first = || ListPlan { spec: SourceSpec { label_selector: None, ..*spec }, namespaces: namespaces.clone() };
-        let list = lists.entry(list_name(spec)).or_insert_with(first);
+        let list = lists.entry(list_name(spec)).or_insert_with(|| ListPlan {
+            spec: SourceSpec { label_selector: None, ..*spec },
+            namespaces: namespaces.clone(),
+        });
         list.namespaces = match list.namespaces.is_empty() || namespaces.is_empty() {
             true => Vec::new(),
             false => list.namespaces.drain(..).chain(namespaces).collect::<BTreeSet<_>>().into_iter().collect(),
@@ -128,17 +133,18 @@ impl Snapshot {
             let query = query_hash(settings.custom.iter().find(|other| other.id == gate)?);
             Some(SavedResult { gate, node, query, result })
         });
-        let result = |(list, objects): &SavedList| {
+        let mut covered = BTreeMap::new();
+        for (list, objects) in lists {
             // A list by name is read wherever its source expects the object.
             let namespaces = if list.spec.only_name().is_some() { Vec::new() } else { list.namespaces.clone() };
-            (list_name(&list.spec), objects.map(|_| namespaces))
-        };
+            covered.insert(list_name(&list.spec), objects.map(|_| namespaces));
+        }
         Self {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             taken_at: now,
             context,
             namespace: settings.namespace.clone(),
-            lists: lists.iter().map(result).collect(),
+            lists: covered,
             api_servers: facts.api_servers,
             matrix: facts.matrix,
             alerts: facts.alerts,
@@ -185,14 +191,9 @@ impl Snapshot {
     /// The items of the `List` as JSON: this description, then the objects. Fails if an object is not valid JSON.
     pub fn items(&self, mut lists: Vec<SavedList>) -> Result<Vec<String>, serde_json::Error> {
         reduce_node_images(&mut lists)?;
-        let of_kind = |kind: &SourceSpec| {
-            let lists = lists.iter().filter(|(list, _)| list.spec.is_same_kind(kind));
-            let objects = lists.flat_map(|(_, objects)| objects.known().into_iter().flatten());
-            objects.map(|json| serde_json::from_str(json)).collect::<Result<Vec<Value>, _>>()
-        };
-        let mut daemon_sets = of_kind(&DaemonSet::SPEC)?;
-        redact::daemon_sets(&mut daemon_sets, &of_kind(&PersistentVolume::SPEC)?);
-        let config_maps = of_kind(&ConfigMap::SPEC)?;
+        let mut daemon_sets = objects_of_kind(&lists, &DaemonSet::SPEC)?;
+        redact::daemon_sets(&mut daemon_sets, &objects_of_kind(&lists, &PersistentVolume::SPEC)?);
+        let config_maps = objects_of_kind(&lists, &ConfigMap::SPEC)?;
         let config_maps = config_maps.into_iter().filter_map(|map| redact::config_map(map, &self.namespace));
 
         let mut description = serde_json::to_value(self)?;
@@ -207,6 +208,13 @@ impl Snapshot {
         });
         Ok(finished.chain(others.flatten()).collect())
     }
+}
+
+/// Parses the saved objects of one kind.
+fn objects_of_kind(lists: &[SavedList], kind: &SourceSpec) -> Result<Vec<Value>, serde_json::Error> {
+    let lists = lists.iter().filter(|(list, _)| list.spec.is_same_kind(kind));
+    let objects = lists.flat_map(|(_, objects)| objects.known().into_iter().flatten());
+    objects.map(|json| serde_json::from_str(json)).collect()
 }
 
 fn reduce_node_images(lists: &mut [SavedList]) -> Result<(), serde_json::Error> {

@@ -68,10 +68,7 @@ impl AcceptedFaults {
     /// Whether it names this fault, and the fault has not become worse.
     pub(crate) fn covers(&self, fault: &AcceptedFault) -> bool {
         mutant!(AcceptsAnyObject => return !self.faults.is_empty());
-        let is_same = |named: &&AcceptedFault| {
-            named.reason == fault.reason && named.object == fault.object && named.node == fault.node
-        };
-        self.faults.iter().filter(is_same).any(|named| fault.ready >= named.ready)
+        self.faults.iter().any(|named| is_same_fault(named, fault) && fault.ready >= named.ready)
     }
 
     /// Why maint does not wait for these faults.
@@ -81,6 +78,10 @@ impl AcceptedFaults {
             by => format!("accepted by {by}"),
         }
     }
+}
+
+fn is_same_fault(one: &AcceptedFault, other: &AcceptedFault) -> bool {
+    one.reason == other.reason && one.object == other.object && one.node == other.node
 }
 
 impl AcceptedFault {

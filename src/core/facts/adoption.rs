@@ -23,7 +23,10 @@ impl Adoption {
     /// The API server refuses a controller with an empty selector, so a dump has lost its content.
     fn new(selector: LabelSelector) -> Self {
         let is_generated = GENERATED_LABELS.iter().any(|label| selector.match_labels.contains_key(label));
-        Self((!is_generated && selector != LabelSelector::default()).then(|| Box::new(selector)))
+        if is_generated || selector == LabelSelector::default() {
+            return Self(None);
+        }
+        Self(Some(Box::new(selector)))
     }
 
     /// Whether it can match any released pod.

@@ -59,10 +59,8 @@ impl Alert {
         let is_prometheus = value.get("metric").is_some();
         let labels = if is_prometheus { value.get("metric") } else { value.get("labels") };
         let name = labels.and_then(|labels| labels.get("alertname")).and_then(Value::as_str);
-        let read = |root: Fields<'_>| {
-            if is_prometheus { Self::from_prometheus(&root) } else { Self::from_alertmanager(&root) }
-        };
-        match Fields::root("Alert", value).and_then(read) {
+        let decode = if is_prometheus { Self::from_prometheus } else { Self::from_alertmanager };
+        match Fields::root("Alert", value).and_then(|root| decode(&root)) {
             Ok(alert) => Item::Valid(alert),
             Err(malformed) => {
                 Item::Malformed(Malformed { object: ObjectName::new("Alert", None, name).into(), ..malformed })

@@ -53,7 +53,7 @@ impl Source for CanaryPod {
         }
         // A snapshot passes every pod to this decoder.
         let metadata = Metadata::decode(root)?;
-        let own_status = (metadata.namespace == names::CANARY).then_some(&status);
+        let own_status = if metadata.namespace == names::CANARY { Some(&status) } else { None };
         let mut reasons = Vec::new();
         for part in own_status.into_iter().chain(&waiting).chain(&terminated) {
             for key in ["reason", "message"] {

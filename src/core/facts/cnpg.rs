@@ -75,8 +75,7 @@ impl Cluster {
 
     /// The condition `ContinuousArchiving`, if the last attempt to archive a WAL file has failed.
     pub fn archiving_failure(&self) -> Option<&Condition> {
-        let has_failed = |one: &&Condition| one.kind == "ContinuousArchiving" && one.status == TriState::False;
-        self.conditions.iter().find(has_failed)
+        self.conditions.iter().find(|one| one.kind == "ContinuousArchiving" && one.status == TriState::False)
     }
 
     /// Whether a switchover or a failover is in progress.
@@ -104,7 +103,8 @@ impl Source for Cluster {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
+        // A cluster has no status until the operator reconciles it, which its owner can prevent.
+        let (spec, status) = (root.object("spec")?, root.object_or_empty("status")?);
         let metadata = Metadata::decode(root)?;
         if metadata.namespace.is_empty() {
             return Err(root.malformed("metadata.namespace", "is missing"));
@@ -116,12 +116,9 @@ impl Source for Cluster {
         }
         let window = spec.optional_object("nodeMaintenanceWindow")?;
         let window = window.map_or(Ok(None), |window| window.optional_bool("inProgress"))?.unwrap_or(false);
-        // A cluster has no status until the operator reconciles it, which its owner can prevent.
-        let status = status.as_ref();
-        let text =
-            |key: &str| Ok(status.map_or(Ok(None), |status| status.optional_str(key))?.unwrap_or_default().to_owned());
+        let text = |key: &str| Ok(status.optional_str(key)?.unwrap_or_default().to_owned());
         // These only affect figures, so an invalid one does not make the cluster unreadable.
-        let time = |key: &str| status.and_then(|status| status.optional_time(key).ok()?);
+        let time = |key: &str| status.optional_time(key).ok().flatten();
         let smart_shutdown = spec.optional_i64("smartShutdownTimeout").ok().flatten();
         Ok(Self {
             manager: Manager::decode(root)?,
@@ -130,12 +127,12 @@ impl Source for Cluster {
             fenced: annotations
                 .get("cnpg.io/fencedInstances")
                 .is_some_and(|list| !matches!(list.trim(), "" | "[]" | "null")),
-            diverged: status.map_or_else(|| Ok(Vec::new()), diverged)?,
+            diverged: diverged(&status)?,
             hibernated: annotations.get("cnpg.io/hibernation").is_some_and(|value| value == "on"),
             reconciliation_disabled: annotations
                 .get(Self::RECONCILIATION_ANNOTATION)
                 .is_some_and(|value| value == "disabled"),
-            ready_instances: status.map_or(Ok(None), |status| status.optional_i64("readyInstances"))?.unwrap_or(0),
+            ready_instances: status.optional_i64("readyInstances")?.unwrap_or(0),
             phase: text("phase")?,
             current_primary: text("currentPrimary")?,
             target_primary: text("targetPrimary")?,
@@ -144,8 +141,8 @@ impl Source for Cluster {
             smart_shutdown_seconds: smart_shutdown.unwrap_or(DEFAULT_SMART_SHUTDOWN_SECONDS).max(0),
             required_standbys: required_standbys(&spec)?,
             plugins: plugins(&spec)?,
-            on_earlier_timeline: status.map_or_else(|| Ok(Vec::new()), on_earlier_timeline)?,
-            conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
+            on_earlier_timeline: on_earlier_timeline(&status)?,
+            conditions: Condition::list(&status)?,
             metadata,
         })
     }
@@ -180,7 +177,9 @@ fn on_earlier_timeline(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
     let (current, mut names) = (status.optional_i64("timelineID")?, Vec::new());
     for (name, state) in status.members("instancesReportedState")? {
         // An instance that has not reported has no timeline.
-        if state.optional_i64("timeLineID")?.zip(current).is_some_and(|(own, current)| own < current) {
+        if let Some(own) = state.optional_i64("timeLineID")?
+            && current.is_some_and(|current| own < current)
+        {
             names.push(name.to_owned());
         }
     }

@@ -48,10 +48,12 @@ impl Metadata {
     /// Fails if the name is missing or a field has the wrong type.
     pub fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
-        let is_retained = |name: &str| Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
         // Collect into a new map, because a filtered map would keep its memory.
-        let annotations =
-            metadata.string_map("annotations")?.into_iter().filter(|(name, _)| is_retained(name)).collect();
+        let annotations = metadata
+            .string_map("annotations")?
+            .into_iter()
+            .filter(|(name, _)| Self::retains_annotation(name))
+            .collect();
         Ok(Self {
             name: metadata.str("name")?.to_owned(),
             namespace: metadata.optional_str("namespace")?.unwrap_or_default().to_owned(),
@@ -64,6 +66,10 @@ impl Metadata {
             resource_version: metadata.optional_str("resourceVersion")?.unwrap_or_default().to_owned(),
             is_untrusted: false,
         })
+    }
+
+    fn retains_annotation(name: &str) -> bool {
+        Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix))
     }
 
     /// The object as the subject of evidence.
@@ -222,6 +228,11 @@ impl Condition {
             conditions.push(Self::one(entry)?);
         }
         Ok(conditions)
+    }
+
+    /// Whether it has this type, the status False and this reason.
+    pub(super) fn is_false_because(&self, kind: &str, reason: &str) -> bool {
+        self.kind == kind && self.status == TriState::False && self.reason == reason
     }
 
     fn one(entry: &Fields<'_>) -> Result<Self, Malformed> {

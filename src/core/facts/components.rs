@@ -59,9 +59,13 @@ pub fn only_announcing_node<'a>(set: &DaemonSet, facts: &'a Facts) -> Option<&'a
 
 /// Whether the pod attaches or provisions the volumes of a CSI driver.
 pub fn is_storage_controller(pod: &Pod) -> bool {
-    let is_sidecar =
-        |image: &String| CSI_SIDECARS.iter().any(|name| ImageName::parse(image).repository.ends_with(name));
-    pod.node_content.all_images().any(is_sidecar)
+    runs_any_image(pod, &CSI_SIDECARS)
+}
+
+/// Whether the repository of one of the pod's images ends with one of these names.
+fn runs_any_image(pod: &Pod, names: &[&str]) -> bool {
+    let mut repositories = pod.node_content.all_images().map(|image| ImageName::parse(image).repository);
+    repositories.any(|repository| names.iter().any(|name| repository.ends_with(name)))
 }
 
 fn is_network_controller(pod: &Pod) -> bool {
@@ -100,12 +104,9 @@ pub fn is_alertmanager(pod: &Pod) -> bool {
 /// Whether the pod is an ingress controller or a gateway, which rebuilds its configuration from the API.
 pub fn is_ingress_controller(pod: &Pod) -> bool {
     let labels = &pod.metadata.labels;
-    let is_ingress_image =
-        |image: &String| INGRESS_IMAGES.iter().any(|name| ImageName::parse(image).repository.ends_with(name));
-
     labels.get("app.kubernetes.io/name").is_some_and(|name| INGRESS_NAMES.contains(&name.as_str()))
         || GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
-        || pod.node_content.all_images().any(is_ingress_image)
+        || runs_any_image(pod, &INGRESS_IMAGES)
 }
 
 /// Whether the requests for Ingresses pass through the pod. A gateway has routes instead, Contour only configures its
@@ -118,7 +119,7 @@ pub fn serves_ingresses(pod: &Pod) -> bool {
         && !GATEWAY_LABELS.iter().any(|label| labels.contains_key(label))
         && !has_label("app.kubernetes.io/component", "default-backend")
         && !has_label("app.kubernetes.io/name", "contour")
-        && !pod.node_content.all_images().any(|image| ImageName::parse(image).repository.ends_with("contour"))
+        && !runs_any_image(pod, &["contour"])
 }
 
 /// Whether evicted pods could not start, or maint could not write or notify, while this pod is down.

@@ -22,8 +22,8 @@ pub struct ConfigMap {
 impl Facts {
     /// One of maint's ConfigMaps. A dump can contain those of other namespaces; one without a namespace counts as maint's.
     pub fn config_map(&self, settings: &Settings, name: &str) -> Option<&ConfigMap> {
-        let is_own = |namespace: &str| namespace == settings.namespace || namespace.is_empty();
-        self.config_maps.valid().find(|map| map.metadata.name == name && is_own(&map.metadata.namespace))
+        let mut named = self.config_maps.valid().filter(|map| map.metadata.name == name);
+        named.find(|map| map.metadata.namespace == settings.namespace || map.metadata.namespace.is_empty())
     }
 }
 

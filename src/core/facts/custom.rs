@@ -24,11 +24,15 @@ pub type CustomResult = Vec<(Reason, Evidence)>;
 
 /// Returns the enabled custom gates whose results these sources provide.
 pub fn gates_for<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Vec<&'a CustomGate> {
-    let is_requested = |gate: &&CustomGate| {
-        let mut of_it = gate.moments.iter().filter_map(|moment| SourceId::custom_at(*moment));
-        gate.policy_in(settings) != Policy::Off && of_it.any(|source| sources.contains(&source))
-    };
-    settings.custom.iter().filter(is_requested).collect()
+    settings
+        .custom
+        .iter()
+        .filter(|gate| gate.policy_in(settings) != Policy::Off && is_provided_by(gate, sources))
+        .collect()
+}
+
+fn is_provided_by(gate: &CustomGate, sources: &BTreeSet<SourceId>) -> bool {
+    gate.moments.iter().filter_map(|moment| SourceId::custom_at(*moment)).any(|source| sources.contains(&source))
 }
 
 /// An object of any kind, complete except for `metadata.managedFields`.

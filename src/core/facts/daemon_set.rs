@@ -43,21 +43,21 @@ impl DaemonSet {
 
     /// Its pod on each node, preferring a Ready one. An unscheduled pod counts for the node that it is meant for.
     pub fn pods_by_node<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> BTreeMap<&'p str, &'p Pod> {
-        let is_own = |pod: &&Pod| {
-            pod.metadata.namespace == self.metadata.namespace
-                && pod
-                    .controller
-                    .as_ref()
-                    .is_some_and(|controller| controller.kind == "DaemonSet" && controller.name == self.metadata.name)
-        };
         let mut by_node = BTreeMap::new();
-        for pod in pods.filter(is_own) {
+        for pod in pods.filter(|pod| self.is_controller_of(pod)) {
             let Some(node) = pod.node_name.as_ref().or(pod.placement.pinned_to.first()) else { continue };
             if pod.is_ready() || !by_node.contains_key(node.as_str()) {
                 by_node.insert(node.as_str(), pod);
             }
         }
         by_node
+    }
+
+    fn is_controller_of(&self, pod: &Pod) -> bool {
+        let Some(controller) = &pod.controller else { return false };
+        pod.metadata.namespace == self.metadata.namespace
+            && controller.kind == "DaemonSet"
+            && controller.name == self.metadata.name
     }
 
     /// Whether all pods have the current template and the status is up to date.
@@ -69,7 +69,6 @@ impl DaemonSet {
     ///
     /// The status does not name the current revision. It is that of the newest pod, provided that any pod is updated.
     pub fn lags_only_away<'p>(&self, pods: impl Iterator<Item = (&'p Metadata, bool)>) -> bool {
-        let revision = |pod: &'p Metadata| pod.labels.get("controller-revision-hash");
         let (away, present): (Vec<_>, Vec<_>) = pods.partition(|(_, is_away)| *is_away);
         let Some(&(newest, _)) = present.iter().max_by_key(|(pod, _)| pod.created) else { return false };
         let others: Vec<_> = away.iter().filter(|(pod, _)| revision(pod) != revision(newest)).collect();
@@ -81,6 +80,11 @@ impl DaemonSet {
             && self.updated >= count(present.len())
             && self.desired.saturating_sub(self.updated) <= count(others.len())
     }
+}
+
+/// The hash of the template from which a pod was created.
+fn revision(pod: &Metadata) -> Option<&String> {
+    pod.labels.get("controller-revision-hash")
 }
 
 /// The command line, environment and mounts of a container.
@@ -161,7 +165,7 @@ impl Source for DaemonSet {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let status = root.object("status")?;
         let template = root.object("spec")?.object("template")?.object("spec")?;
-        let selector = root.object("spec")?.optional_object("selector")?;
+        let selector = root.object("spec")?.object_or_empty("selector")?;
         let strategy = root.object("spec")?.optional_object("updateStrategy")?;
         let strategy = strategy.map_or(Ok(None), |strategy| strategy.optional_str("type"))?;
         let mut metadata = Metadata::decode(root)?;
@@ -175,7 +179,7 @@ impl Source for DaemonSet {
             updated: status.optional_i64("updatedNumberScheduled")?.unwrap_or_default(),
             observed_generation: status.optional_i64("observedGeneration")?.unwrap_or_default(),
             on_delete: strategy == Some("OnDelete"),
-            selector: selector.map_or_else(|| Ok(BTreeMap::new()), |selector| selector.string_map("matchLabels"))?,
+            selector: selector.string_map("matchLabels")?,
             adoption: Adoption::decode(&root.object("spec")?)?,
             containers: Container::list(&template)?,
             annotation_managers: annotation_managers(&root.object("metadata")?)?,

@@ -1,7 +1,5 @@
 //! Deployments: CoreDNS and its autoscaler, those whose pods may surge, and those that lack Ready pods.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
@@ -71,18 +69,26 @@ impl Rollout {
             return Ok(Self::OnePod);
         }
         let Some(rolling) = strategy.optional_object("rollingUpdate")? else { return Ok(Self::WaitsForNewPod) };
-        let is_positive = |text: String| text.trim_end_matches('%').parse::<i64>().is_ok_and(|number| number > 0);
-        let rounds_to_zero = |text: String| match text.strip_suffix('%') {
-            Some(percent) => percent.parse::<u64>().is_ok_and(|percent| percent < 100),
-            None => text == "0",
-        };
-        Ok(if !rolling.optional_int_or_string("maxSurge")?.is_none_or(is_positive) {
+        Ok(if !rolling.optional_int_or_string("maxSurge")?.as_deref().is_none_or(is_positive) {
             Self::OnePod
-        } else if rolling.optional_int_or_string("maxUnavailable")?.is_none_or(rounds_to_zero) {
+        } else if rolling.optional_int_or_string("maxUnavailable")?.as_deref().is_none_or(rounds_to_zero) {
             Self::WaitsForNewPod
         } else {
             Self::StopsOldPod
         })
+    }
+}
+
+/// Whether a number or a percentage is above zero.
+fn is_positive(amount: &str) -> bool {
+    amount.trim_end_matches('%').parse::<i64>().is_ok_and(|number| number > 0)
+}
+
+/// Whether a number or a percentage of one replica is rounded down to zero.
+fn rounds_to_zero(amount: &str) -> bool {
+    match amount.strip_suffix('%') {
+        Some(percent) => percent.parse::<u64>().is_ok_and(|percent| percent < 100),
+        None => amount == "0",
     }
 }
 
@@ -112,13 +118,13 @@ impl Source for Deployment {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
         let template = spec.object("template")?;
-        let labels = template.optional_object("metadata")?;
+        let pod_metadata = template.object_or_empty("metadata")?;
         let status = root.object("status")?;
         let containers = template.object("spec")?.objects("containers")?;
         Ok(Self {
             metadata: Metadata::decode(root)?,
             replicas: spec.optional_i64("replicas")?.unwrap_or(1),
-            pod_labels: labels.map_or_else(|| Ok(BTreeMap::new()), |metadata| metadata.string_map("labels"))?.into(),
+            pod_labels: pod_metadata.string_map("labels")?.into(),
             images: containers
                 .iter()
                 .map(|container| Ok(container.optional_str("image")?.unwrap_or_default().to_owned()))

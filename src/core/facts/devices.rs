@@ -34,12 +34,15 @@ impl Devices {
     pub(super) fn decode(status: &Fields<'_>) -> Result<Self, Malformed> {
         let (capacity, allocatable) = (amounts(status, "capacity")?, amounts(status, "allocatable")?);
         let names: BTreeSet<&str> = capacity.keys().chain(allocatable.keys()).copied().collect();
-        let device = |name: &str| {
+        let mut devices = Vec::new();
+        for name in names {
             let allocatable = allocatable.get(name).copied().unwrap_or(0);
-            Device { name: name.to_owned(), capacity: capacity.get(name).copied().unwrap_or(allocatable), allocatable }
-        };
-        let all = names.into_iter().map(device);
-        Ok(Self(all.filter(|device| device.capacity > 0 || !device.name.starts_with(HUGE_PAGES)).collect()))
+            let capacity = capacity.get(name).copied().unwrap_or(allocatable);
+            if capacity > 0 || !name.starts_with(HUGE_PAGES) {
+                devices.push(Device { name: name.to_owned(), capacity, allocatable });
+            }
+        }
+        Ok(Self(devices.into()))
     }
 
     /// All listed devices, by name.

@@ -46,8 +46,8 @@ fn key_of(uid: &str) -> String {
 
 fn decode(text: &str) -> Option<MaintenanceSummary> {
     match MaintenanceSummary::item(&serde_json::from_str(text).ok()?) {
-        Item::Valid(run) => Some(run).filter(MaintenanceSummary::is_finished),
-        Item::Malformed(_) => None,
+        Item::Valid(run) if run.is_finished() => Some(run),
+        Item::Valid(_) | Item::Malformed(_) => None,
     }
 }
 
@@ -63,10 +63,12 @@ impl Facts {
             missing.remove(run.metadata.uid.as_str());
         }
 
-        let decoded = |(uid, run): (&str, &'a OnceLock<Option<MaintenanceSummary>>)| {
-            run.get_or_init(|| decode(state.data.get(&key_of(uid))?)).as_ref().ok_or_else(|| key_of(uid))
-        };
-        missing.into_iter().map(decoded).collect()
+        let mut runs = Vec::new();
+        for (uid, run) in missing {
+            let decoded = run.get_or_init(|| decode(state.data.get(&key_of(uid))?));
+            runs.push(decoded.as_ref().ok_or_else(|| key_of(uid)));
+        }
+        runs
     }
 
     /// The Maintenances, and the recent runs that were deleted. Whatever limits a start must read these.

@@ -88,18 +88,15 @@ impl Source for EndpointSlice {
 
 fn endpoint(entry: &Fields<'_>) -> Result<Endpoint, Malformed> {
     let conditions = entry.object_or_empty("conditions")?;
-    let condition = |key: &str| conditions.optional_bool(key);
     let target = entry.object_or_empty("targetRef")?;
-    let target_part =
-        |key: &str| -> Result<Option<String>, Malformed> { Ok(target.optional_str(key)?.map(str::to_owned)) };
-    let ready = condition("ready")?.unwrap_or(true);
+    let ready = conditions.optional_bool("ready")?.unwrap_or(true);
     Ok(Endpoint {
         addresses: entry.strings("addresses")?,
         node_name: entry.optional_str("nodeName")?.map(str::to_owned),
-        target_uid: target_part("uid")?,
-        target_name: target_part("name")?,
+        target_uid: target.optional_str("uid")?.map(str::to_owned),
+        target_name: target.optional_str("name")?.map(str::to_owned),
         ready,
-        serving: condition("serving")?.unwrap_or(ready),
-        terminating: condition("terminating")?.unwrap_or(false),
+        serving: conditions.optional_bool("serving")?.unwrap_or(ready),
+        terminating: conditions.optional_bool("terminating")?.unwrap_or(false),
     })
 }

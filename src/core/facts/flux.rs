@@ -34,9 +34,9 @@ pub enum FluxState<'a> {
 
 impl FluxObject {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
+        let (spec, status) = (root.object("spec")?, root.object_or_empty("status")?);
         let mut ready_generation = None;
-        for condition in status.as_ref().map_or_else(|| Ok(Vec::new()), |status| status.objects("conditions"))? {
+        for condition in status.objects("conditions")? {
             if condition.optional_str("type")? == Some("Ready") {
                 ready_generation = condition.optional_i64("observedGeneration")?;
             }
@@ -45,10 +45,8 @@ impl FluxObject {
             ready_generation,
             metadata: Metadata::decode(root)?,
             suspended: spec.optional_bool("suspend")?.unwrap_or(false),
-            observed_generation: status
-                .as_ref()
-                .map_or(Ok(None), |status| status.optional_i64("observedGeneration"))?,
-            conditions: status.as_ref().map_or_else(|| Ok(Vec::new()), Condition::list)?,
+            observed_generation: status.optional_i64("observedGeneration")?,
+            conditions: Condition::list(&status)?,
         })
     }
 

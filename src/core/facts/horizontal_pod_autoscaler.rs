@@ -41,17 +41,16 @@ impl Source for HorizontalPodAutoscaler {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
         let target = spec.object("scaleTargetRef")?;
-        let status = root.optional_object("status")?;
-        let status = status.as_ref();
+        let status = root.object_or_empty("status")?;
         Ok(Self {
             metadata: Metadata::decode(root)?,
             target: (target.str("kind")?.to_owned(), target.str("name")?.to_owned()),
             min_replicas: spec.optional_i64("minReplicas")?.unwrap_or(1),
             max_replicas: spec.i64("maxReplicas")?,
-            observed_generation: status.map_or(Ok(None), |status| status.optional_i64("observedGeneration"))?,
-            current_replicas: status.map_or(Ok(None), |status| status.optional_i64("currentReplicas"))?.unwrap_or(0),
-            desired_replicas: status.map_or(Ok(None), |status| status.optional_i64("desiredReplicas"))?.unwrap_or(0),
-            conditions: status.map_or_else(|| Ok(Vec::new()), Condition::list)?,
+            observed_generation: status.optional_i64("observedGeneration")?,
+            current_replicas: status.optional_i64("currentReplicas")?.unwrap_or(0),
+            desired_replicas: status.optional_i64("desiredReplicas")?.unwrap_or(0),
+            conditions: Condition::list(&status)?,
         })
     }
 }

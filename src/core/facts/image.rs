@@ -66,12 +66,17 @@ pub struct LocalImages {
 impl LocalImages {
     /// `None` if the list is missing. An invalid one names no image, and proves nothing about any.
     pub(super) fn decode(status: &Fields<'_>) -> Option<Shared<Self>> {
-        let invalid = || Some(Self { names: Box::default(), cut_at: Some(i64::MAX) });
-        Self::read(status).unwrap_or_else(|_| invalid()).map(Shared::from)
+        match Self::read(status) {
+            Ok(images) => images.map(Shared::from),
+            Err(_) => Some(Shared::from(Self { names: Box::default(), cut_at: Some(i64::MAX) })),
+        }
     }
 
     fn read(status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
         let images = status.objects("images")?;
+        if images.is_empty() {
+            return Ok(None);
+        }
         let (mut names, mut smallest) = (Vec::new(), i64::MAX);
         for image in &images {
             let size = image.optional_i64("sizeBytes")?.unwrap_or_default();
@@ -79,7 +84,7 @@ impl LocalImages {
             names.extend(image.strings("names")?.into_iter().map(|name| (SharedString::from(name), size)));
         }
         let cut_at = (images.len() >= MAX_LISTED).then_some(smallest);
-        Ok((!images.is_empty()).then(|| Self { names: names.into(), cut_at }))
+        Ok(Some(Self { names: names.into(), cut_at }))
     }
 
     /// The size of an image, if it is listed.
@@ -90,8 +95,11 @@ impl LocalImages {
     /// Whether an image is not listed, although the list has room or has a smaller one. This is no proof: the list lags,
     /// and the kubelet's limit can be lower.
     pub fn omits(&self, image: &ImageName<'_>, size: Option<i64>) -> bool {
-        let is_larger = |smallest| size.is_some_and(|size| (1..size).contains(&smallest));
-        self.size_of(image).is_none() && self.cut_at.is_none_or(is_larger)
+        let would_be_listed = match self.cut_at {
+            Some(smallest) => size.is_some_and(|size| (1..size).contains(&smallest)),
+            None => true,
+        };
+        self.size_of(image).is_none() && would_be_listed
     }
 }
 

@@ -37,25 +37,35 @@ impl Kernels {
 
     /// The record for the nodes as they are now.
     pub(crate) fn updated(&self, facts: &Facts, settings: &Settings, now: Timestamp) -> Self {
-        let current = |node: &Node| {
-            // A time before the node existed, or in the future, is from a wrong clock or of another machine.
-            let is_possible = |since: &Timestamp| Some(*since) >= node.metadata.created && *since <= after(now, 86_400);
-            let known = self.0.get(&node.metadata.name).filter(|known| known.version == node.kernel_version);
-            let verified = node.verified_boot().filter(|verified| verified.boot_id == node.boot_id);
-
-            let times = known.map(|known| known.since).into_iter().chain(verified.map(|verified| verified.at));
-            Kernel { version: node.kernel_version.clone(), since: times.into_iter().find(is_possible).unwrap_or(now) }
-        };
         let nodes = facts.nodes.valid().filter(|node| !node.is_ignored(settings) && !node.kernel_version.is_empty());
-        Self(nodes.map(|node| (node.metadata.name.clone(), current(node))).collect())
+        Self(nodes.map(|node| (node.metadata.name.clone(), self.current(node, now))).collect())
+    }
+
+    fn current(&self, node: &Node, now: Timestamp) -> Kernel {
+        let verified = node.verified_boot().filter(|verified| verified.boot_id == node.boot_id);
+        let mut times = self.running_since(node).into_iter().chain(verified.map(|verified| verified.at));
+
+        // A time before the node existed, or in the future, is from a wrong clock or of another machine.
+        let since = times.find(|since| Some(*since) >= node.metadata.created && *since <= after(now, 86_400));
+        Kernel { version: node.kernel_version.clone(), since: since.unwrap_or(now) }
+    }
+
+    /// The recorded time, unless the node has changed its kernel.
+    fn running_since(&self, node: &Node) -> Option<Timestamp> {
+        let known = self.0.get(&node.metadata.name)?;
+        (known.version == node.kernel_version).then_some(known.since)
     }
 
     /// The nodes that still run an old kernel, each with its age in days.
     pub(crate) fn old<'a>(&self, facts: &'a Facts, now: Timestamp) -> Vec<(&'a Node, i64)> {
-        let age = |node: &'a Node| {
-            let known = self.0.get(&node.metadata.name).filter(|known| known.version == node.kernel_version)?;
-            Some((node, now.duration_since(known.since).as_hours() / 24)).filter(|(_, days)| *days >= OLD_KERNEL_DAYS)
-        };
-        facts.nodes.valid().filter_map(age).collect()
+        let mut old = Vec::new();
+        for node in facts.nodes.valid() {
+            let Some(since) = self.running_since(node) else { continue };
+            let days = now.duration_since(since).as_hours() / 24;
+            if days >= OLD_KERNEL_DAYS {
+                old.push((node, days));
+            }
+        }
+        old
     }
 }

@@ -57,9 +57,9 @@ impl Facts {
         let Some(shutdown) = self.unverified_shutdown(settings) else { return Vec::new() };
         let earlier = shutdown.moved_earlier;
 
-        let was_in_place = |stopped: &StoppedPod| earlier.iter().all(|moved| moved.workload != stopped.workload);
         let recorded = self.stopped_pods(settings).into_iter().flat_map(|record| record.pods);
-        let with_data = recorded.filter(|stopped| !stopped.data_paths.is_empty() && was_in_place(stopped));
+        let in_place = recorded.filter(|stopped| earlier.iter().all(|moved| moved.workload != stopped.workload));
+        let with_data = in_place.filter(|stopped| !stopped.data_paths.is_empty());
         with_data.chain(earlier.iter().cloned()).collect()
     }
 

@@ -30,7 +30,7 @@ impl Source for LogPod {
         let owners = OwnerReference::list(&root.object("metadata")?)?;
         Ok(Self {
             node: root.object("spec")?.optional_str("nodeName")?.map(str::to_owned),
-            container: container.filter(|_| metadata.deletion_timestamp.is_none()),
+            container: if metadata.deletion_timestamp.is_some() { None } else { container },
             of_daemon_set: owners.iter().any(|owner| owner.kind == "DaemonSet"),
             name: metadata.name,
         })
@@ -81,10 +81,9 @@ impl<'a> Logs<'a> {
     /// # Errors
     /// Returns a message for the user if the node has none.
     pub fn of(&self, node: &str) -> Result<Log<'a>, String> {
-        let none = || {
+        self.by_node.get(node).copied().ok_or_else(|| {
             format!("no pod in namespace {} is running on {node}; apply deploy/pod-log to create one", self.namespace)
-        };
-        self.by_node.get(node).copied().ok_or_else(none)
+        })
     }
 }
 

@@ -120,10 +120,8 @@ impl Source for Volume {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
         let status = root.object("status")?;
-        let layout = spec.optional_object("dataLayout")?;
-        let data_layout = layout.map_or_else(|| Ok(SharedString::default()), |layout| layout.shared_str("type"))?;
-        let kubernetes = status.optional_object("kubernetesStatus")?;
-        let kubernetes = kubernetes.as_ref();
+        let data_layout = spec.object_or_empty("dataLayout")?.shared_str("type")?;
+        let kubernetes = status.object_or_empty("kubernetesStatus")?;
         Ok(Self {
             metadata: MinimalMetadata::decode(root)?,
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
@@ -164,9 +162,8 @@ impl Source for Volume {
             share_state: status.shared_str("shareState")?,
             restore_required: status.bool("restoreRequired")?,
             expansion_required: status.bool("expansionRequired")?,
-            claim: kubernetes.map_or(Ok(None), claim)?,
-            persistent_volume: kubernetes
-                .map_or_else(|| Ok(SharedString::default()), |status| status.shared_str("pvName"))?,
+            claim: claim(&kubernetes)?,
+            persistent_volume: kubernetes.shared_str("pvName")?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
             conditions: unusual_conditions(&status)?,
         })
@@ -247,13 +244,14 @@ fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Mal
 }
 
 fn unusual_conditions(status: &Fields<'_>) -> Result<Vec<Condition>, Malformed> {
-    let usual = |condition: &Condition| {
-        if condition.kind.eq_ignore_ascii_case("Restore") { TriState::False } else { TriState::True }
-    };
     let mut found = conditions(status, &["Scheduled", "Restore"])?;
-    found.retain(|condition| condition.status != usual(condition));
+    found.retain(|condition| condition.status != usual_status(condition));
     found.shrink_to_fit();
     Ok(found)
+}
+
+fn usual_status(condition: &Condition) -> TriState {
+    if condition.kind.eq_ignore_ascii_case("Restore") { TriState::False } else { TriState::True }
 }
 
 /// Reads a byte count, which Longhorn stores as a string (`json:",string"`).
@@ -431,7 +429,6 @@ impl Source for Engine {
                 backing_up.push(name.to_owned());
             }
         }
-        let is_read_only = |found: &Condition| found.kind == "FilesystemReadOnly" && found.status == TriState::True;
         let (modes, mut addresses) = (status.string_map("replicaModeMap")?, addresses(&status)?);
         addresses.retain(|replica, _| !rebuilds.is_empty() || !modes.contains_key(replica));
         Ok(Self {
@@ -449,6 +446,10 @@ impl Source for Engine {
             read_only: Condition::list(&status)?.into_iter().find(is_read_only).map(Box::new),
         })
     }
+}
+
+fn is_read_only(condition: &Condition) -> bool {
+    condition.kind == "FilesystemReadOnly" && condition.status == TriState::True
 }
 
 fn addresses(status: &Fields<'_>) -> Result<BTreeMap<String, String>, Malformed> {

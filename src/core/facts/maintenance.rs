@@ -160,7 +160,7 @@ impl MaintenanceSummary {
 
     /// When it entered a terminal phase, if it has.
     pub fn ended(&self) -> Option<Timestamp> {
-        self.step_started.filter(|_| self.is_finished())
+        if self.is_finished() { self.step_started } else { None }
     }
 }
 

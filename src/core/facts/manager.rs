@@ -30,10 +30,15 @@ impl Manager {
 
     /// Finds it from the labels and annotations of an object.
     pub fn find(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) -> Option<String>) -> Option<Self> {
-        let mut of_flux = ["Kustomization", "HelmRelease"].into_iter().zip(LABELS_FLUX);
-        let flux = of_flux.find_map(|(kind, key)| Some(Self::Flux { kind, name: label(key)? }));
-        let argo = || label("argocd.argoproj.io/instance").or_else(|| annotation(Self::ARGO_ANNOTATION));
-        flux.or_else(|| argo().map(|_| Self::ArgoCd)).or_else(|| annotation(Self::HELM_ANNOTATION).map(Self::Helm))
+        for (kind, key) in ["Kustomization", "HelmRelease"].into_iter().zip(LABELS_FLUX) {
+            if let Some(name) = label(key) {
+                return Some(Self::Flux { kind, name });
+            }
+        }
+        if label("argocd.argoproj.io/instance").is_some() || annotation(Self::ARGO_ANNOTATION).is_some() {
+            return Some(Self::ArgoCd);
+        }
+        annotation(Self::HELM_ANNOTATION).map(Self::Helm)
     }
 
     /// Reads it from a document.

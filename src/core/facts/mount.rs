@@ -15,10 +15,11 @@ impl Mount {
     /// Reads the mounts of a container in a pod's `spec`.
     pub(super) fn list(container: &Fields<'_>, spec: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
         let volumes = spec.objects("volumes")?;
-        let decode = |mount: &Fields<'_>| {
-            Ok(Self { path: mount.str("mountPath")?.to_owned(), host_path: host_path(mount, &volumes)? })
-        };
-        container.objects("volumeMounts")?.iter().map(decode).collect()
+        container.objects("volumeMounts")?.iter().map(|mount| Self::decode(mount, &volumes)).collect()
+    }
+
+    fn decode(mount: &Fields<'_>, volumes: &[Fields<'_>]) -> Result<Self, Malformed> {
+        Ok(Self { path: mount.str("mountPath")?.to_owned(), host_path: host_path(mount, volumes)? })
     }
 }
 

@@ -30,15 +30,20 @@ pub const PLUGINS: &[Plugin] = &[
 
 /// The plugin that a DaemonSet runs, if it is trusted.
 pub fn plugin_of(daemon_set: &DaemonSet) -> Option<Plugin> {
-    resembled_plugin(daemon_set).filter(|_| !daemon_set.metadata.is_untrusted)
+    if daemon_set.metadata.is_untrusted {
+        return None;
+    }
+    resembled_plugin(daemon_set)
 }
 
 /// Matches the selector, or the DaemonSet's own labels if it selects by expressions.
 pub(crate) fn resembled_plugin(daemon_set: &DaemonSet) -> Option<Plugin> {
     let (selector, labels) = (&daemon_set.selector, &daemon_set.metadata.labels);
-    let label = |key: &str| if selector.is_empty() { labels.get(key) } else { selector.get(key) };
-    let has = |plugin: &&Plugin| label(plugin.label.0).is_some_and(|value| value == plugin.label.1);
-    PLUGINS.iter().find(has).copied()
+    PLUGINS.iter().copied().find(|plugin| {
+        let (key, wanted) = plugin.label;
+        let value = if selector.is_empty() { labels.get(key) } else { selector.get(key) };
+        value.is_some_and(|value| value == wanted)
+    })
 }
 
 /// Whether a DaemonSet runs Cilium's agents.

@@ -227,10 +227,9 @@ impl Node {
     /// so the kubelet must have kept reporting. Both heartbeats of a member that is down stop together.
     fn has_left_etcd(&self, voter: &Condition) -> bool {
         let is_named = ETCD_NAME_ANNOTATIONS.iter().any(|key| self.metadata.annotations.contains_key(*key));
-        let heartbeats = self.condition("Ready").and_then(|ready| ready.last_heartbeat).zip(voter.last_heartbeat);
-        !self.is_etcd()
-            && !is_named
-            && heartbeats.is_some_and(|(kubelet, etcd)| kubelet.duration_since(etcd).as_secs() > FORMER_MEMBER_SECONDS)
+        let Some(kubelet) = self.condition("Ready").and_then(|ready| ready.last_heartbeat) else { return false };
+        let Some(etcd) = voter.last_heartbeat else { return false };
+        !self.is_etcd() && !is_named && kubelet.duration_since(etcd).as_secs() > FORMER_MEMBER_SECONDS
     }
 
     /// Whether `MicroK8s` runs its API server and datastore here. It sets no role label, and serves on another port.

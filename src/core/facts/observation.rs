@@ -233,6 +233,7 @@ impl From<ObjectName> for String {
 impl From<String> for ObjectName {
     fn from(text: String) -> Self {
         let (kind, name) = text.split_once(' ').unwrap_or((&text, Self::NO_NAME));
-        Self::new(kind, None, Some(name).filter(|name| *name != Self::NO_NAME))
+        let name = if name == Self::NO_NAME { None } else { Some(name) };
+        Self::new(kind, None, name)
     }
 }

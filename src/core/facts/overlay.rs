@@ -12,20 +12,23 @@ fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
 
 /// Replaces one node. The list keeps its older observation time.
 fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
-    let is_it = |item: &Item<Node>| match item {
-        Item::Valid(node) => node.metadata.name == name,
-        Item::Malformed(malformed) => malformed.object.is_named(name),
-    };
     match (known, newer) {
         (Observation::Known { value: known, .. }, Observation::Known { value: newer, .. }) => {
             // The order of the nodes shows in findings.
-            let at = known.iter().position(is_it).unwrap_or(known.len());
-            known.retain(|item| !is_it(item));
-            known.splice(at..at, newer.into_iter().filter(is_it));
+            let at = known.iter().position(|item| is_named(item, name)).unwrap_or(known.len());
+            known.retain(|item| !is_named(item, name));
+            known.splice(at..at, newer.into_iter().filter(|item| is_named(item, name)));
         }
         // A single node cannot stand in for an unknown list.
         (_, Observation::Known { .. }) => {}
         (known, newer) => refresh(known, newer),
+    }
+}
+
+fn is_named(item: &Item<Node>, name: &str) -> bool {
+    match item {
+        Item::Valid(node) => node.metadata.name == name,
+        Item::Malformed(malformed) => malformed.object.is_named(name),
     }
 }
 

@@ -79,20 +79,22 @@ impl Source for PersistentVolume {
         let spec = root.object("spec")?;
         // A released volume still names its old claim, and a new claim can have the same name.
         let phase = root.object_or_empty("status")?.optional_str("phase")?;
-        let claim = match spec.optional_object("claimRef")?.filter(|_| !matches!(phase, Some("Released" | "Failed"))) {
-            Some(claim) => Some((claim.str("namespace")?.to_owned(), claim.str("name")?.to_owned())),
-            None => None,
+        let is_released = matches!(phase, Some("Released" | "Failed"));
+        let claim = match spec.optional_object("claimRef")? {
+            Some(claim) if !is_released => Some((claim.str("namespace")?.to_owned(), claim.str("name")?.to_owned())),
+            _ => None,
         };
         let terms = match spec.optional_object("nodeAffinity")? {
             Some(affinity) => affinity.object("required")?.objects("nodeSelectorTerms")?,
             None => Vec::new(),
         };
         let nodes = terms.iter().map(LabelSelector::of_node_term).collect::<Result<_, _>>()?;
-        let csi_driver = spec.object_or_empty("csi")?.optional_str("driver")?.map(str::to_owned);
-        let longhorn = spec.optional_object("csi")?.filter(|_| csi_driver.as_deref() == Some(Self::LONGHORN_DRIVER));
+        let csi = spec.object_or_empty("csi")?;
+        let csi_driver = csi.optional_str("driver")?.map(str::to_owned);
+        let is_longhorn = csi_driver.as_deref() == Some(Self::LONGHORN_DRIVER);
         // The options of other drivers can hold a password, which a snapshot must not save.
-        let is_mounted_read_only = longhorn.is_some() && spec.strings("mountOptions")?.iter().any(|name| name == "ro");
-        let longhorn_volume = longhorn.map_or(Ok(None), |csi| csi.optional_str("volumeHandle"))?.map(str::to_owned);
+        let is_mounted_read_only = is_longhorn && spec.strings("mountOptions")?.iter().any(|name| name == "ro");
+        let longhorn_volume = if is_longhorn { csi.optional_str("volumeHandle")?.map(str::to_owned) } else { None };
         let servers = VolumeServer::list(&spec)?;
         let modes = spec.strings("accessModes")?;
         let exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));

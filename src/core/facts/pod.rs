@@ -231,13 +231,11 @@ impl Pod {
     /// Returns the scheduler's message if the pod is unschedulable (`PodScheduled` is False with reason
     /// `Unschedulable`).
     pub fn unschedulable(&self) -> Option<&str> {
-        let is_unschedulable = |condition: &&Condition| {
-            condition.kind == "PodScheduled"
-                && condition.status == TriState::False
-                && condition.reason == "Unschedulable"
-        };
-        let waits = self.node_name.is_none() && self.is_live();
-        self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|condition| condition.message.as_str())
+        if self.node_name.is_some() || !self.is_live() {
+            return None;
+        }
+        let condition = self.conditions.iter().find(|one| one.is_false_because("PodScheduled", "Unschedulable"))?;
+        Some(condition.message.as_str())
     }
 
     /// When the pod came to its node, which can be long after its creation. A restarted kubelet can rewrite the time of
@@ -254,9 +252,9 @@ impl Pod {
 
     /// Describes why the pod is not Ready. It never quotes a container.
     pub fn not_ready_reason(&self) -> String {
-        match self.failing_init_container().filter(|_| !self.is_terminating()) {
-            Some(name) => format!("init container {name}: {}", self.cause_of_not_ready()),
-            None => self.cause_of_not_ready(),
+        match self.failing_init_container() {
+            Some(name) if !self.is_terminating() => format!("init container {name}: {}", self.cause_of_not_ready()),
+            _ => self.cause_of_not_ready(),
         }
     }
 
@@ -348,8 +346,10 @@ impl Pod {
     /// The template hash, if maint has moved it to its own label to release the pod from its ReplicaSet.
     pub fn released_hash(&self) -> Option<&str> {
         let labels = &self.metadata.labels;
-        let is_released = self.is_controlled_by("ReplicaSet") && !labels.contains_key(names::LABEL_TEMPLATE_HASH);
-        labels.get(names::LABEL_RELEASED).filter(|_| is_released).map(String::as_str)
+        if !self.is_controlled_by("ReplicaSet") || labels.contains_key(names::LABEL_TEMPLATE_HASH) {
+            return None;
+        }
+        labels.get(names::LABEL_RELEASED).map(String::as_str)
     }
 
     /// The template hash, if maint has given it back to a released pod and has not yet removed its own label.

@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets in all namespaces. They limit a drain and can protect the minimum number of CoreDNS replicas.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Manager, Metadata, OwnerReference, TriState};
+use super::{Condition, Fields, Malformed, Manager, Metadata, OwnerReference};
 use crate::api::SourceId;
 use crate::api::meta::selector::LabelSelector;
 
@@ -64,8 +64,8 @@ impl PodDisruptionBudget {
 
     /// Whether the spec forbids every eviction, however many pods there are.
     pub fn forbids_evictions(&self) -> bool {
-        let is_zero = |most: &str| most.trim_end_matches('%').parse::<i64>() == Ok(0);
-        self.max_unavailable.as_deref().is_some_and(is_zero) || self.min_available.as_deref() == Some("100%")
+        self.max_unavailable.as_deref().is_some_and(|most| most.trim_end_matches('%').parse::<i64>() == Ok(0))
+            || self.min_available.as_deref() == Some("100%")
     }
 
     /// Whether `status.expectedPods` is the sum of the replicas of the pods' controllers. It leaves out a pod without one
@@ -104,12 +104,8 @@ impl PodDisruptionBudget {
     /// Such a budget allows no eviction, and the message "needs 1 healthy pods and has 1 currently" is misleading
     /// (kubernetes/kubernetes#106286).
     pub fn sync_failure(&self) -> Option<&str> {
-        let failed = |condition: &&Condition| {
-            condition.kind == "DisruptionAllowed"
-                && condition.status == TriState::False
-                && condition.reason == "SyncFailed"
-        };
-        self.conditions.iter().find(failed).map(|condition| condition.message.as_str())
+        let condition = self.conditions.iter().find(|one| one.is_false_because("DisruptionAllowed", "SyncFailed"))?;
+        Some(condition.message.as_str())
     }
 }
 

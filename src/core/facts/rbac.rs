@@ -56,23 +56,46 @@ impl Source for ClusterRole {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let mut power = Power::Ordinary;
         for rule in root.objects("rules")? {
-            let (groups, resources) = (rule.strings("apiGroups")?, rule.strings("resources")?);
-            let (verbs, names) = (rule.strings("verbs")?, rule.strings("resourceNames")?);
-            let has = |list: &[String], wanted: &str| list.iter().any(|entry| entry == wanted || entry == "*");
-            let allows = |(group, resource): (&str, &str), wanted: [&str; 3]| {
-                names.is_empty()
-                    && has(&groups, group)
-                    && has(&resources, resource)
-                    && wanted.iter().any(|verb| has(&verbs, verb))
-            };
-            if POWERFUL.into_iter().any(|resource| allows(resource, ["create", "update", "patch"])) {
+            let rule = PolicyRule::decode(&rule)?;
+            if POWERFUL.into_iter().any(|resource| rule.allows(resource, ["create", "update", "patch"])) {
                 power = Power::Writes;
-            } else if allows(("", "nodes"), ["get", "list", "watch"]) {
+            } else if rule.allows(("", "nodes"), ["get", "list", "watch"]) {
                 power = power.max(Power::ReadsNodes);
             }
         }
         Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), power })
     }
+}
+
+/// An entry of a ClusterRole's `rules`.
+struct PolicyRule {
+    groups: Vec<String>,
+    resources: Vec<String>,
+    verbs: Vec<String>,
+    names: Vec<String>,
+}
+
+impl PolicyRule {
+    fn decode(rule: &Fields<'_>) -> Result<Self, Malformed> {
+        Ok(Self {
+            groups: rule.strings("apiGroups")?,
+            resources: rule.strings("resources")?,
+            verbs: rule.strings("verbs")?,
+            names: rule.strings("resourceNames")?,
+        })
+    }
+
+    /// Whether it allows one of these verbs on all objects of a resource.
+    fn allows(&self, (group, resource): (&str, &str), verbs: [&str; 3]) -> bool {
+        self.names.is_empty()
+            && includes(&self.groups, group)
+            && includes(&self.resources, resource)
+            && verbs.iter().any(|verb| includes(&self.verbs, verb))
+    }
+}
+
+fn includes(list: &[String], wanted: &str) -> bool {
+    list.iter().any(|entry| entry == wanted || entry == "*")
 }
 
 /// A ClusterRoleBinding.

@@ -208,9 +208,10 @@ impl<'a> Fields<'a> {
 
     /// Reads an optional `IntOrString` as a string.
     pub fn optional_int_or_string(&self, key: &str) -> Result<Option<String>, Malformed> {
-        let text =
-            |value: &Value| value.as_i64().map(|number| number.to_string()).or(value.as_str().map(str::to_owned));
-        self.typed(key, "an integer or a string", text)
+        self.typed(key, "an integer or a string", |value| match value.as_i64() {
+            Some(number) => Some(number.to_string()),
+            None => value.as_str().map(str::to_owned),
+        })
     }
 
     /// Reads a list of objects. An unset list is empty, including the `null` of an EndpointSlice without endpoints.
@@ -261,9 +262,7 @@ impl<'a> Fields<'a> {
 
     /// The members of this object, which must all be objects, in key order.
     pub fn all_members(&self) -> Result<Vec<(&'a str, Fields<'a>)>, Malformed> {
-        let member =
-            |(name, value): (&'a String, &'a Value)| Ok((name.as_str(), self.child(self.path_of(name), value)?));
-        self.map.iter().map(member).collect()
+        self.map.iter().map(|(name, value)| Ok((name.as_str(), self.child(self.path_of(name), value)?))).collect()
     }
 
     /// Reads a map of objects in key order. An unset map is empty.

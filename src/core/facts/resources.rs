@@ -16,11 +16,7 @@ pub struct Resources {
 impl Resources {
     /// Parses a ResourceList. A missing resource is 0.
     pub(super) fn decode(list: &Fields<'_>) -> Result<Self, Malformed> {
-        let read = |key: &str, scale: f64| match list.optional_int_or_string(key)? {
-            Some(text) => parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is not a valid quantity")),
-            None => Ok(0),
-        };
-        Ok(Self { millicores: read("cpu", 1e3)?, bytes: read("memory", 1.0)? })
+        Ok(Self { millicores: quantity(list, "cpu", 1e3)?, bytes: quantity(list, "memory", 1.0)? })
     }
 
     /// The effective requests of a pod's `spec`, as the scheduler calculates them.
@@ -50,6 +46,11 @@ impl Resources {
     pub const fn can_fit(self, wanted: Self) -> bool {
         self.millicores >= wanted.millicores && self.bytes >= wanted.bytes
     }
+}
+
+fn quantity(list: &Fields<'_>, key: &str, scale: f64) -> Result<u64, Malformed> {
+    let Some(text) = list.optional_int_or_string(key)? else { return Ok(0) };
+    parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is not a valid quantity"))
 }
 
 impl fmt::Display for Resources {

@@ -141,7 +141,10 @@ impl Facts {
     /// its end shows that it has ended. For a much later time, as in a forecast, the stored end applies.
     fn halt_known_at(&self, now: Timestamp) -> Timestamp {
         let is_current = self.config_maps.is_current(now, ConfigMap::SPEC.max_age_seconds);
-        self.config_maps.at().filter(|_| is_current).map_or(now, |at| at.min(now))
+        match self.config_maps.at() {
+            Some(at) if is_current => at.min(now),
+            _ => now,
+        }
     }
 }
 

@@ -92,7 +92,7 @@ impl RunRecord {
     ) -> Self {
         let phase = status.phase.effective();
         let boots = status.node.as_ref().map(|node| (&node.boot_id_before, &node.boot_id_after));
-        let is_kept = |workload: &&WorkloadStatus| !workload.images.is_empty();
+        let ended = if phase.is_terminal() { status.step_started_at.as_ref().and_then(Time::instant) } else { None };
 
         let moves = status.regressions.iter().filter(|entry| entry.is_lost_address());
 
@@ -101,13 +101,13 @@ impl RunRecord {
             node: node.to_owned(),
             phase,
             started: status.started_at(),
-            ended: status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()),
+            ended,
             is_committed: status.committed_at.is_some(),
             has_returned: status.returned_at.is_some(),
             has_rebooted: boots.is_some_and(|(before, after)| !after.is_empty() && after != before),
             has_drained: status.drain.is_some(),
             software_before: status.software_before(),
-            workloads: status.watched().filter(is_kept).cloned().collect(),
+            workloads: status.watched().filter(|workload| !workload.images.is_empty()).cloned().collect(),
             harmed: harmed(status, node, resume),
             moved: moves.filter_map(|entry| WorkloadName::parse(&entry.object)).collect(),
             failing_before: failing_before(status),
@@ -130,8 +130,9 @@ impl RunRecord {
 
     /// Whether it has seen the workload work after the end of an earlier run, which then explains no later failure.
     pub(crate) fn has_seen_working(&self, workload: &WorkloadName, earlier: &Self) -> bool {
-        let is_later = self.started.zip(earlier.ended).is_some_and(|(start, end)| start > end);
-        is_later && self.failing_before.as_ref().is_some_and(|failing| !failing.contains(&workload.full_name()))
+        let (Some(start), Some(earlier_end)) = (self.started, earlier.ended) else { return false };
+        start > earlier_end
+            && self.failing_before.as_ref().is_some_and(|failing| !failing.contains(&workload.full_name()))
     }
 }
 
@@ -175,16 +176,23 @@ fn harmed(status: &MaintenanceStatus, node: &str, resume: Option<&OperatorComman
     }
     all.extend(status.newly_failing().iter().map(|name| (HarmKind::Bystander, name.as_str(), None)));
 
-    let parse = |(kind, object, entry): (HarmKind, &str, Option<&Regression>)| {
-        // An entry that keeps nodes waiting must show, even if its object cannot be parsed.
-        let unnamed = || WorkloadName { namespace: String::new(), kind: String::new(), name: "a workload".to_owned() };
-        let keeps_waiting = matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered);
-        let workload = WorkloadName::parse(object).or_else(|| keeps_waiting.then(unnamed))?;
+    all.into_iter().filter_map(|(kind, object, entry)| Harmed::parse(kind, object, entry, status)).collect()
+}
+
+impl Harmed {
+    fn parse(kind: HarmKind, object: &str, entry: Option<&Regression>, status: &MaintenanceStatus) -> Option<Self> {
+        let workload = match WorkloadName::parse(object) {
+            Some(workload) => workload,
+            // An entry that keeps nodes waiting must show, even if its object cannot be parsed.
+            None if matches!(kind, HarmKind::AwayFromData | HarmKind::Unrecovered) => {
+                WorkloadName { namespace: String::new(), kind: String::new(), name: "a workload".to_owned() }
+            }
+            None => return None,
+        };
         let recorded = status.watched().find(|recorded| recorded.to_string() == object);
         let since = recorded.and_then(|recorded| recorded.down_since.as_ref()?.instant());
-        Some(Harmed { kind, workload, entry: entry.cloned(), since })
-    };
-    all.into_iter().filter_map(parse).collect()
+        Some(Self { kind, workload, entry: entry.cloned(), since })
+    }
 }
 
 /// The workloads that worked at the cordon and have no Ready pod, once the run is no ordinary reboot any longer. A run that
@@ -193,15 +201,18 @@ fn down_in_stalled_run(status: &MaintenanceStatus, node: &str) -> Vec<String> {
     let phase = status.phase.effective();
     let is_held = phase == Phase::Held && status.outcome != Outcome::NotSettled;
     let is_down_again = status.incidents.iter().any(|incident| incident.node == node && incident.ended_at.is_none());
-    let Some(downtime) = status.downtime.as_ref().filter(|_| is_held || (is_down_again && phase.is_in_flight())) else {
+    let is_stalled = is_held || (is_down_again && phase.is_in_flight());
+    if !is_stalled {
         return Vec::new();
-    };
+    }
 
-    let is_down = |workload: &&WorkloadStatus| {
-        let mut down = downtime.workloads.iter().filter(|one| one.still_down);
-        workload.ready > 0 && down.any(|one| (&*one.namespace, &*one.kind, &*one.name) == workload.key())
-    };
-    status.workloads.iter().filter(is_down).map(ToString::to_string).collect()
+    let down = status.workloads.iter().filter(|workload| workload.ready > 0 && is_still_down(workload, status));
+    down.map(ToString::to_string).collect()
+}
+
+fn is_still_down(workload: &WorkloadStatus, status: &MaintenanceStatus) -> bool {
+    let Some(downtime) = &status.downtime else { return false };
+    downtime.workloads.iter().any(|one| one.still_down && (&*one.namespace, &*one.kind, &*one.name) == workload.key())
 }
 
 impl Maintenance {

@@ -64,9 +64,8 @@ impl Source for StatefulSet {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let count = |field: &'static str| status.optional_i64(field).map(Option::unwrap_or_default);
-        let revision = |field: &'static str| status.optional_str(field);
-        let updated =
-            if revision("currentRevision")? == revision("updateRevision")? { 0 } else { count("updatedReplicas")? };
+        let has_one_revision = status.optional_str("currentRevision")? == status.optional_str("updateRevision")?;
+        let updated = if has_one_revision { 0 } else { count("updatedReplicas")? };
         Ok(Self {
             metadata: Metadata::decode(root)?,
             replicas: spec.optional_i64("replicas")?.unwrap_or(1),

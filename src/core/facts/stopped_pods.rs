@@ -28,9 +28,10 @@ impl Facts {
     /// passed or was accepted.
     pub fn unverified_shutdown(&self, settings: &Settings) -> Option<Shutdown> {
         let shutdown = self.shutdown(settings).document()?.clone();
-        self.working_record(settings)
-            .is_none_or(|record| record.after_shutdown != Some(shutdown.since))
-            .then_some(shutdown)
+        if self.working_record(settings).is_some_and(|record| record.after_shutdown == Some(shutdown.since)) {
+            return None;
+        }
+        Some(shutdown)
     }
 }
 

@@ -21,14 +21,16 @@ pub enum Host {
 impl Host {
     /// Text that is no IP address is a name.
     pub fn from_name(text: &str) -> Self {
-        text.parse().map_or_else(|_| Self::Name(text.trim_end_matches('.').to_ascii_lowercase()), Self::Ip)
+        match text.parse() {
+            Ok(address) => Self::Ip(address),
+            Err(_) => Self::Name(text.trim_end_matches('.').to_ascii_lowercase()),
+        }
     }
 
     /// Whether this is the same name, with or without a domain, such as `nas.lan` for `nas`.
     pub fn is_form_of(&self, name: &str) -> bool {
         let (Self::Name(own), Self::Name(other)) = (self, &Self::from_name(name)) else { return false };
-        let extends = |long: &str, short: &str| long.strip_prefix(short).is_some_and(|rest| rest.starts_with('.'));
-        own == other || extends(own, other) || extends(other, own)
+        own == other || adds_domain(own, other) || adds_domain(other, own)
     }
 
     /// Whether this is the machine that uses the address.
@@ -45,6 +47,10 @@ impl Host {
     }
 }
 
+fn adds_domain(long: &str, short: &str) -> bool {
+    long.strip_prefix(short).is_some_and(|rest| rest.starts_with('.'))
+}
+
 /// The address of a volume's server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeServer {
@@ -57,7 +63,10 @@ pub struct VolumeServer {
 impl VolumeServer {
     /// Whether the server could listen on one of these ports.
     pub fn may_use(&self, ports: &[i64]) -> bool {
-        self.port.map_or_else(|| Self::has_default_port(ports), |own| ports.contains(&own))
+        match self.port {
+            Some(own) => ports.contains(&own),
+            None => Self::has_default_port(ports),
+        }
     }
 
     /// Whether one of these ports is the default of a volume protocol.
@@ -106,8 +115,10 @@ impl VolumeServer {
             None if authority.parse::<IpAddr>().is_ok() => (authority, ""),
             None => authority.split_once(':').unwrap_or((authority, "")),
         };
-        let is_host = host.contains(|letter: char| letter.is_ascii_alphanumeric());
-        is_host.then(|| Self { host: Host::from_name(host), port: port.trim_start_matches(':').parse().ok() })
+        if !host.contains(|letter: char| letter.is_ascii_alphanumeric()) {
+            return None;
+        }
+        Some(Self { host: Host::from_name(host), port: port.trim_start_matches(':').parse().ok() })
     }
 }
 

@@ -77,9 +77,16 @@ impl Webhook {
 
     /// Whether it may apply to the objects of a namespace. One that was not read may have any labels.
     pub fn may_cover(&self, name: &str, facts: &Facts) -> bool {
-        let namespace = facts.namespaces.named(name).filter(|_| self.needs_namespace_labels());
-        !self.excludes_namespace(name)
-            && namespace.is_none_or(|namespace| self.namespace_selector.matches(&namespace.metadata.labels))
+        let namespace = facts.namespaces.named(name);
+        if self.excludes_namespace(name) {
+            return false;
+        }
+        match namespace {
+            Some(namespace) if self.needs_namespace_labels() => {
+                self.namespace_selector.matches(&namespace.metadata.labels)
+            }
+            _ => true,
+        }
     }
 
     /// Whether it may be called between the deletion of the pod and the start of its replacement.
@@ -116,11 +123,7 @@ impl Webhook {
     }
 
     fn decode(webhook: &Fields<'_>, service: &Fields<'_>) -> Result<Self, Malformed> {
-        let selector = |key: &str| match webhook.optional_object(key)? {
-            Some(selector) => LabelSelector::decode(&selector),
-            None => Ok(LabelSelector::default()),
-        };
-        let (namespace, object_selector) = (service.str("namespace")?, selector("objectSelector")?);
+        let (namespace, object_selector) = (service.str("namespace")?, selector(webhook, "objectSelector")?);
         let mut exempts_own_namespace = false;
         for condition in webhook.objects("matchConditions")? {
             let expression = condition.str("expression")?;
@@ -144,10 +147,18 @@ impl Webhook {
             on_cordon: has_rule(webhook, "UPDATE", ("", "nodes", ""))?,
             on_own_objects,
             on_subresource: on_subresource && object_selector.matches(&Labels::default()),
-            namespace_selector: selector("namespaceSelector")?,
+            namespace_selector: selector(webhook, "namespaceSelector")?,
             object_selector,
             exempts_own_namespace,
         })
+    }
+}
+
+/// A missing selector matches everything.
+fn selector(webhook: &Fields<'_>, key: &str) -> Result<LabelSelector, Malformed> {
+    match webhook.optional_object(key)? {
+        Some(selector) => LabelSelector::decode(&selector),
+        None => Ok(LabelSelector::default()),
     }
 }
 
@@ -158,7 +169,6 @@ fn has_rule(webhook: &Fields<'_>, operation: &str, kind: (&str, &str, &str)) -> 
     let version = if group == names::GROUP { "v1alpha1" } else { "v1" };
     let other_scope = if resource == "nodes" || group == names::GROUP { "Namespaced" } else { "Cluster" };
 
-    let fits = |pattern: &str, value: &str| pattern == "*" || pattern == value;
     for rule in webhook.objects("rules")? {
         let has = |key: &str, value: &str| rule.strings(key).map(|all| all.iter().any(|pattern| fits(pattern, value)));
         let has_resource = rule.strings("resources")?.iter().any(|entry| {
@@ -175,6 +185,10 @@ fn has_rule(webhook: &Fields<'_>, operation: &str, kind: (&str, &str, &str)) -> 
         }
     }
     Ok(false)
+}
+
+fn fits(pattern: &str, value: &str) -> bool {
+    pattern == "*" || pattern == value
 }
 
 impl Facts {

@@ -68,6 +68,12 @@ impl Crash {
         self.lasted < CRASH_SECONDS
     }
 
+    /// Whether the pod became Ready soon after this crash, and not long enough ago to show that it does not repeat.
+    fn may_repeat(self, pod: &Pod, now: Timestamp) -> bool {
+        let ready_since = readiness_changed(pod).map_or(self.at, |changed| changed.max(self.at));
+        ready_since <= after(self.at, CRASH_SECONDS) && is_within(ready_since, self.proof_seconds(), now)
+    }
+
     /// How long the pod must be Ready to show that this crash does not repeat.
     fn proof_seconds(self) -> i64 {
         if self.is_early() {
@@ -99,11 +105,7 @@ pub(crate) fn is_failing(pod: &Pod, now: Timestamp) -> bool {
 
 /// Whether a pod is Ready, and has been so for long enough since its last crash. A recovery counts only such pods.
 pub(crate) fn is_stable(pod: &Pod, now: Timestamp) -> bool {
-    let may_repeat = |crash: Crash| {
-        let ready_since = readiness_changed(pod).map_or(crash.at, |changed| changed.max(crash.at));
-        ready_since <= after(crash.at, CRASH_SECONDS) && is_within(ready_since, crash.proof_seconds(), now)
-    };
-    pod.is_ready() && !Crash::latest_in(pod).is_some_and(may_repeat)
+    pod.is_ready() && !Crash::latest_in(pod).is_some_and(|crash| crash.may_repeat(pod, now))
 }
 
 /// Whether a pod has crashed repeatedly and recently. It is broken, even while it is Ready.
@@ -112,7 +114,10 @@ pub(crate) fn is_in_crash_loop(pod: &Pod, now: Timestamp) -> bool {
 }
 
 fn keeps_crashing(pod: &Pod, now: Timestamp, patience: Patience) -> bool {
-    let Some(crash) = Crash::latest_in(pod).filter(|_| pod.restarts > patience.restarts) else { return false };
+    if pod.restarts <= patience.restarts {
+        return false;
+    }
+    let Some(crash) = Crash::latest_in(pod) else { return false };
 
     let is_recent = crash.is_early() && (pod.is_ready() || now < after(crash.at, CRASH_SECONDS));
     let still_counts = (crash.at..after(crash.at, patience.counts_for_seconds)).contains(&now);
@@ -128,23 +133,27 @@ pub(crate) fn is_working(pod: &Pod, now: Timestamp) -> bool {
 /// moments, and its status does not always have the last exit.
 pub(crate) fn is_known_to_work(pod: &Pod, now: Timestamp) -> bool {
     let has_exit = pod.diagnosis.as_ref().is_some_and(|diagnosis| diagnosis.exit.is_some());
-    let is_recent = || readiness_changed(pod).is_some_and(|since| is_within(since, PROVEN_SECONDS, now));
-    is_stable(pod, now) && (pod.restarts == 0 || has_exit || !is_recent())
+    let is_recent = readiness_changed(pod).is_some_and(|since| is_within(since, PROVEN_SECONDS, now));
+    is_stable(pod, now) && (pod.restarts == 0 || has_exit || !is_recent)
 }
 
 /// The same, and it has been Ready for a while. A new pod that keeps crashing is Ready once without a crash in its status.
 pub(crate) fn is_proven(pod: &Pod, now: Timestamp) -> bool {
-    let is_new = |since| (since..after(since, STABLE_SECONDS)).contains(&now);
-    is_known_to_work(pod, now) && !readiness_changed(pod).is_some_and(is_new)
+    let is_new = readiness_changed(pod).is_some_and(|since| (since..after(since, STABLE_SECONDS)).contains(&now));
+    is_known_to_work(pod, now) && !is_new
 }
 
 /// Whether a pod is working, or was so after the run `started`. The run must then bring its workload back.
 pub(crate) fn has_worked(pod: &Pod, started: Option<Timestamp>, now: Timestamp) -> bool {
-    let was_ready = readiness_changed(pod).zip(started).is_some_and(|(changed, started)| {
-        // The condition of a pod that was never Ready is as old as the pod's start.
-        changed >= started && pod.started.is_some_and(|first| changed > after(first, 1))
-    });
+    let was_ready = started.is_some_and(|started| was_ready_after(pod, started));
     (pod.is_ready() || (pod.is_live() && was_ready)) && !is_in_crash_loop(pod, now)
+}
+
+/// Whether a pod that is not Ready was still Ready at this time or later.
+fn was_ready_after(pod: &Pod, time: Timestamp) -> bool {
+    let Some(changed) = readiness_changed(pod) else { return false };
+    // The condition of a pod that was never Ready is as old as the pod's start.
+    changed >= time && pod.started.is_some_and(|first| changed > after(first, 1))
 }
 
 /// Whether a pod is Ready again after it was stopped. A user may have done that, so it is no proof of a fault.

@@ -77,8 +77,10 @@ impl Response {
 
     /// The message of a `Status`, or else the start of the body, on one line.
     fn text(&self) -> String {
-        let text = self.status_object().map_or_else(|| self.body.clone(), |status| status.message);
-        one_line(&text)
+        match self.status_object() {
+            Some(status) => one_line(&status.message),
+            None => one_line(&self.body),
+        }
     }
 
     fn is_plain_text(&self) -> bool {

@@ -175,8 +175,8 @@ impl<'a> Analyzer<'a> {
         if let (Some(history), false) = (flapping, shape == Shape::Flapping) {
             advice = format!("it is flapping (failed in {} of {} sweeps); {advice}", history.failed, history.evaluated);
         }
-        let named = |(server, node): &(&str, &str)| PathId { server: (*server).to_owned(), node: (*node).to_owned() };
-        let paths = paths.iter().map(named).collect();
+        let paths =
+            paths.iter().map(|&(server, node)| PathId { server: server.to_owned(), node: node.to_owned() }).collect();
         PathFault { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths, explanation: None }
     }
 
@@ -185,34 +185,32 @@ impl<'a> Analyzer<'a> {
         for path in self.paths.iter().filter(|path| path.verdict == PathVerdict::ServerDown) {
             down.entry(&path.server).or_default().push(path);
         }
-        let of = |(server, row): (&str, Vec<&PathResult>)| {
-            let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
-            let advice = format!("restore the API server; {NOT_BY_MAINT}");
-            let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
-            let remedy = format!("check that {server} is up and that its API server runs");
-            let explanation =
-                Some(explain::parts(format!("API server {server} does not respond"), what.clone(), remedy));
-            PathFault {
-                explanation,
-                ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths)
-            }
-        };
-        down.into_iter().map(of).collect()
+        down.into_iter().map(|(server, row)| self.server_down(server, &row)).collect()
+    }
+
+    fn server_down(&self, server: &str, row: &[&PathResult]) -> PathFault {
+        let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
+        let advice = format!("restore the API server; {NOT_BY_MAINT}");
+        let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
+        let remedy = format!("check that {server} is up and that its API server runs");
+        let explanation = Some(explain::parts(format!("API server {server} does not respond"), what.clone(), remedy));
+        PathFault { explanation, ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths) }
     }
 
     fn broken(&self) -> Vec<PathFault> {
-        let of = |group: &Group<'_>| {
-            let advice = format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group));
-            let shape = match group.pattern {
-                Pattern::Pair => Shape::Pair,
-                Pattern::Column => Shape::Column,
-                Pattern::Row => Shape::Row,
-                Pattern::Everything => Shape::Everything,
-            };
-            let problem = self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths);
-            PathFault { explanation: Some(self.explain(group)), ..problem }
+        pattern::groups(self.paths.iter().copied()).iter().map(|group| self.broken_group(group)).collect()
+    }
+
+    fn broken_group(&self, group: &Group<'_>) -> PathFault {
+        let advice = format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group));
+        let shape = match group.pattern {
+            Pattern::Pair => Shape::Pair,
+            Pattern::Column => Shape::Column,
+            Pattern::Row => Shape::Row,
+            Pattern::Everything => Shape::Everything,
         };
-        pattern::groups(self.paths.iter().copied()).iter().map(of).collect()
+        let problem = self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths);
+        PathFault { explanation: Some(self.explain(group)), ..problem }
     }
 
     /// Describes what is broken.
@@ -242,11 +240,11 @@ impl<'a> Analyzer<'a> {
     /// Whether every failure is a tunnel without a session for the node. A dead kubelet gives the same error, so
     /// another API server must reach that kubelet.
     fn is_missing_session(&self, group: &Group<'_>) -> bool {
-        let column = || group.node.and_then(|node| self.columns.get(node)).into_iter().flatten().copied();
-        let mut members = column().filter(|path| group.paths.contains(&path.path())).peekable();
+        let Some(column) = group.node.and_then(|node| self.columns.get(node)) else { return false };
+        let mut members = column.iter().filter(|path| group.paths.contains(&path.path())).peekable();
         members.peek().is_some()
             && members.all(|path| path.fails_with(DialFailure::NoTunnel))
-            && column().any(PathResult::is_reached)
+            && column.iter().any(|path| path.is_reached())
     }
 
     /// A note on the paths outside a group, if none of them is broken.
@@ -304,18 +302,19 @@ impl<'a> Analyzer<'a> {
         for result in self.paths.iter().filter(|result| result.verdict == PathVerdict::Unhealthy) {
             unhealthy.entry(&result.node).or_default().push(result.path());
         }
-        let of = |(node, paths): (&str, Vec<(&str, &str)>)| {
-            let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
-            let what = format!(
-                "the kubelet on {node} is reachable through API server {} but does not report healthy",
-                crate::text::list(&through, SHOWN)
-            );
-            let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
-            let remedy = format!("check the kubelet's log on {node}");
-            let explanation = Some(explain::parts(format!("the kubelet is unhealthy on {node}"), what.clone(), remedy));
-            PathFault { explanation, ..self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, &paths) }
-        };
-        unhealthy.into_iter().map(of).collect()
+        unhealthy.into_iter().map(|(node, paths)| self.unhealthy_kubelet(node, &paths)).collect()
+    }
+
+    fn unhealthy_kubelet(&self, node: &str, paths: &[(&str, &str)]) -> PathFault {
+        let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
+        let what = format!(
+            "the kubelet on {node} is reachable through API server {} but does not report healthy",
+            crate::text::list(&through, SHOWN)
+        );
+        let advice = format!("check the kubelet on {node}; {NOT_BY_MAINT}");
+        let remedy = format!("check the kubelet's log on {node}");
+        let explanation = Some(explain::parts(format!("the kubelet is unhealthy on {node}"), what.clone(), remedy));
+        PathFault { explanation, ..self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, what, advice, paths) }
     }
 
     /// Reports paths that are reachable now but failed in an earlier sweep.
@@ -326,17 +325,17 @@ impl<'a> Analyzer<'a> {
             .filter(|result| result.verdict == PathVerdict::Reachable)
             .map(|result| result.path())
             .collect();
-        let of = |predicate: fn(&PathHistory) -> bool| -> Vec<(&str, &str)> {
-            let histories =
-                self.context.histories.iter().filter(|(path, history)| reachable.contains(*path) && predicate(history));
-            histories.map(|(path, _)| *path).collect()
-        };
-        let format_paths = |paths: &[(&str, &str)]| {
-            let names: Vec<String> = paths.iter().map(|(server, node)| format!("{server} to {node}")).collect();
-            crate::text::list(names.iter(), SHOWN)
-        };
+        let (mut flapping, mut healed) = (Vec::new(), Vec::new());
+        for (path, history) in self.context.histories.iter().filter(|(path, _)| reachable.contains(*path)) {
+            if history.is_flapping() {
+                flapping.push(*path);
+            }
+            if history.has_recovered() {
+                healed.push(*path);
+            }
+        }
+
         let mut found = Vec::new();
-        let flapping = of(PathHistory::is_flapping);
         if !flapping.is_empty() {
             let what = format!(
                 "flapping paths (API server to node), reachable in the last sweep: {}",
@@ -349,7 +348,6 @@ impl<'a> Analyzer<'a> {
             );
             found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, what, advice, &flapping));
         }
-        let healed = of(PathHistory::has_recovered);
         if !healed.is_empty() {
             let what = format!("paths that recovered between sweeps (API server to node): {}", format_paths(&healed));
             let advice =
@@ -375,6 +373,11 @@ impl<'a> Analyzer<'a> {
         let paths: Vec<(&str, &str)> = unknown.iter().map(|path| path.path()).collect();
         Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, what, advice, &paths))
     }
+}
+
+fn format_paths(paths: &[(&str, &str)]) -> String {
+    let names: Vec<String> = paths.iter().map(|(server, node)| format!("{server} to {node}")).collect();
+    crate::text::list(names.iter(), SHOWN)
 }
 
 #[cfg(test)]

@@ -54,7 +54,10 @@ pub fn end_lines(text: &str) -> Cow<'_, str> {
     let (mut result, mut copied) = (String::new(), 0);
     for place in places(text) {
         let (before, rest) = text.split_at(place.end);
-        let Some(remark) = remark(rest).filter(|_| before.ends_with(END_BARE)) else { continue };
+        if !before.ends_with(END_BARE) {
+            continue;
+        }
+        let Some(remark) = remark(rest) else { continue };
 
         let line = before.rsplit('\n').next().unwrap_or_default();
         let indent = " ".repeat(line.len() - line.trim_start_matches(' ').len() + 2);

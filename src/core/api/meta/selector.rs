@@ -1,5 +1,6 @@
 //! Kubernetes labels and label selectors.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use crate::api::meta::shared::Shared;
@@ -70,15 +71,21 @@ impl LabelSelector {
         self.match_labels.entries().all(|(key, value)| labels.get(key) == Some(value))
             && self.expressions.iter().all(|(key, operator, values)| {
                 let value = labels.get(key);
-                let numbers = || value?.parse::<i64>().ok().zip(values.first()?.parse::<i64>().ok());
                 match operator.as_str() {
                     "In" => value.is_some_and(|value| values.contains(value)),
                     "NotIn" => value.is_none_or(|value| !values.contains(value)),
                     "Exists" => value.is_some(),
-                    "Gt" => numbers().is_some_and(|(found, limit)| found > limit),
-                    "Lt" => numbers().is_some_and(|(found, limit)| found < limit),
+                    "Gt" => compare_numbers(value, values) == Some(Ordering::Greater),
+                    "Lt" => compare_numbers(value, values) == Some(Ordering::Less),
                     _ => value.is_none(),
                 }
             })
     }
+}
+
+/// Compares the value of a label with the first value of a requirement. `None` unless both are integers.
+fn compare_numbers(value: Option<&String>, values: &[String]) -> Option<Ordering> {
+    let found: i64 = value?.parse().ok()?;
+    let limit: i64 = values.first()?.parse().ok()?;
+    Some(found.cmp(&limit))
 }

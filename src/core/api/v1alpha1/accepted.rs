@@ -53,9 +53,8 @@ impl FindingStatus {
     pub(crate) fn failing_workloads(&self) -> impl Iterator<Item = &str> {
         let is_about_pods =
             matches!(self.reason.get(), Ok(Reason::WorkloadNotRecovered | Reason::DaemonSetPodNotReady));
-        let is_count =
-            move |evidence: &&EvidenceStatus| is_about_pods && self.blocks() && has_namespace(&evidence.object);
-        let objects = self.evidence.iter().filter(is_count).map(|evidence| &evidence.object);
+        let evidence: &[EvidenceStatus] = if is_about_pods && self.blocks() { &self.evidence } else { &[] };
+        let objects = evidence.iter().map(|evidence| &evidence.object).filter(|object| has_namespace(object));
         objects.filter(|object| !self.warned.contains(object)).map(String::as_str)
     }
 }

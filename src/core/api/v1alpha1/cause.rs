@@ -41,7 +41,10 @@ pub(crate) fn describe_request(requested_by: &str, reason: &str) -> String {
 impl MaintenanceSpec {
     /// The cause of an unattended request. `None` for a manual run and for kured's request.
     pub fn own_cause(&self) -> Option<RequestCause> {
-        self.cause.as_ref().and_then(Lenient::known).filter(|_| self.trigger != Trigger::Manual)
+        if self.trigger == Trigger::Manual {
+            return None;
+        }
+        self.cause.as_ref().and_then(Lenient::known)
     }
 
     /// The author of the request and of its overrides.

@@ -8,9 +8,11 @@ use crate::api::{MessageKind, Phase, Time};
 impl MaintenanceStatus {
     /// When a run left Pending. A long timeline loses that entry, but the outbox retains the first notification.
     pub(crate) fn started_at(&self) -> Option<Timestamp> {
-        let cordoning = self.timeline.iter().find(|entry| entry.phase == Phase::Cordoning).map(|entry| &entry.at);
-        let started = || self.outbox.iter().find(|entry| entry.kind == MessageKind::Started.as_str());
-        cordoning.or_else(|| started().map(|entry| &entry.created_at))?.instant()
+        if let Some(cordoning) = self.timeline.iter().find(|entry| entry.phase == Phase::Cordoning) {
+            return cordoning.at.instant();
+        }
+        let started = self.outbox.iter().find(|entry| entry.kind == MessageKind::Started.as_str())?;
+        started.created_at.instant()
     }
 
     /// `kernel 6.8.0-48 -> 6.8.0-49`, if the run observed both.
@@ -28,14 +30,22 @@ impl MaintenanceStatus {
     pub(crate) fn kubelet_change(&self) -> Option<String> {
         let node = self.node.as_ref()?;
         let (before, after) = (&node.kubelet_before, &node.kubelet_after);
-        (!before.is_empty() && !after.is_empty() && before != after).then(|| format!("kubelet {before} -> {after}"))
+        if before.is_empty() || after.is_empty() || before == after {
+            return None;
+        }
+        Some(format!("kubelet {before} -> {after}"))
     }
 
     /// `held (NodeNotBack)`, if the run was ever held.
     pub(crate) fn earlier_hold(&self) -> Option<String> {
         let was_held = self.held_at.is_some() || self.timeline.iter().any(|entry| entry.phase == Phase::Held);
-        let outcome = self.last_hold().map(|content| &content.outcome).filter(|outcome| !outcome.is_empty());
-        was_held.then(|| outcome.map_or_else(|| "held".to_owned(), |outcome| format!("held ({outcome})")))
+        if !was_held {
+            return None;
+        }
+        match self.last_hold() {
+            Some(hold) if !hold.outcome.is_empty() => Some(format!("held ({})", hold.outcome)),
+            _ => Some("held".to_owned()),
+        }
     }
 
     /// The content of the latest notification that the run is held.
@@ -61,7 +71,8 @@ impl Maintenance {
     pub fn run_seconds(&self, now: Timestamp) -> Option<i64> {
         let status = self.status.as_ref()?;
         // A terminal phase is entered only once, so its start is the end of the run.
-        let ended = status.step_started_at.as_ref().filter(|_| self.phase().is_terminal()).and_then(Time::instant);
+        let ended =
+            if self.phase().is_terminal() { status.step_started_at.as_ref().and_then(Time::instant) } else { None };
         Some(ended.unwrap_or(now).duration_since(status.started_at()?).as_secs().max(0))
     }
 }

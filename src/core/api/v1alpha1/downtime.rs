@@ -79,6 +79,12 @@ impl WorkloadDowntime {
         if self.failing_before { format!("{time} (not working before either)") } else { time }
     }
 
+    /// A key by which a worse downtime is greater.
+    const fn harm(&self) -> (bool, bool, i64) {
+        let most_seconds = self.seconds.saturating_add(self.unknown_seconds);
+        (self.still_down, self.ingress_controller && self.is_affected(), most_seconds)
+    }
+
     /// What the time of an ingress controller means for the applications.
     fn of_ingresses(&self) -> String {
         let verb = if self.seconds > 0 { "was down for" } else { "may have been down:" };
@@ -104,9 +110,7 @@ impl DowntimeStatus {
     /// Sorts the workloads, worst first, and keeps at most `limit`. Those that were failing before are last.
     #[must_use]
     pub fn truncated(mut self, limit: usize) -> Self {
-        let seconds = |one: &WorkloadDowntime| one.seconds.saturating_add(one.unknown_seconds);
-        let harm = |one: &WorkloadDowntime| (one.still_down, one.ingress_controller && one.is_affected(), seconds(one));
-        self.workloads.sort_by_key(|one| (one.failing_before, Reverse(harm(one))));
+        self.workloads.sort_by_key(|one| (one.failing_before, Reverse(one.harm())));
         let surplus = i64::try_from(self.workloads.len().saturating_sub(limit)).unwrap_or(i64::MAX);
         self.workloads.truncate(limit);
         self.workloads_left_out = self.workloads_left_out.saturating_add(surplus);
@@ -139,7 +143,10 @@ impl DowntimeStatus {
                 },
             );
         }
-        runs.iter().any(Option::is_some).then(|| Self {
+        if runs.iter().all(Option::is_none) {
+            return None;
+        }
+        Some(Self {
             complete: runs.iter().all(|run| run.is_some_and(|run| run.complete)),
             workloads: sums.into_values().collect(),
             workloads_left_out: runs.iter().flatten().map(|run| run.workloads_left_out).fold(0, i64::saturating_add),
@@ -156,10 +163,13 @@ impl DowntimeStatus {
         let (databases, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|one| one.database);
         let state = if self.complete { "" } else { " (incomplete)" };
         let groups = [("a Ready pod", times(&others, self.workloads_left_out)), ("a primary", times(&databases, 0))];
-        let part = |(what, times): (&str, Option<String>)| Some(format!("time without {what}{state}: {}", times?));
         // This comes first, because it takes down applications whose own pods are Ready.
-        let ingresses = controllers.into_iter().map(|one| one.of_ingresses() + state);
-        let parts: Vec<String> = ingresses.chain(groups.into_iter().filter_map(part)).collect();
+        let mut parts: Vec<String> = controllers.into_iter().map(|one| one.of_ingresses() + state).collect();
+        for (what, times) in groups {
+            if let Some(times) = times {
+                parts.push(format!("time without {what}{state}: {times}"));
+            }
+        }
         Some(if parts.is_empty() { "no workload was down".to_owned() } else { parts.join("; ") })
     }
 }
@@ -169,7 +179,8 @@ fn times(workloads: &[&WorkloadDowntime], left_out: i64) -> Option<String> {
     let named: Vec<String> = workloads.iter().take(DowntimeStatus::NAMED).map(ToString::to_string).collect();
     let unnamed = i64::try_from(workloads.len() - named.len()).unwrap_or(i64::MAX);
     match (named.join(", "), unnamed.saturating_add(left_out)) {
-        (named, 0) => Some(named).filter(|named| !named.is_empty()),
+        (named, 0) if named.is_empty() => None,
+        (named, 0) => Some(named),
         (named, more) if named.is_empty() => Some(format!("unknown for {}", count(more, "workload"))),
         (named, more) => Some(format!("{named}, and {more} more")),
     }

@@ -58,12 +58,17 @@ impl Explanation {
     /// `Fix:` and the first `Evidence:`. They are not sanitized.
     pub fn lines(&self) -> Vec<String> {
         let parts = [("Cause:", &self.cause), ("Effect:", &self.effect), ("Fix:", &self.remedy)];
-        let line = |(label, text): (&str, &String)| {
-            let period = if text.ends_with(['.', '…', '?', '!']) { "" } else { "." };
-            (!text.is_empty()).then(|| format!("{label} {text}{period}"))
-        };
-        let evidence = self.evidence.first().map(|first| format!("Evidence: {first}"));
-        parts.into_iter().filter_map(line).chain(evidence).collect()
+        let mut lines = Vec::new();
+        for (label, text) in parts {
+            if !text.is_empty() {
+                let period = if text.ends_with(['.', '…', '?', '!']) { "" } else { "." };
+                lines.push(format!("{label} {text}{period}"));
+            }
+        }
+        if let Some(first) = self.evidence.first() {
+            lines.push(format!("Evidence: {first}"));
+        }
+        lines
     }
 }
 

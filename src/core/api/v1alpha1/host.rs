@@ -195,9 +195,8 @@ impl HostReport {
         self.inhibitors.truncate(Self::MAX_HOLDERS);
         self.package_locks.truncate(Self::MAX_HOLDERS);
         self.missed_mounts.truncate(Self::MAX_MISSED_MOUNTS);
-        let is_key = |key: &String| key.len() <= 8 && key.chars().all(|digit| digit.is_ascii_hexdigit());
         self.directories =
-            self.directories.into_iter().filter(|(key, _)| is_key(key)).take(HostDirectory::MAX).collect();
+            self.directories.into_iter().filter(|(key, _)| is_hex(key, 8)).take(HostDirectory::MAX).collect();
         let missed = self.missed_mounts.iter_mut().flat_map(|one| [&mut one.pod, &mut one.container, &mut one.mount]);
         let lists = [
             &mut self.inhibitors,
@@ -215,8 +214,7 @@ impl HostReport {
         for text in lists.into_iter().chain(self.unmounted.as_mut()).flatten().chain(texts).chain(missed) {
             *text = shorten(&sanitize(text), Self::MAX_TEXT_CHARS);
         }
-        let is_digest = |text: &str| text.len() <= 16 && text.chars().all(|digit| digit.is_ascii_hexdigit());
-        self.shares.retain(|point, digest| self.mounts.contains(point) && is_digest(digest));
+        self.shares.retain(|point, digest| self.mounts.contains(point) && is_hex(digest, 16));
 
         // These only excuse a lost mount, so they give way first.
         if self.to_json().len() > Self::MAX_BYTES {
@@ -248,17 +246,25 @@ impl HostReport {
         let above = self.mounts.iter().filter(|point| Path::new(path).starts_with(point));
         let point = above.max_by_key(|point| point.len())?;
 
-        let has_disk_below = |other: &String| Path::new(other).starts_with(path) && !self.shares.contains_key(other);
-        if self.omits_mounts || self.read_only.contains(point) || self.mounts.iter().any(has_disk_below) {
+        if self.omits_mounts || self.read_only.contains(point) || self.has_disk_below(path) {
             return None;
         }
         self.shares.get_key_value(point)
+    }
+
+    /// Whether something other than a network share is mounted at or below a path.
+    fn has_disk_below(&self, path: &str) -> bool {
+        self.mounts.iter().any(|point| Path::new(point).starts_with(path) && !self.shares.contains_key(point))
     }
 
     /// The termination message.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
+}
+
+fn is_hex(text: &str, max_digits: usize) -> bool {
+    text.len() <= max_digits && text.chars().all(|digit| digit.is_ascii_hexdigit())
 }
 
 #[cfg(test)]

@@ -26,10 +26,14 @@ impl MaintenanceStatus {
     /// The downtime for a message. It covers only the node's workloads, so it must not say that none was down while
     /// another one is failing, or after another node has failed. An unexpected outage of the API can hide such a failure.
     pub fn reported_downtime(&self) -> Option<&DowntimeStatus> {
-        let is_failure = |incident: &Incident| incident.unexpected || !incident.node.is_empty();
-        let may_omit = !self.newly_failing().is_empty() || self.incidents.iter().any(is_failure);
+        let may_omit = !self.newly_failing().is_empty() || self.incidents.iter().any(may_be_node_failure);
         self.downtime.as_ref().filter(|downtime| !may_omit || downtime.affected().next().is_some())
     }
+}
+
+/// Whether another node has failed, or an unexpected outage of the API may have hidden that.
+fn may_be_node_failure(incident: &Incident) -> bool {
+    incident.unexpected || !incident.node.is_empty()
 }
 
 #[cfg(test)]

@@ -75,9 +75,11 @@ pub fn is_resolved(outbox: &[OutboxEntry], entry: &OutboxEntry) -> bool {
 
 /// The problems and instructions that no later notification resolves, oldest first.
 pub(crate) fn open_entries(outbox: &[OutboxEntry]) -> impl DoubleEndedIterator<Item = &OutboxEntry> {
-    let can_end =
-        |entry: &&OutboxEntry| entry.severity != Severity::Info.as_str() || entry.kind == MessageKind::Go.as_str();
-    outbox.iter().filter(can_end).filter(move |entry| !is_resolved(outbox, entry))
+    outbox.iter().filter(|entry| is_problem_or_instruction(entry)).filter(move |entry| !is_resolved(outbox, entry))
+}
+
+fn is_problem_or_instruction(entry: &OutboxEntry) -> bool {
+    entry.severity != Severity::Info.as_str() || entry.kind == MessageKind::Go.as_str()
 }
 
 /// What the open alerts of one outbox have told the user.
@@ -91,9 +93,9 @@ pub(crate) struct OpenCalls {
 
 impl OpenCalls {
     pub(crate) fn in_outbox(outbox: &[OutboxEntry]) -> Self {
-        let calls = || open_entries(outbox).filter_map(OutboxEntry::call);
-        let failures = calls().flat_map(|content| &content.short).flat_map(|short| &short.failures);
-        Self { is_open: calls().next().is_some(), failures: failures.cloned().collect() }
+        let calls: Vec<&Content> = open_entries(outbox).filter_map(OutboxEntry::call).collect();
+        let failures = calls.iter().flat_map(|content| &content.short).flat_map(|short| &short.failures);
+        Self { is_open: !calls.is_empty(), failures: failures.cloned().collect() }
     }
 }
 

@@ -75,8 +75,10 @@ pub(crate) struct Difference {
 
 impl Difference {
     fn between(part: &'static str, own: &str, other: &str, is_update: bool) -> Option<Self> {
-        let is_known = !own.is_empty() && !other.is_empty();
-        (is_known && own != other).then(|| Self { part, own: own.to_owned(), other: other.to_owned(), is_update })
+        if own.is_empty() || other.is_empty() || own == other {
+            return None;
+        }
+        Some(Self { part, own: own.to_owned(), other: other.to_owned(), is_update })
     }
 }
 

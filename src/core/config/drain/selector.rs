@@ -31,20 +31,23 @@ impl FromStr for PodSelection {
     fn from_str(text: &str) -> Result<Self, String> {
         let mut selector = LabelSelector::default();
         for part in parts(text)? {
-            let invalid = |why: &str| {
-                format!("`{part}` {why}, expected a selector such as app=web, tier!=db, env in (a,b), x or !x")
-            };
-            let (key, operator, values) = requirement(part).ok_or_else(|| invalid("is not a valid requirement"))?;
+            let (key, operator, values) =
+                requirement(part).ok_or_else(|| invalid(part, "is not a valid requirement"))?;
             if !is_key(key) {
-                return Err(invalid("has an invalid label key"));
+                return Err(invalid(part, "has an invalid label key"));
             }
             if let Some(rejected) = values.iter().find(|value| !is_value(value)) {
-                return Err(invalid(&format!("has the invalid label value `{rejected}`")));
+                return Err(invalid(part, &format!("has the invalid label value `{rejected}`")));
             }
             selector.expressions.push((key.to_owned(), operator.to_owned(), values));
         }
         Ok(Self { text: text.to_owned(), selector })
     }
+}
+
+/// The error for one part of a selector.
+fn invalid(part: &str, why: &str) -> String {
+    format!("`{part}` {why}, expected a selector such as app=web, tier!=db, env in (a,b), x or !x")
 }
 
 /// Splits the text at commas outside parentheses.
@@ -100,19 +103,20 @@ fn requirement(part: &str) -> Option<(&str, &'static str, Vec<String>)> {
 /// Whether this is a valid label key: a name of up to 63 characters, with an optional DNS prefix of up to 253.
 fn is_key(key: &str) -> bool {
     let (prefix, name) = key.split_once('/').map_or((None, key), |(prefix, name)| (Some(prefix), name));
-    let dns = |prefix: &str| {
-        let ch = |ch: char| ch.is_ascii_lowercase() || ch.is_ascii_digit() || matches!(ch, '-' | '.');
-        (1..=253).contains(&prefix.len()) && prefix.chars().all(ch)
-    };
-    !name.is_empty() && is_value(name) && prefix.is_none_or(dns)
+    !name.is_empty() && is_value(name) && prefix.is_none_or(is_dns_prefix)
+}
+
+fn is_dns_prefix(prefix: &str) -> bool {
+    (1..=253).contains(&prefix.len())
+        && prefix.chars().all(|ch| ch.is_ascii_lowercase() || ch.is_ascii_digit() || matches!(ch, '-' | '.'))
 }
 
 fn is_value(value: &str) -> bool {
-    let ends = |ch: Option<char>| ch.is_none_or(|ch| ch.is_ascii_alphanumeric());
+    const PUNCTUATION: [char; 3] = ['-', '_', '.'];
     value.len() <= 63
-        && value.chars().all(|ch| ch.is_ascii_alphanumeric() || matches!(ch, '-' | '_' | '.'))
-        && ends(value.chars().next())
-        && ends(value.chars().last())
+        && value.chars().all(|ch| ch.is_ascii_alphanumeric() || PUNCTUATION.contains(&ch))
+        && !value.starts_with(PUNCTUATION)
+        && !value.ends_with(PUNCTUATION)
 }
 
 impl fmt::Display for PodSelection {

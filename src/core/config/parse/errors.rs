@@ -33,6 +33,14 @@ pub struct ConfigErrors {
 }
 
 impl ConfigErrors {
+    /// Sorts the errors by their position, and keeps the first [`MAX_ERRORS`].
+    pub(super) fn new(text: &str, file_name: &str, mut errors: Vec<ConfigError>) -> Self {
+        errors.sort_by_key(|error| error.span.start);
+        let truncated = errors.len() > MAX_ERRORS;
+        errors.truncate(MAX_ERRORS);
+        Self { file_name: file_name.to_owned(), text: text.to_owned(), errors, truncated }
+    }
+
     /// An error in a file that has been parsed. It is shown at the first of these keys that the file sets.
     pub fn at(text: &str, file_name: &str, keys: &[&str], message: String, help: &str) -> Self {
         let (document, _) = DeTable::parse_recoverable(text);
@@ -74,9 +82,12 @@ impl ConfigErrors {
             .collect();
         let renderer = if color { Renderer::styled() } else { Renderer::plain() };
         // Render each error as its own report, because groups in one report share only the width of the line numbers.
-        let reports = groups.iter().map(|group| renderer.render(std::slice::from_ref(group)));
-        let more = self.truncated.then(|| format!("error: stopped after {MAX_ERRORS} errors; the file has more"));
-        reports.chain(more).collect::<Vec<_>>().join("\n\n")
+        let mut reports: Vec<String> =
+            groups.iter().map(|group| renderer.render(std::slice::from_ref(group))).collect();
+        if self.truncated {
+            reports.push(format!("error: stopped after {MAX_ERRORS} errors; the file has more"));
+        }
+        reports.join("\n\n")
     }
 }
 

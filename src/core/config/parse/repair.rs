@@ -13,9 +13,12 @@ pub(super) fn repair(document: &mut DeTable<'_>, error: &toml::de::Error) -> boo
     if message.starts_with("invalid type: map, expected a sequence") {
         return document.iter_mut().any(|(_, value)| wrap_in_list(value, &span));
     }
+    if !message.starts_with("unknown ") {
+        return false;
+    }
     // The message has the form ``unknown KIND `name` ...`` and quotes the name that is closest, or all names.
     let mut quoted = message.split('`').skip(1).step_by(2);
-    let Some(written) = quoted.next().filter(|_| message.starts_with("unknown ")) else { return false };
+    let Some(written) = quoted.next() else { return false };
     let known = quoted.find(|known| *known != written && known.eq_ignore_ascii_case(written));
     known.is_some_and(|known| Rename { span: &span, written, known }.in_table(document))
 }

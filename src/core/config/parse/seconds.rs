@@ -40,7 +40,10 @@ impl Durations {
 
     /// The string in whose place serde expected a number.
     fn rejected(&self, error: &toml::de::Error) -> Option<&Text> {
-        self.at(&error.span()?).filter(|_| error.message().starts_with("invalid type: string"))
+        if !error.message().starts_with("invalid type: string") {
+            return None;
+        }
+        self.at(&error.span()?)
     }
 
     /// Replaces the duration that caused this error, and the same key in the other entries of a list. Returns whether
@@ -78,7 +81,9 @@ impl Durations {
 fn collect(table: &DeTable<'_>, outer: &str, found: &mut Vec<Text>) {
     for (key, value) in table {
         let path = format!("{outer}.{}", key.get_ref().to_ascii_lowercase());
-        if let Some(written) = value.get_ref().as_str().filter(|_| path.ends_with(SUFFIX)) {
+        if path.ends_with(SUFFIX)
+            && let Some(written) = value.get_ref().as_str()
+        {
             let digits = seconds(written.trim()).map(|seconds| seconds.to_string());
             found.push(Text { path, span: value.span(), written: written.to_owned(), digits });
         } else {

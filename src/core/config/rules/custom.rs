@@ -92,8 +92,6 @@ fn validate_check(gate: &CustomGate) -> Checks {
 fn validate_cel(cel: &Cel) -> Checks {
     let (api_version, kind, resource) = (cel.api_version.as_str(), cel.kind.as_str(), cel.resource.as_str());
     let version = api_version.split_once('/').map_or(api_version, |(_, version)| version);
-    let is_name =
-        |name: &String| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c));
     let secret = api_version == "v1" && (resource == "secrets" || kind == "Secret");
     vec![
         (
@@ -109,9 +107,13 @@ fn validate_cel(cel: &Cel) -> Checks {
             problem_if(secret, "selects Secrets, which maint never reads because findings are not confidential"),
         ),
         ("cel.namespace", problem_if(!cel.namespace.as_deref().is_none_or(is_dns_label), "is not a valid namespace")),
-        ("cel.name", problem_if(!cel.name.as_ref().is_none_or(is_name), "is not a valid object name")),
+        ("cel.name", problem_if(!cel.name.as_deref().is_none_or(is_object_name), "is not a valid object name")),
         ("cel.expression", validate_source(&cel.expression)),
     ]
+}
+
+fn is_object_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c))
 }
 
 fn problem_if(is: bool, problem: &str) -> Option<String> {

@@ -25,10 +25,11 @@ pub(super) fn selections(s: &Settings) -> Violations {
     });
     violations.extend(check_rules(s, "name", |_, rule| {
         let only_surges = rule.surge && rule.keep_last_replica && !changes_eviction(rule);
-        let all = rule.namespaces.is_empty() && rule.pods.is_empty() && !only_surges;
-        all.then(|| {
-            format!("is `{}`, a rule that selects every pod because it has neither `namespaces` nor `pods`", rule.name)
-        })
+        if only_surges || !rule.namespaces.is_empty() || !rule.pods.is_empty() {
+            return None;
+        }
+        let name = &rule.name;
+        Some(format!("is `{name}`, a rule that selects every pod because it has neither `namespaces` nor `pods`"))
     }));
     violations
 }
@@ -36,8 +37,10 @@ pub(super) fn selections(s: &Settings) -> Violations {
 pub(super) fn grace_periods(s: &Settings) -> Violations {
     check_rules(s, "grace_seconds", |_, rule| {
         let seconds = rule.grace_seconds?;
-        (!(1..=MAX_GRACE_SECONDS).contains(&seconds))
-            .then(|| format!("is {seconds}, expected 1 to {MAX_GRACE_SECONDS}"))
+        if (1..=MAX_GRACE_SECONDS).contains(&seconds) {
+            return None;
+        }
+        Some(format!("is {seconds}, expected 1 to {MAX_GRACE_SECONDS}"))
     })
 }
 

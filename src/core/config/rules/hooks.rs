@@ -29,8 +29,9 @@ pub(super) fn hooks(settings: &Settings) -> Violations {
         if index == MAX_HOOKS {
             found.push((Vec::new(), format!("exceeds the limit of {MAX_HOOKS} hooks")));
         }
-        let at = |keys: &[&str]| [path(&["hooks", &index.to_string()]), path(keys)].concat();
-        violations.extend(found.into_iter().map(|(keys, problem)| (at(&keys), problem)));
+        for (keys, problem) in found {
+            violations.push(([path(&["hooks", &index.to_string()]), path(&keys)].concat(), problem));
+        }
     }
     violations
 }
@@ -102,10 +103,13 @@ fn http_problems(http: &HookHttp) -> Problems {
         found.push((Vec::new(), "can have only one of `secret_file`, `secret_env`".to_owned()));
     }
     if let Some(url) = &http.url {
-        let has_query = url.contains('?').then(|| "has a query, which may be a secret; use `url_file`".to_owned());
-        let is_insecure = url.starts_with("http://") && !http.allow_insecure;
-        let insecure = is_insecure.then(|| "uses http; use https or set `allow_insecure`".to_owned());
-        found.extend(has_query.or_else(|| url_problem(url)).or(insecure).map(|problem| (vec!["url"], problem)));
+        if url.contains('?') {
+            found.push((vec!["url"], "has a query, which may be a secret; use `url_file`".to_owned()));
+        } else if let Some(problem) = url_problem(url) {
+            found.push((vec!["url"], problem));
+        } else if url.starts_with("http://") && !http.allow_insecure {
+            found.push((vec!["url"], "uses http; use https or set `allow_insecure`".to_owned()));
+        }
     }
     if has_two_credentials(&http.auth) {
         found.push((vec!["auth"], TWO_CREDENTIALS.to_owned()));

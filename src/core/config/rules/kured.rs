@@ -49,8 +49,11 @@ pub(super) fn url_problem(url: &str) -> Option<String> {
 
 /// Whether this is a bare host name or IPv4 address.
 fn is_host(host: &str) -> bool {
-    let part = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
-    host.len() <= 253 && host.trim_end_matches('.').split('.').all(part)
+    host.len() <= 253 && host.trim_end_matches('.').split('.').all(is_host_label)
+}
+
+fn is_host_label(label: &str) -> bool {
+    !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
 }
 
 #[cfg(test)]

@@ -57,16 +57,18 @@ fn problems(kind: ReceiverKind, receiver: &ReceiverSettings) -> Vec<(Option<&'st
         found.push((Some(*key), problem));
     }
     for (group, required) in [("url", !bot), ("secret", false), ("template", false), ("token", bot), ("channel", bot)] {
-        let of_group = || keys.iter().filter(|(key, ..)| key.starts_with(group));
+        let of_group = keys.iter().filter(|(key, ..)| key.starts_with(group));
         let choices: Vec<String> =
-            of_group().filter(|(.., known)| *known).map(|(key, ..)| format!("`{key}`")).collect();
-        match of_group().filter(|(_, set, _)| *set).count() {
+            of_group.clone().filter(|(.., known)| *known).map(|(key, ..)| format!("`{key}`")).collect();
+        match of_group.filter(|(_, set, _)| *set).count() {
             0 if required => found.push((None, format!("needs {}", choices.join(" or ")))),
             2.. if !choices.is_empty() => found.push((None, format!("can have only one of {}", choices.join(", ")))),
             _ => {}
         }
     }
-    found.extend(receiver.url.as_deref().filter(|_| public_url).and_then(url_problem).map(|why| (Some("url"), why)));
+    if public_url && let Some(problem) = receiver.url.as_deref().and_then(url_problem) {
+        found.push((Some("url"), problem));
+    }
     if has_two_credentials(&receiver.auth) {
         found.push((Some("auth"), TWO_CREDENTIALS.to_owned()));
     }

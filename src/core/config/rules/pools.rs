@@ -5,18 +5,25 @@ use crate::config::{NodeLimit, PodSelection, Pool, Settings};
 
 /// Applies `problem` to every pool and reports the results under `key`.
 fn check_pools(s: &Settings, key: &str, problem: impl Fn(&[Pool], &Pool) -> Option<String>) -> Violations {
-    let violation = |(index, pool): (usize, &Pool)| {
-        Some((path(&["pools", &index.to_string(), key]), problem(&s.pools[..index], pool)?))
-    };
-    s.pools.iter().enumerate().filter_map(violation).collect()
+    let mut violations = Violations::new();
+    for (index, pool) in s.pools.iter().enumerate() {
+        if let Some(problem) = problem(&s.pools[..index], pool) {
+            violations.push((path(&["pools", &index.to_string(), key]), problem));
+        }
+    }
+    violations
 }
 
 pub(super) fn selectors(s: &Settings) -> Violations {
     check_pools(s, "name", |earlier, pool| {
-        let covers = |other: &&Pool| other.selector.is_empty() || other.selector.selector() == pool.selector.selector();
-        let first = earlier.iter().find(covers)?;
+        let first = earlier.iter().find(|other| covers(other, pool))?;
         Some(format!("is `{}`, a pool that stays empty because pool `{}` selects its nodes", pool.name, first.name))
     })
+}
+
+/// Whether a pool is known to select all nodes of another one.
+fn covers(pool: &Pool, other: &Pool) -> bool {
+    pool.selector.is_empty() || pool.selector.selector() == other.selector.selector()
 }
 
 pub(super) fn windows(s: &Settings) -> Violations {
@@ -40,7 +47,10 @@ pub(super) fn limits(s: &Settings) -> Violations {
 
 pub(super) fn soak(s: &Settings) -> Violations {
     check_pools(s, "soak_seconds", |_, Pool { soak_seconds, .. }| {
-        (!(0..=MAX_TIMEOUT).contains(soak_seconds)).then(|| format!("is {soak_seconds}, expected 0 to {MAX_TIMEOUT}"))
+        if (0..=MAX_TIMEOUT).contains(soak_seconds) {
+            return None;
+        }
+        Some(format!("is {soak_seconds}, expected 0 to {MAX_TIMEOUT}"))
     })
 }
 

@@ -39,8 +39,7 @@ impl Blackout {
         if self.from.year.is_some() || self.from.time == Some(TimeOfDay::MIDNIGHT) {
             return None;
         }
-        let swap = |date: BlackoutDate| BlackoutDate { month: date.day, day: date.month, ..date };
-        let other = Self { from: swap(self.from), to: self.to.map(swap), ..self.clone() };
+        let other = Self { from: self.from.day_first(), to: self.to.map(BlackoutDate::day_first), ..self.clone() };
         (self.length()? > MONTH && other.length()? <= MONTH).then_some(other)
     }
 
@@ -65,8 +64,15 @@ impl BlackoutDate {
     fn in_words(self) -> String {
         let year = if self.year.is_some() { " %Y" } else { "" };
         let format = format!("%-d %B{year}{}", if self.time.is_some() { " %H:%M" } else { "" });
-        let local = SAMPLE_YEARS.into_iter().find_map(|year| self.in_year(year));
-        local.map_or_else(|| self.to_string(), |local| local.strftime(&format).to_string())
+        match SAMPLE_YEARS.into_iter().find_map(|year| self.in_year(year)) {
+            Some(local) => local.strftime(&format).to_string(),
+            None => self.to_string(),
+        }
+    }
+
+    /// The date with its day and month swapped.
+    const fn day_first(self) -> Self {
+        Self { month: self.day, day: self.month, ..self }
     }
 }
 

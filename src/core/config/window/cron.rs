@@ -55,13 +55,18 @@ impl Cron {
 /// The field as croner must see it. croner reads `SUN` at the end of a range as 7, so `0-SUN` would
 /// be the entire week.
 fn normalized(index: usize, text: &str) -> String {
-    let part = |part: &str| match part.split_once("-SUN") {
-        Some((first, rest)) if index == DAY_OF_WEEK && is_sunday(first.trim_start_matches('+')) => {
-            format!("{first}-0{rest}")
+    let mut parts = Vec::new();
+    for part in text.to_ascii_uppercase().split(',') {
+        if index == DAY_OF_WEEK
+            && let Some((first, rest)) = part.split_once("-SUN")
+            && is_sunday(first.trim_start_matches('+'))
+        {
+            parts.push(format!("{first}-0{rest}"));
+        } else {
+            parts.push(part.to_owned());
         }
-        _ => part.to_owned(),
-    };
-    text.to_ascii_uppercase().split(',').map(part).collect::<Vec<_>>().join(",")
+    }
+    parts.join(",")
 }
 
 fn is_sunday(word: &str) -> bool {

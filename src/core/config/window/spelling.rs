@@ -14,23 +14,25 @@ const DAY_NAMES: [&str; 7] = ["sunday", "monday", "tuesday", "wednesday", "thurs
 /// Parses `mo`, `mon` or `monday` in any letter case, or a number where 0 is Sunday.
 pub(crate) fn kured_weekday(text: &str) -> Option<civil::Weekday> {
     let text = text.to_ascii_lowercase();
-    let is_name = |name: &&str| text == *name || (matches!(text.len(), 2 | 3) && name.starts_with(&text));
-    let number = text.parse().ok().or_else(|| i8::try_from(DAY_NAMES.iter().position(is_name)?).ok())?;
+    let number = match text.parse() {
+        Ok(number) => number,
+        Err(_) => i8::try_from(DAY_NAMES.iter().position(|name| spells_day(&text, name))?).ok()?,
+    };
     civil::Weekday::from_sunday_zero_offset(number).ok()
+}
+
+/// Whether a text is the name of a day, or its first two or three letters.
+fn spells_day(text: &str, name: &str) -> bool {
+    text == name || (matches!(text.len(), 2 | 3) && name.starts_with(text))
 }
 
 /// Parses Go's layouts `15`, `15:04`, `15:04:05`, `3pm` and `03:04pm`.
 pub(crate) fn kured_time(text: &str) -> Option<Time> {
-    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let number = |part: &str, least: usize| {
-        part.parse::<i8>().ok().filter(|_| is_digits(part) && (least..=2).contains(&part.len()))
-    };
     let half_day = text.strip_suffix("am").map(|clock| (clock, 0)).or(text.strip_suffix("pm").map(|clock| (clock, 12)));
-    let on_clock = |hour: i8, offset: i8| (hour <= 12).then_some(hour % 12 + offset);
     let parts: Vec<&str> = half_day.map_or(text, |(clock, _)| clock).split(':').collect();
     let (hour, minute, second) = match (parts.as_slice(), half_day) {
-        ([hour], Some((_, offset))) => (on_clock(number(hour, 1)?, offset)?, 0, 0),
-        ([hour, minute], Some((_, offset))) => (on_clock(number(hour, 2)?, offset)?, number(minute, 2)?, 0),
+        ([hour], Some((_, offset))) => (hour_of_day(number(hour, 1)?, offset)?, 0, 0),
+        ([hour, minute], Some((_, offset))) => (hour_of_day(number(hour, 2)?, offset)?, number(minute, 2)?, 0),
         ([hour], None) => (number(hour, 1)?, 0, 0),
         ([hour, minute], None) => (number(hour, 1)?, number(minute, 2)?, 0),
         ([hour, minute, second], None) => {
@@ -43,13 +45,32 @@ pub(crate) fn kured_time(text: &str) -> Option<Time> {
     Time::new(hour, minute, second, 0).ok()
 }
 
+fn is_digits(part: &str) -> bool {
+    !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Parses a number of at most two digits.
+fn number(part: &str, least_digits: usize) -> Option<i8> {
+    if !is_digits(part) || !(least_digits..=2).contains(&part.len()) {
+        return None;
+    }
+    part.parse().ok()
+}
+
+/// Converts an hour of the 12-hour clock. `offset` is 0 for `am` and 12 for `pm`.
+const fn hour_of_day(hour: i8, offset: i8) -> Option<i8> {
+    if hour <= 12 { Some(hour % 12 + offset) } else { None }
+}
+
 /// Parses one of kured's spellings, or one like `2:30 AM`.
 pub(super) fn time(text: &str) -> Result<Time, String> {
     let plain = text.trim().to_ascii_lowercase().replace(" am", "am").replace(" pm", "pm");
-    let padded = || kured_time(&format!("0{plain}")).filter(|_| plain.starts_with(|c: char| c.is_ascii_digit()));
-    kured_time(&plain)
-        .or_else(padded)
-        .ok_or_else(|| format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59"))
+    let mut time = kured_time(&plain);
+    if time.is_none() && plain.starts_with(|c: char| c.is_ascii_digit()) {
+        // The layout `03:04pm` needs two digits for the hour.
+        time = kured_time(&format!("0{plain}"));
+    }
+    time.ok_or_else(|| format!("`{text}` is not a valid time of day, expected HH:MM from 00:00 to 23:59"))
 }
 
 /// Parses a duration such as `90s`, `1h30m` or `2d`. A day is 24 hours, and months have no fixed length.
@@ -106,27 +127,33 @@ pub(super) fn days<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<
 
 /// Splits `second tue` or `2nd tue` into the ordinal and the rest. A text that starts with a weekday has no ordinal.
 fn split_ordinal(text: &str) -> Result<(Option<Ordinal>, &str), UnknownName> {
-    let is_ordinal = |word: &str| word.chars().all(char::is_alphanumeric) && kured_weekday(word).is_none();
-    let Some((word, rest)) = text.trim().split_once(char::is_whitespace).filter(|(word, _)| is_ordinal(word)) else {
+    let Some((word, rest)) = text.trim().split_once(char::is_whitespace) else { return Ok((None, text)) };
+    if !word.chars().all(char::is_alphanumeric) || kured_weekday(word).is_some() {
         return Ok((None, text));
-    };
+    }
     let word = word.to_ascii_lowercase();
     let short = ["1st", "2nd", "3rd", "4th", "5th"]
         .into_iter()
         .zip(Ordinal::ALL.iter().copied())
         .find(|(short, _)| *short == word);
-    Ok((Some(short.map_or_else(|| word.parse(), |(_, ordinal)| Ok(ordinal))?), rest))
+    let ordinal = match short {
+        Some((_, ordinal)) => ordinal,
+        None => word.parse()?,
+    };
+    Ok((Some(ordinal), rest))
 }
 
 /// Parses a day, or a range such as `mon-fri` or `fri-mon`.
 fn range(text: &str) -> Result<impl Iterator<Item = Weekday> + use<>, UnknownName> {
-    let day = |name: &str| {
-        let known = || Weekday::ALL.iter().map(ToString::to_string).collect();
-        kured_weekday(name.trim()).ok_or_else(|| UnknownName::new("weekday", name.trim(), known()))
-    };
     let (first, last) = text.split_once(['-', '–']).or_else(|| text.split_once("..")).unwrap_or((text, text));
-    let (first, last) = (day(first)?, day(last)?);
+    let (first, last) = (weekday(first)?, weekday(last)?);
     Ok((0..=last.since(first)).map(move |later| first.wrapping_add(later).into()))
+}
+
+fn weekday(name: &str) -> Result<civil::Weekday, UnknownName> {
+    let name = name.trim();
+    kured_weekday(name)
+        .ok_or_else(|| UnknownName::new("weekday", name, Weekday::ALL.iter().map(ToString::to_string).collect()))
 }
 
 #[cfg(test)]

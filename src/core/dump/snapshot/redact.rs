@@ -42,7 +42,10 @@ const CSI_MARKS: [&str; 2] = ["kubelet-registration-path", "/plugins_registry"];
 /// Reduces an object from a list of the API. Nodes, DaemonSets and ConfigMaps depend on other objects and on the
 /// settings, so [`super::Snapshot::items`] finishes them.
 pub fn reduced(spec: &SourceSpec, object: &Value) -> Value {
-    let mut saved = Some(fields_read(spec, object)).filter(Value::is_object).unwrap_or_else(|| json!({}));
+    let mut saved = fields_read(spec, object);
+    if !saved.is_object() {
+        saved = json!({});
+    }
     saved["apiVersion"] = json!(spec.api_version());
     saved["kind"] = json!(spec.kind);
     if spec.is_same_kind(&Pod::SPEC) {
@@ -107,14 +110,15 @@ fn certificate_storage(container: &Container) -> Vec<String> {
 
 /// Keeps the names of a node's images that cannot be pulled, or that a pod expects there. The others tell what it ran.
 pub(super) fn node_images(node: &mut Value, expected: &BTreeSet<String>) {
-    let is_needed = |name: &str| {
-        ImageName::parse(name).is_local() || expected.iter().any(|image| ImageName::parse(image).is_listed_as(name))
-    };
     for image in entries(node.pointer_mut("/status/images")) {
         if let Some(listed) = image.get_mut("names").and_then(Value::as_array_mut) {
-            listed.retain(|name| name.as_str().is_none_or(is_needed));
+            listed.retain(|name| name.as_str().is_none_or(|name| is_needed_image(name, expected)));
         }
     }
+}
+
+fn is_needed_image(name: &str, expected: &BTreeSet<String>) -> bool {
+    ImageName::parse(name).is_local() || expected.iter().any(|image| ImageName::parse(image).is_listed_as(name))
 }
 
 /// Keeps kured's locks and flags, and what identifies network agents and the CSI plugins of these volumes.
@@ -187,19 +191,23 @@ fn containers(spec: Option<&mut Value>, other: impl Fn(&Container) -> Container)
             continue;
         };
         let kept = if kured == Some(container) { kured::redacted(container) } else { other(container) };
-        let variable = |(name, value): &(String, Option<String>)| match value {
-            Some(value) => json!({"name": name, "value": value}),
-            None if container.node_name_env.contains(name) => {
-                json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}})
-            }
-            None => json!({"name": name, "valueFrom": {}}),
-        };
-        let env: Value = kept.env.iter().map(variable).collect();
+        let env: Value = kept.env.iter().map(|(name, value)| env_entry(container, name, value.as_deref())).collect();
         saved.extend(
             [("command", json!(kept.command)), ("args", json!(kept.args)), ("env", env)]
                 .map(|(key, list)| (key.to_owned(), list)),
         );
         saved.retain(|_, value| value.as_array().is_none_or(|list| !list.is_empty()));
+    }
+}
+
+/// An entry of a container's `env`. Of a reference, it shows only whether that is to the node's name.
+fn env_entry(container: &Container, name: &str, value: Option<&str>) -> Value {
+    match value {
+        Some(value) => json!({"name": name, "value": value}),
+        None if container.node_name_env.iter().any(|other| other == name) => {
+            json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}})
+        }
+        None => json!({"name": name, "valueFrom": {}}),
     }
 }
 

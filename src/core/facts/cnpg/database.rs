@@ -16,7 +16,15 @@ pub fn cluster_of(pod: &Pod) -> Option<&str> {
 
 /// The name of the cluster that controls the pod as one of its instances.
 pub fn instance_of(pod: &Pod) -> Option<&str> {
-    cluster_of(pod).filter(|_| may_be_instance(pod) && pod.is_controlled_by(Cluster::SPEC.kind))
+    let cluster = cluster_of(pod)?;
+    if may_be_instance(pod) && pod.is_controlled_by(Cluster::SPEC.kind) { Some(cluster) } else { None }
+}
+
+fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
+    let Metadata { namespace, name, .. } = &cluster.metadata;
+    [namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str())
+        && (pod.metadata.name == cluster.current_primary || cluster_of(pod) == Some(name))
+        && may_be_instance(pod)
 }
 
 fn may_be_instance(pod: &Pod) -> bool {
@@ -60,13 +68,7 @@ impl<'a> Database<'a> {
     /// Selects the instances from these pods. Without the label, the primary is matched by name. A pod without a
     /// namespace matches any namespace.
     pub fn new(cluster: &'a Cluster, pods: impl IntoIterator<Item = &'a Pod>) -> Self {
-        let Metadata { namespace, name, .. } = &cluster.metadata;
-        let is_instance = |pod: &&Pod| {
-            [namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str())
-                && (pod.metadata.name == cluster.current_primary || cluster_of(pod) == Some(name))
-                && may_be_instance(pod)
-        };
-        Self { cluster, instances: pods.into_iter().filter(is_instance).collect() }
+        Self { cluster, instances: pods.into_iter().filter(|pod| is_instance(pod, cluster)).collect() }
     }
 
     /// The clusters that were read.
@@ -76,12 +78,8 @@ impl<'a> Database<'a> {
 
     /// Looks up a cluster. `None` if it is known not to exist. Fails with the source that could not be read in full.
     pub fn named(facts: &'a Facts, namespace: &str, name: &str) -> Result<Option<Self>, SourceId> {
-        fn is_whole<T>(listed: &Listed<T>, namespace: &str) -> bool {
-            let is_malformed = |item: &Item<T>| matches!(item, Item::Malformed(one) if one.object.may_be_in(namespace));
-            listed.known().is_some_and(|items| !items.iter().any(is_malformed))
-        }
-        let is_it = |cluster: &&Cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name;
-        match facts.cnpg_clusters.valid().find(is_it) {
+        let mut clusters = facts.cnpg_clusters.valid();
+        match clusters.find(|cluster| cluster.metadata.namespace == namespace && cluster.metadata.name == name) {
             Some(cluster) if is_whole(&facts.cnpg_pods, namespace) => {
                 Ok(Some(Self::new(cluster, facts.cnpg_pods.valid())))
             }
@@ -163,4 +161,10 @@ impl<'a> Database<'a> {
         }
         found
     }
+}
+
+/// Whether a list was read, and has no malformed object that may be in this namespace.
+fn is_whole<T>(listed: &Listed<T>, namespace: &str) -> bool {
+    let Some(items) = listed.known() else { return false };
+    !items.iter().any(|item| matches!(item, Item::Malformed(one) if one.object.may_be_in(namespace)))
 }

@@ -102,8 +102,10 @@ impl DiskSpace {
     fn decode(spec: &Fields<'_>, status: &Fields<'_>) -> Result<Option<Self>, Malformed> {
         let scheduled = status.optional_i64("storageScheduled")?.unwrap_or_default();
         let reserved = spec.optional_i64("storageReserved")?.unwrap_or_default();
-        let sizes = status.optional_i64("storageMaximum")?.zip(status.optional_i64("storageAvailable")?);
-        Ok(sizes.map(|(maximum, available)| Self { maximum, available, scheduled, reserved }))
+        match (status.optional_i64("storageMaximum")?, status.optional_i64("storageAvailable")?) {
+            (Some(maximum), Some(available)) => Ok(Some(Self { maximum, available, scheduled, reserved })),
+            _ => Ok(None),
+        }
     }
 }
 
@@ -201,14 +203,11 @@ impl Source for InstanceManager {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let kind = SharedString::from(spec.str("type")?);
-        let names = |key: &str| -> Result<Vec<String>, Malformed> {
-            Ok(status.members(key)?.into_iter().map(|(name, _)| name.to_owned()).collect())
-        };
         // Before 1.5, one map held all instances of the manager's type. Later it holds leftovers, which are usually
         // engines.
-        let old = names("instances")?;
-        let mut engines = names("instanceEngines")?;
-        let others = [names("instanceReplicas")?, names("instanceEngineFrontends")?];
+        let old = member_names(&status, "instances")?;
+        let mut engines = member_names(&status, "instanceEngines")?;
+        let others = [member_names(&status, "instanceReplicas")?, member_names(&status, "instanceEngineFrontends")?];
         let has_instances = !old.is_empty() || !engines.is_empty() || others.iter().any(|map| !map.is_empty());
         if kind != "replica" {
             engines.extend(old);
@@ -226,6 +225,10 @@ impl Source for InstanceManager {
             has_instances,
         })
     }
+}
+
+fn member_names(status: &Fields<'_>, key: &str) -> Result<Vec<String>, Malformed> {
+    Ok(status.members(key)?.into_iter().map(|(name, _)| name.to_owned()).collect())
 }
 
 /// The attachment requests for a volume (`volumeattachments.longhorn.io`, since 1.5). This is not the `storage.k8s.io`

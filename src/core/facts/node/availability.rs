@@ -35,11 +35,7 @@ impl Node {
 
     /// The key of a taint by which a cluster autoscaler or an operator marks the node for deletion.
     pub fn deletion_taint(&self) -> Option<&str> {
-        // Karpenter never cordons. Before 1.0, its taint was `karpenter.sh/disruption`.
-        let is_deletion = |key: &&str| {
-            key.starts_with("ToBeDeleted") || matches!(*key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
-        };
-        self.taints.iter().map(|taint| taint.key.as_str()).find(is_deletion)
+        self.taints.iter().map(|taint| taint.key.as_str()).find(|key| marks_deletion(key))
     }
 
     /// How something else is taking the node away, with the field and value that show it.
@@ -56,4 +52,9 @@ impl Node {
         let taint = self.taints.iter().find(|taint| SHUTDOWN_TAINTS.contains(&taint.key.as_str()))?;
         Some(("shutting down", "spec.taints", taint.key.clone()))
     }
+}
+
+fn marks_deletion(taint_key: &str) -> bool {
+    // Karpenter never cordons. Before 1.0, its taint was `karpenter.sh/disruption`.
+    taint_key.starts_with("ToBeDeleted") || matches!(taint_key, "karpenter.sh/disrupted" | "karpenter.sh/disruption")
 }

@@ -44,21 +44,31 @@ impl DataDirectory {
 /// The last occurrence wins. k3s splits only a long flag at its `=`.
 fn of_arguments(text: &str) -> Option<String> {
     let arguments: Vec<String> = serde_json::from_str(text).ok()?;
-    let value_at = |(index, argument): (usize, &String)| match argument.split_once('=') {
+    (0..arguments.len()).rev().find_map(|index| flag_value(&arguments[index..])).filter(|path| !path.is_empty())
+}
+
+/// The value of the flag, if the arguments start with it.
+fn flag_value(arguments: &[String]) -> Option<String> {
+    let (first, rest) = arguments.split_first()?;
+    match first.split_once('=') {
         Some((FLAG | "-d", value)) => Some(value.to_owned()),
-        None if argument == FLAG || argument == "-d" => arguments.get(index + 1).cloned(),
+        None if first == FLAG || first == "-d" => rest.first().cloned(),
         _ => None,
-    };
-    arguments.iter().enumerate().rev().find_map(value_at).filter(|path| !path.is_empty())
+    }
 }
 
 /// Earlier releases of k3s set the variable themselves, to `data/DIGEST` below the directory.
 fn of_variables(program: &str, text: &str) -> Option<String> {
     let mut variables: BTreeMap<String, String> = serde_json::from_str(text).ok()?;
     let path = variables.remove(&format!("{}_DATA_DIR", program.to_uppercase())).filter(|path| !path.is_empty())?;
-    let is_digest = |name: &str| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let parent = path.rsplit_once("/data/").filter(|(_, name)| is_digest(name)).map(|(parent, _)| parent.to_owned());
-    Some(parent.unwrap_or(path))
+    match path.rsplit_once("/data/") {
+        Some((parent, name)) if is_digest(name) => Some(parent.to_owned()),
+        _ => Some(path),
+    }
+}
+
+fn is_digest(name: &str) -> bool {
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 #[cfg(test)]

@@ -16,10 +16,12 @@ const MICROK8S_LABEL: &str = "microk8s.io/cluster";
 impl Node {
     /// Whether the service of k3s or RKE2 must restart after [`Self::load_command`].
     pub fn imports_only_at_start(&self) -> bool {
-        let Some(version) = self.minor_version().zip(patch_version(&self.kubelet_version)) else { return false };
-        let first = WATCHES_IMAGES.into_iter().find(|(minor, _)| version.0 <= *minor);
+        let (Some(minor), Some(patch)) = (self.minor_version(), patch_version(&self.kubelet_version)) else {
+            return false;
+        };
+        let first = WATCHES_IMAGES.into_iter().find(|(listed, _)| minor <= *listed);
         matches!(self.distribution, Distribution::K3s | Distribution::Rke2)
-            && first.is_some_and(|first| version < first)
+            && first.is_some_and(|first| (minor, patch) < first)
     }
 
     /// Whether there is a [`Self::load_command`]. Each needs containerd: with another runtime, k3s imports nothing. Talos has
@@ -56,28 +58,33 @@ impl Node {
             return None;
         }
         let ImageName { repository, tag, .. } = ImageName::parse(image);
-        // The remote shell parses the words again.
-        let word = |text: &str| quoted(&quoted(&sanitize(text)));
         let copy = format!("{}-{}.tar", repository.rsplit('/').next().unwrap_or(repository), tag.unwrap_or("image"));
-        let (file, ssh) = (word(&copy), format!("ssh -t {host} sudo"));
-        let install = |directory: &str| format!("{ssh} install -Dm644 {file} {}", word(&format!("{directory}/{copy}")));
-        let in_data_directory = |default: &str| {
-            install(&format!("{}/agent/images", self.data_directory.as_deref().map_or(default, DataDirectory::path)))
-        };
+        let (file, ssh) = (remote_word(&copy), format!("ssh -t {host} sudo"));
+        let install = |dir: &str| format!("{ssh} install -Dm644 {file} {}", remote_word(&format!("{dir}/{copy}")));
         let load = match self.distribution {
-            Distribution::K3s => in_data_directory("/var/lib/rancher/k3s"),
-            Distribution::Rke2 => in_data_directory("/var/lib/rancher/rke2"),
+            Distribution::K3s => install(&self.images_directory("/var/lib/rancher/k3s")),
+            Distribution::Rke2 => install(&self.images_directory("/var/lib/rancher/rke2")),
             Distribution::K0s => install("/var/lib/k0s/images"),
             Distribution::Other | Distribution::Talos => {
                 // The containerd of MicroK8s has a socket of its own, and its wrapper sets the namespace.
                 let ctr =
                     if self.metadata.labels.contains_key(MICROK8S_LABEL) { "microk8s ctr" } else { "ctr -n k8s.io" };
-                let pin = format!("{ssh} {ctr} images label {} io.cri-containerd.pinned=pinned", word(image));
+                let pin = format!("{ssh} {ctr} images label {} io.cri-containerd.pinned=pinned", remote_word(image));
                 format!("{ssh} {ctr} images import {file} && {pin}")
             }
         };
         Some(format!("scp target/maint-image.tar {host}:{} && {load}", quoted(&copy)))
     }
+
+    /// Where k3s or RKE2 imports images from. `default` is its default data directory.
+    fn images_directory(&self, default: &str) -> String {
+        format!("{}/agent/images", self.data_directory.as_deref().map_or(default, DataDirectory::path))
+    }
+}
+
+/// Quotes an argument of `ssh` twice, because the remote shell parses the words again.
+fn remote_word(text: &str) -> String {
+    quoted(&quoted(&sanitize(text)))
 }
 
 #[cfg(test)]

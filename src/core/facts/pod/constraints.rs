@@ -47,21 +47,24 @@ impl<'a> Constraints<'a> {
     /// Whether the pod can run on the node.
     pub fn allow(&self, node: &Node, taints: Taints) -> bool {
         let (placement, labels) = (&self.pod.placement, &node.metadata.labels);
-        let is_named = |name: &String| *name == node.metadata.name || labels.get(HOST_NAME) == Some(name);
         node.taints.iter().filter(|taint| taints.includes(taint)).all(|taint| placement.tolerates(taint))
             && placement.node_selector.entries().all(|(key, value)| labels.get(key) == Some(value))
-            && (placement.pinned_to.is_empty() || placement.pinned_to.iter().any(is_named))
+            && (placement.pinned_to.is_empty() || placement.pinned_to.iter().any(|name| is_name_of(name, node)))
             && node.matches_any(&placement.node_terms)
             && self.volumes.iter().all(|volume| node.matches_any(&volume.nodes))
     }
+}
+
+/// Whether it is the node's name or its host name.
+fn is_name_of(name: &String, node: &Node) -> bool {
+    *name == node.metadata.name || node.metadata.labels.get(HOST_NAME) == Some(name)
 }
 
 impl Facts {
     /// The volumes that the pod's replacement would also use.
     pub fn volumes_of<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
         pod.placement.lasting_claims().filter_map(|claim| {
-            let is_claim = |(namespace, name): &(String, String)| *namespace == pod.metadata.namespace && name == claim;
-            self.persistent_volumes.valid().find(|volume| volume.claim.as_ref().is_some_and(is_claim))
+            self.persistent_volumes.valid().find(|volume| is_bound_to(volume, &pod.metadata.namespace, claim))
         })
     }
 
@@ -78,9 +81,13 @@ impl Facts {
 
     /// The volumes that the pod uses now, including ephemeral ones.
     pub fn volumes_in_use<'a>(&'a self, pod: &'a Pod) -> impl Iterator<Item = &'a PersistentVolume> {
-        let all = (!pod.placement.claims.is_empty()).then(|| self.persistent_volumes.valid());
+        let all = if pod.placement.claims.is_empty() { None } else { Some(self.persistent_volumes.valid()) };
         all.into_iter().flatten().filter(|volume| volume.is_used_by(pod))
     }
+}
+
+fn is_bound_to(volume: &PersistentVolume, namespace: &str, claim: &str) -> bool {
+    volume.claim.as_ref().is_some_and(|(own_namespace, name)| own_namespace == namespace && name == claim)
 }
 
 #[cfg(test)]

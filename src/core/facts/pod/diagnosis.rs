@@ -101,7 +101,8 @@ impl Exit {
 impl Diagnosis {
     /// Reads a pod's `status`. Most pods have nothing to report.
     pub(in crate::facts) fn decode(status: &Fields<'_>, messages: Messages) -> Result<Option<Box<Self>>, Malformed> {
-        let ended = Some(Cause::if_safe(status, messages)?).filter(|cause| !cause.reason.is_empty());
+        let cause = Cause::if_safe(status, messages)?;
+        let ended = if cause.reason.is_empty() { None } else { Some(cause) };
         let mut found = Self { ended, ..Self::default() };
         for container in status.objects("initContainerStatuses")? {
             found.add_container(&container, messages)?;
@@ -129,14 +130,20 @@ impl Diagnosis {
     }
 
     fn add(&mut self, state: &Fields<'_>, has_restarted: bool, messages: Messages) -> Result<(), Malformed> {
-        if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
+        if let Some(waiting) = state.optional_object("waiting")?
+            && self.waiting.is_none()
+        {
             let cause = Cause::if_safe(&waiting, messages)?;
-            self.waiting = Some(cause).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
+            if !STARTING.contains(&cause.reason.as_str()) {
+                self.waiting = Some(cause);
+            }
         }
         if let Some(terminated) = state.optional_object("terminated")? {
             let (code, at) =
                 (terminated.optional_i64("exitCode")?.unwrap_or(0), terminated.optional_time("finishedAt")?);
-            self.ended_at = self.ended_at.max(at.filter(|_| self.ended.is_some()));
+            if self.ended.is_some() {
+                self.ended_at = self.ended_at.max(at);
+            }
             if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
                 let started = terminated.optional_time("startedAt")?;
                 let cause = match messages {

@@ -16,6 +16,13 @@ struct HostPort {
     address: String,
 }
 
+impl HostPort {
+    fn conflicts_with(&self, other: &Self) -> bool {
+        (self.number, &self.protocol) == (other.number, &other.protocol)
+            && (self.address == other.address || self.address == ANY_ADDRESS || other.address == ANY_ADDRESS)
+    }
+}
+
 impl HostPorts {
     /// Reads a pod's `spec`.
     pub(super) fn decode(spec: &Fields<'_>) -> Result<Self, Malformed> {
@@ -33,10 +40,6 @@ impl HostPorts {
 
     /// Whether a node admits only one of the two pods (`HostPortInfo.CheckConflict` of the scheduler).
     pub fn overlap(&self, other: &Self) -> bool {
-        let conflict = |one: &HostPort, other: &HostPort| {
-            (one.number, &one.protocol) == (other.number, &other.protocol)
-                && (one.address == other.address || one.address == ANY_ADDRESS || other.address == ANY_ADDRESS)
-        };
-        self.0.iter().any(|one| other.0.iter().any(|other| conflict(one, other)))
+        self.0.iter().any(|one| other.0.iter().any(|other| one.conflicts_with(other)))
     }
 }

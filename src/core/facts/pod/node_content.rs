@@ -129,7 +129,10 @@ impl NodeContent {
             Some("Never") => drop(self.images.insert(image.to_owned())),
             Some("IfNotPresent") if has_no_registry => drop(self.images.insert(image.to_owned())),
             policy => {
-                let is_always = policy.map_or_else(|| ImageName::parse(image).is_latest(), |policy| policy == "Always");
+                let is_always = match policy {
+                    Some(policy) => policy == "Always",
+                    None => ImageName::parse(image).is_latest(),
+                };
                 *self.pulled_images.entry(image.to_owned()).or_default() |= is_always;
             }
         }
@@ -157,7 +160,10 @@ pub(in crate::facts) fn host_path(volume: &Fields<'_>, sub_path: Option<&str>) -
         return Ok(None);
     }
     let root = host.optional_str("path")?.unwrap_or_default().trim_end_matches('/');
-    Ok(Some(sub_path.map_or_else(|| root.to_owned(), |below| format!("{root}/{below}"))))
+    match sub_path {
+        Some(below) => Ok(Some(format!("{root}/{below}"))),
+        None => Ok(Some(root.to_owned())),
+    }
 }
 
 /// A parent of a system path, such as `/` or `/etc`, is one too, but applications live in `/opt`. The kubelet's

@@ -52,19 +52,24 @@ struct Toleration {
 impl Toleration {
     /// Follows `Toleration.ToleratesTaint` of core/v1.
     fn matches(&self, taint: &Taint) -> bool {
-        let compare = |wanted| {
-            let numbers = |value: &String| Some(value.parse::<i64>().ok()?.cmp(&self.value.parse().ok()?));
-            taint.value.as_ref().is_none_or(|value| numbers(value) == Some(wanted))
-        };
         (self.effect.is_empty() || self.effect == taint.effect.as_str())
             && (self.key.is_empty() || self.key == taint.key)
             && match self.operator.as_str() {
                 "Exists" => true,
                 "" | "Equal" => taint.value.as_ref().is_none_or(|value| *value == self.value),
-                "Lt" => compare(Ordering::Less),
-                "Gt" => compare(Ordering::Greater),
+                "Lt" => self.matches_number(taint, Ordering::Less),
+                "Gt" => self.matches_number(taint, Ordering::Greater),
                 _ => false,
             }
+    }
+
+    /// Whether the taint's value has this numeric order to the toleration's. A value that is not known matches.
+    fn matches_number(&self, taint: &Taint, wanted: Ordering) -> bool {
+        let Some(value) = &taint.value else { return true };
+        match (value.parse::<i64>(), self.value.parse::<i64>()) {
+            (Ok(value), Ok(own)) => value.cmp(&own) == wanted,
+            _ => false,
+        }
     }
 }
 

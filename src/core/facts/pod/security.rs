@@ -175,7 +175,6 @@ impl Checker {
     /// Checks the fields that the security contexts of pods and containers share.
     fn context(&mut self, context: &Fields<'_>) -> Result<Hardening, Malformed> {
         let profile = |key: &str| context.object_or_empty(key)?.optional_str("type");
-        let is_unconfined = |kind: &str| !matches!(kind, "RuntimeDefault" | "Localhost");
         if profile("appArmorProfile")?.is_some_and(is_unconfined) {
             self.baseline("appArmorProfile", 0, NEVER);
         }
@@ -265,6 +264,11 @@ impl Checker {
         }
         Ok(())
     }
+}
+
+/// Whether a seccomp or AppArmor profile of this type leaves the container unconfined.
+fn is_unconfined(kind: &str) -> bool {
+    !matches!(kind, "RuntimeDefault" | "Localhost")
 }
 
 /// The minor version from which the standards allow a sysctl.

@@ -32,7 +32,8 @@ impl Fault {
             Some("CreateContainerConfigError" | "CreateContainerError") => Some(Self::Configuration),
             Some("CrashLoopBackOff") => Some(Self::Crash),
             _ if keeps_crashing(pod, now, patience) => Some(Self::Crash),
-            _ => (pod.phase == PodPhase::Running && is_failing(pod, now)).then_some(Self::Unready),
+            _ if pod.phase == PodPhase::Running && is_failing(pod, now) => Some(Self::Unready),
+            _ => None,
         }
     }
 

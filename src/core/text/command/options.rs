@@ -44,9 +44,7 @@ impl ClusterOptions {
         let mut result: Vec<Cow<'_, str>> = Vec::new();
         for command in words(line).split_inclusive(|word| ends_command(word)) {
             let Some((program, arguments)) = command.split_first() else { continue };
-            // What follows `--` belongs to another program.
-            let has = |name: &str| arguments.iter().take_while(|word| **word != "--").any(|word| *word == name);
-            let missing = self.of(program).into_iter().filter(|(name, _)| !has(name));
+            let missing = self.of(program).into_iter().filter(|(name, _)| !has_option(arguments, name));
 
             result.push((*program).into());
             result.extend(missing.map(|(name, value)| format!("{name} {}", word(value)).into()));
@@ -54,6 +52,11 @@ impl ClusterOptions {
         }
         Cow::Owned(result.join(" "))
     }
+}
+
+/// What follows `--` belongs to another program.
+fn has_option(arguments: &[&str], name: &str) -> bool {
+    arguments.iter().take_while(|word| **word != "--").any(|word| *word == name)
 }
 
 fn word(value: &str) -> String {
