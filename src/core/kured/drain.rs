@@ -10,7 +10,7 @@ use crate::api::Fix;
 use crate::config::{PodSelection, Settings};
 use crate::facts::{Container, DaemonSet, Facts, KuredPod, Observation, Pod};
 use crate::text::command::Command;
-use crate::text::{quoted, sanitize};
+use crate::text::quoted;
 use crate::{code, command};
 
 const FLAG: Flag = Flag::DrainPodSelector;
@@ -101,6 +101,6 @@ pub fn append_arguments(set: &DaemonSet, container: &Container, arguments: &[Str
 /// The command that applies a patch of this type to kured's DaemonSet.
 pub fn patch_command(set: &DaemonSet, kind: &str, patch: &Value) -> Command {
     let [namespace, name, patch] =
-        [&set.metadata.namespace, &set.metadata.name, &patch.to_string()].map(|word| quoted(&sanitize(word)));
+        [&set.metadata.namespace, &set.metadata.name, &patch.to_string()].map(|word| quoted(word));
     command!("kubectl -n {namespace} patch daemonset {name} --type {kind} -p {patch}")
 }

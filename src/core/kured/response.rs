@@ -37,19 +37,19 @@ pub struct Reply {
 impl QueryDecision {
     /// Creates a denial.
     pub fn deny(why: impl AsRef<str>) -> Self {
-        Self::Deny(sanitize(why.as_ref()))
+        Self::Deny(log_line(why.as_ref()))
     }
 
     /// Creates a denial caused by an error.
     pub fn error(why: impl AsRef<str>) -> Self {
-        Self::Error(sanitize(why.as_ref()))
+        Self::Error(log_line(why.as_ref()))
     }
 
     /// `go`, or the denial message: one non-empty line of at most [`TEXT_LIMIT`] characters.
     pub fn message(&self) -> String {
         match self {
             Self::Allow => GO.to_owned(),
-            Self::Deny(why) | Self::Error(why) => sanitize(why),
+            Self::Deny(why) | Self::Error(why) => log_line(why),
         }
     }
 
@@ -80,7 +80,7 @@ fn vector(samples: serde_json::Value) -> Reply {
 pub const GO: &str = "go";
 
 /// Formats one line that starts with [`PREFIX`], so that text from the cluster cannot corrupt kured's log.
-fn sanitize(why: &str) -> String {
+fn log_line(why: &str) -> String {
     let spaced: String = why.chars().map(|character| if character.is_control() { ' ' } else { character }).collect();
     let collapsed = spaced.split_whitespace().collect::<Vec<_>>().join(" ");
     let bare = collapsed.strip_prefix(PREFIX.trim_end()).map_or(collapsed.as_str(), str::trim_start);

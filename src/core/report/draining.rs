@@ -2,7 +2,6 @@
 
 use crate::api::Phase;
 use crate::api::v1alpha1::{FindingStatus, Maintenance, PodWait, RemainingPod};
-use crate::text::sanitize;
 
 /// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +38,7 @@ impl Progress {
             gone: (drain.planned - drain.left).max(0),
             planned: drain.planned,
             wave: drain.remaining().find_map(|(pod, _)| pod.wave),
-            blocked: held.next().map(|(pod, line)| (pod, sanitize(line))),
+            blocked: held.next().map(|(pod, line)| (pod, line.to_owned())),
             more: held.count(),
         })
     }
@@ -58,7 +57,7 @@ impl Progress {
 
     /// `9 of 12 pods evicted, wave ordinary`
     pub(super) fn count(&self) -> String {
-        let wave = self.wave.as_ref().map_or_default(|wave| format!(", wave {}", sanitize(wave)));
+        let wave = self.wave.as_ref().map_or_default(|wave| format!(", wave {}", wave));
         format!("{} of {} evicted{wave}", self.gone, crate::text::count(self.planned, "pod"))
     }
 

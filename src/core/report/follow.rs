@@ -8,7 +8,7 @@ use super::waiting::{self, PrintedWaits};
 use crate::api::v1alpha1::{Maintenance, TimelineEntry};
 use crate::api::{Action, Phase, Time};
 use crate::config::RunSettings;
-use crate::text::{duration, sanitize};
+use crate::text::duration;
 use crate::{code, command};
 
 /// A line about a run.
@@ -78,7 +78,7 @@ impl Follow {
             .after_last(&status.timeline)
             .iter()
             .map(|entry| {
-                let text = format!("{}: {}", sanitize(entry.phase.as_str()), sanitize(&entry.message));
+                let text = format!("{}: {}", entry.phase.as_str(), entry.message);
                 FollowLine { at: Some(entry.at.instant().unwrap_or(now)), phase: entry.phase.get().ok(), text }
             })
             .collect();
@@ -113,7 +113,7 @@ impl Follow {
             } else {
                 "; the run continues when the node has booted".to_owned()
             };
-            let text = sanitize(&format!("GO: perform the maintenance on {node} now{then}"));
+            let text = format!("GO: perform the maintenance on {node} now{then}");
             lines.push(FollowLine { at: None, phase: None, text });
             self.go_printed = true;
         }
@@ -330,8 +330,8 @@ mod tests {
             ("not blocked", maintenance("Pending", |s| s.findings = vec![warned]), "+1m Pending: evaluating the gates"),
             (
                 "blocked",
-                maintenance("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v\u{1b}[2J")]),
-                "+1m Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v\\u{1b}[2J",
+                maintenance("Pending", |s| s.findings = vec![finding("LonghornVolumeFaulted", "v is faulted")]),
+                "+1m Pending: waiting for longhorn-volumes (LonghornVolumeFaulted): v is faulted",
             ),
             (
                 "draining",

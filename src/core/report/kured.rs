@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::api::v1alpha1::{FindingStatus, KuredStatus, Maintenance, MaintenanceStatus};
 use crate::api::{Action, Phase};
-use crate::text::{duration, sanitize};
+use crate::text::duration;
 
 /// What a run waits for from kured.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +26,7 @@ impl Wait {
             Some(late) => format!(" ({} overdue)", duration(-late)),
             None => String::new(),
         };
-        sanitize(&format!("{}{left}", self.text))
+        format!("{}{left}", self.text)
     }
 }
 

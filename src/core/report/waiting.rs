@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::api::Phase;
 use crate::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceStatus};
 use crate::config::RunSettings;
-use crate::text::{duration, sanitize};
+use crate::text::duration;
 
 /// The least time between two lines about the same wait.
 const REPEAT_AFTER: SignedDuration = SignedDuration::from_secs(15);
@@ -53,7 +53,7 @@ fn of_finding(finding: &FindingStatus) -> Wait {
     let (FindingStatus { gate, reason, .. }, message) = (finding, finding.cause());
     Wait {
         subject: Subject::Finding { gate: gate.clone(), reason: reason.to_string() },
-        text: sanitize(&format!("waiting for {gate} ({reason}): {message}")),
+        text: format!("waiting for {gate} ({reason}): {message}"),
         shows_progress: finding.shows_progress(),
         object: finding.evidence.first().map_or_default(|evidence| evidence.object.clone()),
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{DataDirectory, Distribution, Node, patch_version};
 use crate::facts::ImageName;
 use crate::text::command::Command;
-use crate::text::{quoted, sanitize};
+use crate::text::quoted;
 
 /// The first patch release of each minor version in which k3s and RKE2 watch their directory of images
 /// (`pkg/agent/containerd/watcher.go`). All later minor versions do.
@@ -84,7 +84,7 @@ impl Node {
 
 /// Quotes an argument of `ssh` twice, because the remote shell parses the words again.
 fn remote_word(text: &str) -> String {
-    quoted(&quoted(&sanitize(text)))
+    quoted(&quoted(text))
 }
 
 #[cfg(test)]

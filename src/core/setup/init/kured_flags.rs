@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value, json};
 
 use super::kured::NODE;
-use super::steps::{Step, word};
+use super::steps::Step;
 use crate::command;
 use crate::config::Settings;
 use crate::facts::{Container, DaemonSet, Facts, KuredPod, Manager};
@@ -15,6 +15,7 @@ use crate::kured::{
 };
 use crate::setup::rollout;
 use crate::text::command::Command;
+use crate::text::quoted;
 
 /// The repository of kured's chart.
 const CHARTS: &str = "https://kubereboot.github.io/charts";
@@ -88,7 +89,7 @@ fn steps_for(set: &DaemonSet, facts: &Facts, settings: &Settings) -> Option<Vec<
         let names = variables.join(", ");
         let _ = write!(first, " Also remove these variables (chart: extraEnvVars), which win over flags: {names}.");
         if source.is_none() && chart_version(set).is_none() {
-            let (namespace, name) = (word(&set.metadata.namespace), word(&set.metadata.name));
+            let (namespace, name) = (quoted(&set.metadata.namespace), quoted(&set.metadata.name));
             lines.push(command!("kubectl -n {namespace} set env daemonset {name} {}-", variables.join("- ")));
         }
     }
@@ -213,9 +214,9 @@ fn change(
     match (source, version, release) {
         (None, Some(version), Some(release)) => {
             let namespace = set.metadata.annotations.get("meta.helm.sh/release-namespace");
-            let namespace = word(namespace.unwrap_or(&set.metadata.namespace));
-            let (release, version) = (word(release), word(version));
-            let values: Vec<String> = values.iter().map(|(key, value)| word(&format!("{key}={value}"))).collect();
+            let namespace = quoted(namespace.unwrap_or(&set.metadata.namespace));
+            let (release, version) = (quoted(release), quoted(version));
+            let values: Vec<String> = values.iter().map(|(key, value)| quoted(&format!("{key}={value}"))).collect();
             let values = values.join(" --set-json ");
             let command = command!(
                 "helm upgrade {release} kured --repo {CHARTS} --version {version} -n {namespace} --reuse-values \

@@ -9,6 +9,7 @@ use crate::facts::{Distribution, ImageName, Node};
 use crate::scheduling::requests::talos_reboot;
 use crate::state::VERSION;
 use crate::text::command::Command;
+use crate::text::quoted;
 use crate::{command, text};
 
 /// The maximum number of nodes that a step names.
@@ -32,13 +33,8 @@ pub struct Step {
 impl Step {
     pub(super) fn new(words: &str, lines: impl IntoIterator<Item = Command>) -> Self {
         let lines: Vec<Command> = lines.into_iter().collect();
-        Self { text: text::sanitize(words), shown: lines.clone(), lines, is_first_reboot: false }
+        Self { text: words.to_owned(), shown: lines.clone(), lines, is_first_reboot: false }
     }
-}
-
-/// A text as one word of a shell command, on one line.
-pub(super) fn word(value: &str) -> String {
-    text::quoted(&text::sanitize(value))
 }
 
 /// The steps that the cluster does not show as done. `image` is the one in the values.
@@ -157,8 +153,8 @@ fn install(input: &ValuesInput<'_>, file: &Values) -> Option<Step> {
         return Some(Step::new(&words.replace("apply them", "commit them"), [gitops::watch_release(input)]));
     }
 
-    let chart = input.chart.map_or("deploy/chart".to_owned(), |chart| format!("{} --version {VERSION}", word(chart)));
-    let namespace = word(input.init.namespace);
+    let chart = input.chart.map_or("deploy/chart".to_owned(), |chart| format!("{} --version {VERSION}", quoted(chart)));
+    let namespace = quoted(input.init.namespace);
     let install =
         command!("helm upgrade --install maint {chart} -n {namespace} --create-namespace -f values.yaml --wait");
     Some(Step::new(words, [install]))
