@@ -223,8 +223,16 @@ impl HealthEntry {
         self.kind == ProblemKind::Unreadable && self.details.is_empty()
     }
 
+    /// Whether a problem that [is a cause](Self::is_cause) can explain it.
+    const fn may_be_effect(&self) -> bool {
+        matches!(self.kind, ProblemKind::RunHeld | ProblemKind::RunLeftProblem | ProblemKind::CheckFailed)
+    }
+
     fn detail(mut self, detail: impl Into<String>) -> Self {
-        self.details.extend(Some(detail.into()).filter(|detail| !detail.is_empty()));
+        let detail = detail.into();
+        if !detail.is_empty() {
+            self.details.push(detail);
+        }
         self
     }
 
@@ -338,10 +346,7 @@ pub fn assess(input: &HealthInput<'_>) -> Health {
     }
 
     // A cause is as serious as its effects, and only the applications that are down come before it.
-    let may_be_effect = |problem: &&HealthEntry| {
-        matches!(problem.kind, ProblemKind::RunHeld | ProblemKind::RunLeftProblem | ProblemKind::CheckFailed)
-    };
-    let of_effects = problems.iter().filter(may_be_effect).map(|problem| problem.level).max();
+    let of_effects = problems.iter().filter(|problem| problem.may_be_effect()).map(|problem| problem.level).max();
     for cause in problems.iter_mut().filter(|problem| problem.is_cause) {
         cause.level = cause.level.max(of_effects.unwrap_or(Level::Ok));
     }
@@ -375,7 +380,9 @@ fn unreadable(input: &HealthInput<'_>) -> Option<HealthEntry> {
         facts.own_pods.failed_request(),
     ];
     let failed: Vec<&str> = failed.into_iter().flatten().collect();
-    if let Some(first) = failed.first().filter(|_| details.len() <= failed.len()) {
+    if let Some(first) = failed.first()
+        && details.len() <= failed.len()
+    {
         let next = NextStep::required("Try again. If it lasts, see", Command::explain(Reason::ObservationFailed));
         let summary = format!("UNKNOWN: the cluster cannot be read just now: {first}");
         return Some(HealthEntry::new(ProblemKind::Unreadable, Level::Unknown, summary, next));

@@ -49,7 +49,7 @@ fn findings(nodes: &[NodeReport]) -> impl Iterator<Item = (&str, &Finding)> {
 }
 
 fn group(nodes: &[NodeReport], status: Status) -> Vec<Obstacle> {
-    let stopping = findings(nodes).filter(|(_, one)| one.status >= status && closed_window::opens_at(one).is_none());
+    let stopping = findings(nodes).filter(|(_, one)| one.status >= status && one.next_window().is_none());
     let mut stopping: Vec<(&str, &Finding)> = stopping.collect();
     stopping.sort_by_key(|(_, finding)| finding.standing().precedence());
 

@@ -6,10 +6,9 @@ mod tests;
 
 use jiff::Timestamp;
 
-use super::Time;
 use super::v1alpha1::{Explanation, FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus};
 use super::{
-    Evidence, Finding, GateId, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, next_steps,
+    Evidence, Finding, GateId, NextStep, Outcome, Phase, Reason, Remediation, SelfResolving, Status, Time, next_steps,
 };
 use crate::text::quoted;
 use crate::{code, const_code};
@@ -117,7 +116,11 @@ impl Maintenance {
         /// A manual run has no window, so it counts for as long as its user may take to see it.
         const MANUAL_SECONDS: i64 = 3_600;
 
-        let Some(status) = self.status.as_ref().filter(|_| self.phase() == Phase::Failed) else { return false };
+        let Some(status) = &self.status else { return false };
+        if self.phase() != Phase::Failed {
+            return false;
+        }
+
         let ended = status.step_started_at.as_ref().and_then(Time::instant);
         let may_try_again = match status.window.as_ref().and_then(|window| window.ends_at.instant()) {
             Some(closes) => now >= closes,
@@ -136,7 +139,11 @@ impl MaintenanceStatus {
 
     /// The message with which a held run entered that phase.
     pub(crate) fn held_because(&self) -> Option<&str> {
-        let at = self.held_at.as_ref().filter(|_| self.phase == Phase::Held)?;
+        if self.phase != Phase::Held {
+            return None;
+        }
+
+        let at = self.held_at.as_ref()?;
         let entry = self.timeline.iter().find(|entry| entry.phase == Phase::Held && entry.at == *at)?;
         Some(&entry.message)
     }
@@ -168,22 +175,14 @@ pub(crate) fn explain_run(
         (None, true) => format!("{node} {}", hold(outcome, status)),
     };
     let remedy = if is_held {
-        let fix = match outcome {
-            Some(Outcome::NodeNotBack) => Some(format!("check the console and power of {node}")),
-            _ => finding.as_ref().map(|finding| finding.remedy.clone()).filter(|remedy| !remedy.is_empty()),
-        };
-        // A canary is repeated only on request, which its remedy says.
-        let is_canary = matches!(status.outcome.reason(), Some(Reason::CanaryFailed | Reason::CanaryTimedOut));
-        let resume = code!("maint resume {}", quoted(name));
-        fix.map(|fix| match (is_canary, circumstances.continues) {
-            (true, _) => fix.replace(const_code!("maint resume"), &resume),
-            (false, true) => format!("{fix}. maint then continues by itself"),
-            (false, false) => format!("{fix}. If the run is still held after that, run {resume}"),
-        })
+        remedy_of_hold(name, node, status, finding.as_ref(), circumstances)
+    } else if let (Some(finding), Some(retry)) = (&finding, &step)
+        && !finding.remedy.is_empty()
+        && retry.required
+    {
+        Some(format!("{}. Then retry: {}", finding.remedy, retry.command.code()))
     } else {
-        let fix = finding.as_ref().filter(|finding| !finding.remedy.is_empty());
-        let retry = step.as_ref().filter(|step| step.required);
-        fix.zip(retry).map(|(finding, retry)| format!("{}. Then retry: {}", finding.remedy, retry.command.code()))
+        None
     };
     let explanation = Explanation {
         headline,
@@ -193,6 +192,31 @@ pub(crate) fn explain_run(
         evidence: finding.map_or_default(|finding| finding.evidence),
     };
     Some(explanation.bounded())
+}
+
+/// What to fix, and how the held run `name` then continues. `None` if no fix is known.
+fn remedy_of_hold(
+    name: &str,
+    node: &str,
+    status: &MaintenanceStatus,
+    finding: Option<&Explanation>,
+    circumstances: &Circumstances,
+) -> Option<String> {
+    let fix = match finding {
+        _ if status.outcome == Outcome::NodeNotBack => format!("check the console and power of {node}"),
+        Some(finding) if !finding.remedy.is_empty() => finding.remedy.clone(),
+        _ => return None,
+    };
+
+    let resume = code!("maint resume {}", quoted(name));
+    // A canary is repeated only on request, which its remedy says.
+    if matches!(status.outcome.reason(), Some(Reason::CanaryFailed | Reason::CanaryTimedOut)) {
+        Some(fix.replace(const_code!("maint resume"), &resume))
+    } else if circumstances.continues {
+        Some(format!("{fix}. maint then continues by itself"))
+    } else {
+        Some(format!("{fix}. If the run is still held after that, run {resume}"))
+    }
 }
 
 /// The cause of a hold whose message is out of date. The message names the workload that was down then, and another one
@@ -279,12 +303,13 @@ fn effect(node: &str, status: &MaintenanceStatus, is_held: bool, circumstances: 
         None if status.node.is_none() => format!("maint did not change {node}"),
         None => format!("the run of {node} has ended"),
     };
-    let others = if is_held {
-        Some("No other node reboots until this is resolved")
-    } else {
-        (status.window.is_some() && status.phase == Phase::Failed)
-            .then_some("This failure ends the unattended runs of its window")
-    };
-    let all = [state.as_str()].into_iter().chain(others).chain(circumstances.effects.iter().map(String::as_str));
-    all.collect::<Vec<_>>().join(". ")
+
+    let mut sentences = vec![state.as_str()];
+    if is_held {
+        sentences.push("No other node reboots until this is resolved");
+    } else if status.window.is_some() && status.phase == Phase::Failed {
+        sentences.push("This failure ends the unattended runs of its window");
+    }
+    sentences.extend(circumstances.effects.iter().map(String::as_str));
+    sentences.join(". ")
 }

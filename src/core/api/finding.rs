@@ -194,13 +194,18 @@ impl Finding {
             return parts;
         }
 
-        let whole = Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
-            .since(self.since)
-            .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::default_for(self.reason)));
+        let whole = self.as_problem();
         if is_wanted(&whole) {
             parts.insert(0, whole);
         }
         parts
+    }
+
+    /// The whole finding as one problem, for a view that names only its first cause.
+    pub(crate) fn as_problem(&self) -> Problem {
+        Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
+            .since(self.since)
+            .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::default_for(self.reason)))
     }
 
     /// The problems that only warn.

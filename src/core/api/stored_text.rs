@@ -10,7 +10,7 @@ mod tests;
 use crate::api::Time;
 use crate::api::v1alpha1::{Content, MaintenanceStatus, TimelineEntry};
 
-pub(crate) use evidence::{CANDIDATE, Observed, add_missing, failed_server, lacks_candidate, path_field};
+pub(crate) use evidence::{CANDIDATE, Observed, WINDOW, add_missing, failed_server, lacks_candidate, path_field};
 
 /// The start of the warnings about a cordon that a rollback leaves.
 pub(crate) const STAYS_CORDONED: &str = "the node stays cordoned";

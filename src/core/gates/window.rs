@@ -18,6 +18,7 @@ use super::support::batch::nodes_that;
 use super::support::clocks;
 use super::support::reading::installed;
 use super::{Batch, Check, GateInput, GateSpec, HardStop, Options, Problem};
+use crate::api::stored_text::WINDOW;
 use crate::api::{Evidence, Finding, GateId, Moment, Part, Phase, Policy, Reason, SourceId, Status, Subject, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::MaintenanceSummary;
@@ -171,7 +172,7 @@ fn report_closed(input: &GateInput<'_>, check: &mut Check<'_>, closed: &Closed) 
         };
         let message = format!("no window is open{last}; {opens}");
         let since = closed.last.as_ref().map(|last| last.ends_at);
-        let evidence = Evidence::new(Part::Configuration, "window", "closed", "open");
+        let evidence = Evidence::new(Part::Configuration, WINDOW, "closed", "open");
         Problem::block(Reason::OutsideWindow, message, evidence).since(since)
     };
     check.push(match &closed.next {

@@ -1,16 +1,15 @@
 //! Nodes that cannot reboot until the user fixes something, and which problem already tells why a node waits.
 
-use std::collections::BTreeMap;
-
 use super::{Health, HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
 use crate::api::{Explanation, Finding, NextStep, Phase, Reason};
 use crate::command;
+use crate::preview::obstacles::Obstacle;
 use crate::preview::{Blocker, Forecast};
 use crate::text::command::Command;
 use crate::text::{list, uppercase_first};
 
 /// A node, and what needs a fix there.
-type Blocked<'a> = (&'a str, Reason, Explanation);
+type Blocked<'a> = (&'a str, Finding);
 
 /// What the requests have recorded. It can be ten minutes old, so it only warns.
 pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
@@ -18,29 +17,32 @@ pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     for request in input.maintenances.iter().filter(|request| request.phase() == Phase::Pending) {
         let mut findings = request.status.iter().flat_map(|status| &status.findings);
         if let Some(finding) = findings.find(|finding| finding.standing().needs_fix())
-            && let Some(reason) = finding.reason.known()
+            && let Some(finding) = finding.parse()
         {
-            blocked.push((request.spec.node_name.as_str(), reason, finding.explain()));
+            blocked.push((request.spec.node_name.as_str(), finding));
         }
     }
-    by_reason(blocked, Level::Warning)
+    entries(&blocked, Level::Warning)
 }
 
-fn by_reason(blocked: Vec<Blocked<'_>>, level: Level) -> Vec<HealthEntry> {
-    let mut groups: BTreeMap<Reason, (Explanation, Vec<&str>)> = BTreeMap::new();
-    for (node, reason, explanation) in blocked {
-        groups.entry(reason).or_insert((explanation, Vec::new())).1.push(node);
-    }
+/// One entry for each obstacle, which the finding of its first node explains.
+fn entries(blocked: &[Blocked<'_>], level: Level) -> Vec<HealthEntry> {
+    let mut obstacles =
+        Obstacle::group(Vec::new(), blocked.iter().map(|(node, finding)| (*node, finding.as_problem())));
+    obstacles.sort_by_key(|obstacle| obstacle.reason);
 
-    let mut problems = Vec::new();
-    for (reason, (explanation, nodes)) in groups {
+    let mut entries = Vec::new();
+    for Obstacle { reason, nodes, .. } in obstacles {
+        let first = blocked.iter().find(|(_, finding)| finding.reason == reason);
         let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
         let summary = format!("BLOCKED {}: {reason}", list(&nodes, MAX_NAMES));
-        let problem = HealthEntry::new(ProblemKind::WaitsForUser, level, summary, next).explained(Some(explanation));
-        let blocked = nodes.into_iter().map(|node| (node.to_owned(), reason)).collect();
-        problems.push(HealthEntry { blocked, ..problem });
+
+        let mut entry = HealthEntry::new(ProblemKind::WaitsForUser, level, summary, next)
+            .explained(first.map(|(_, finding)| finding.explain()));
+        entry.blocked = nodes.into_iter().map(|node| (node, reason)).collect();
+        entries.push(entry);
     }
-    problems
+    entries
 }
 
 impl Health {
@@ -54,7 +56,7 @@ impl Health {
                 without_window.push(&node.node);
                 continue;
             };
-            blocked.push((&node.node, finding.reason, finding.explain()));
+            blocked.push((&node.node, finding.clone()));
             for problem in self.problems.iter_mut().filter(|problem| problem.has_failed_for(finding)) {
                 problem.restate(finding);
             }
@@ -65,9 +67,10 @@ impl Health {
             return self;
         }
 
-        let is_current = |(_, reason): &(String, Reason)| blocked.iter().any(|(_, now, _)| now == reason);
-        self.problems.retain(|problem| !problem.blocked.iter().any(is_current));
-        let mut problems = by_reason(blocked, Level::Broken);
+        // What the gates say now replaces what the requests have recorded.
+        let current: Vec<Reason> = blocked.iter().map(|(_, finding)| finding.reason).collect();
+        self.problems.retain(|problem| !problem.blocked.iter().any(|(_, reason)| current.contains(reason)));
+        let mut problems = entries(&blocked, Level::Broken);
         if !without_window.is_empty() {
             let summary = format!("BLOCKED {}: no window allows a run", list(without_window, MAX_NAMES));
             let next = NextStep::required("Add or correct a window; see", command!("maint windows"));

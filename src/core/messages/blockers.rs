@@ -63,14 +63,19 @@ fn on(node: &str) -> String {
 fn general(reason: Option<Reason>, kind: &str, name: &str, node: &str) -> String {
     let is_named = kind.starts_with(char::is_uppercase) && !name.is_empty();
     let name = if is_named { name } else { node };
-    let described =
-        reason.map(|reason| if name.is_empty() { reason.headline() } else { format!("{name}: {}", reason.headline()) });
+    if let Some(reason) = reason {
+        let described = if name.is_empty() { reason.headline() } else { format!("{name}: {}", reason.headline()) };
+        if described.chars().count() <= SUBJECT_CHARACTERS {
+            return described;
+        }
+    }
 
-    match described.filter(|text| text.chars().count() <= SUBJECT_CHARACTERS) {
-        Some(described) => described,
-        None if is_named && name != node => format!("{kind} {name} fails a check"),
-        None if name.is_empty() => "the cluster fails a check".to_owned(),
-        None => format!("{name} fails a check"),
+    if is_named && name != node {
+        format!("{kind} {name} fails a check")
+    } else if name.is_empty() {
+        "the cluster fails a check".to_owned()
+    } else {
+        format!("{name} fails a check")
     }
 }
 
@@ -141,8 +146,8 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
             .line(&explanation.cause),
     };
     // The reason's page adds little to its remedy, which the lines have.
-    if let Some(step) =
-        step.filter(|step| !step.command.line().starts_with("maint explain") || status.outcome == Outcome::NodeNotBack)
+    if let Some(step) = step
+        && (!step.command.shows_runbook() || status.outcome == Outcome::NodeNotBack)
     {
         short = short.step(&step.advice, &step.command);
     }

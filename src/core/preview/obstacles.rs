@@ -48,6 +48,9 @@ pub struct Obstacle {
     /// When it began there, if that is known.
     #[serde(skip)]
     pub since: Option<Timestamp>,
+    /// The command that adds a DNS replica, if that is its fix.
+    #[serde(skip)]
+    dns_fix: Option<Command>,
 }
 
 /// One object that blocks a node.
@@ -97,6 +100,7 @@ impl Obstacle {
             temporary_on: Vec::new(),
             resolution: None,
             since: None,
+            dns_fix: None,
         }
     }
 
@@ -105,8 +109,12 @@ impl Obstacle {
         let can_wait = !part.standing().is_lasting();
         let is_lasting = !can_wait && !part.standing().is_chosen();
 
+        let mut dns_fix = None;
         let (fix, objects) = match part.fix.as_deref() {
-            Some(fix) if DNS_SHORTAGES.contains(&part.reason) => (format!("run: {}", fix.command), Vec::new()),
+            Some(fix) if DNS_SHORTAGES.contains(&part.reason) => {
+                dns_fix = Some(fix.command.clone());
+                (format!("run: {}", fix.command), Vec::new())
+            }
             Some(fix) => (format!("{}, run: {}", fix.purpose, fix.command), vec![BlockingObject::from_problem(part)]),
             None => (format!("needs {}", part.outlook.needs), vec![BlockingObject::from_problem(part)]),
         };
@@ -123,6 +131,7 @@ impl Obstacle {
             temporary_on: if is_lasting { Vec::new() } else { vec![node.to_owned()] },
             resolution: can_wait.then(|| part.outlook.resolution()),
             since: part.since,
+            dns_fix,
         }
     }
 
@@ -131,13 +140,16 @@ impl Obstacle {
     pub fn group<'a>(mut all: Vec<Self>, problems: impl IntoIterator<Item = (&'a str, Problem)>) -> Vec<Self> {
         for (node, problem) in problems {
             let new = Self::of_node(node, &problem);
-            let is_of_dns = DNS_SHORTAGES.contains(&new.reason);
-            match all.iter_mut().find(|known| known.reason == new.reason || (is_of_dns && known.fix == new.fix)) {
+            match all.iter_mut().find(|known| known.belongs_with(&new)) {
                 Some(known) => known.merge(new),
                 None => all.push(new),
             }
         }
         all
+    }
+
+    fn belongs_with(&self, other: &Self) -> bool {
+        self.reason == other.reason || (self.dns_fix.is_some() && self.dns_fix == other.dns_fix)
     }
 
     /// Marks the obstacles that block all of these many nodes as such.
@@ -190,19 +202,24 @@ impl Obstacle {
             self.temporary_on.extend(other.nodes.iter().filter(|node| !self.nodes.contains(node)).cloned());
         }
         self.is_lasting |= other.is_lasting;
-        self.resolution = self.resolution.take().filter(|_| other.resolution.is_some());
+        if other.resolution.is_none() {
+            self.resolution = None;
+        }
         for node in other.nodes {
             if !self.nodes.contains(&node) {
                 self.nodes.push(node);
             }
         }
 
-        let is_new = |new: &BlockingObject| {
-            !self.objects.is_empty()
-                && !self.objects.iter().any(|known| (&known.object, &known.command) == (&new.object, &new.command))
-        };
-        let new: Vec<BlockingObject> = other.objects.into_iter().filter(is_new).collect();
-        self.objects.extend(new);
+        // A problem of the whole cluster names no objects.
+        if self.objects.is_empty() {
+            return;
+        }
+        for new in other.objects {
+            if !self.objects.iter().any(|known| known.object == new.object && known.command == new.command) {
+                self.objects.push(new);
+            }
+        }
     }
 }
 

@@ -53,12 +53,13 @@ macro_rules! const_code {
 pub struct Command {
     line: String,
     takes_options: bool,
+    shows_runbook: bool,
 }
 
 impl Command {
     /// A command that reaches the cluster. Each call of maint, kubectl or Helm in it gets the reader's options.
     pub fn new(line: impl AsRef<str>) -> Self {
-        Self { line: sanitize(&escape_marks(line.as_ref())), takes_options: true }
+        Self { line: sanitize(&escape_marks(line.as_ref())), takes_options: true, shows_runbook: false }
     }
 
     /// A command that is the same for every cluster, such as `maint explain` or one that runs on a node.
@@ -68,7 +69,12 @@ impl Command {
 
     /// The command that shows the runbook with this name.
     pub fn explain(name: impl fmt::Display) -> Self {
-        Self::verbatim(format!("maint explain {}", quoted(&name.to_string())))
+        Self { shows_runbook: true, ..Self::verbatim(format!("maint explain {}", quoted(&name.to_string()))) }
+    }
+
+    /// Whether it comes from [`Self::explain`].
+    pub const fn shows_runbook(&self) -> bool {
+        self.shows_runbook
     }
 
     /// The commands in a row, each of which runs only if the one before has succeeded.
@@ -91,7 +97,7 @@ impl Command {
     pub fn lines(&self) -> Vec<Self> {
         let words = options::words(&self.line);
         let lines = words.split_inclusive(|word| *word == "&&");
-        lines.map(|words| Self { line: words.join(" "), takes_options: self.takes_options }).collect()
+        lines.map(|words| Self { line: words.join(" "), ..*self }).collect()
     }
 
     /// The command for the middle of a sentence, where it is shown in backticks.

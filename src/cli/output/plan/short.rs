@@ -24,7 +24,7 @@ pub fn plan(report: &PlanReport, style: Style) -> Text {
     let mut text = heading(report, style);
     // The row `starts` says when the window opens.
     let (closed, stopping): (Vec<_>, Vec<_>) =
-        report.gates.stopping.iter().partition(|finding| closed_window::opens_at(finding).is_some());
+        report.gates.stopping.iter().partition(|finding| finding.next_window().is_some());
     let mut blockers = Text::new();
     for finding in distinct(stopping) {
         Form::Short.write(&mut blockers, finding, style, evaluated_at(report, finding));

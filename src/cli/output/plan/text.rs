@@ -257,7 +257,10 @@ pub(super) fn gates_line(report: &PlanReport) -> String {
 
 /// The time for which a finding was evaluated.
 pub(super) fn evaluated_at(report: &PlanReport, finding: &Finding) -> Timestamp {
-    report.head.at.filter(|_| TIME_DEPENDENT_GATES.contains(&finding.gate)).unwrap_or(report.head.now)
+    match report.head.at {
+        Some(at) if TIME_DEPENDENT_GATES.contains(&finding.gate) => at,
+        _ => report.head.now,
+    }
 }
 
 fn gates(text: &mut Text, report: &PlanReport, style: Style) {

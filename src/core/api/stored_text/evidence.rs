@@ -1,12 +1,16 @@
 //! Reads evidence, whose observed and expected values a run's baseline stores as text.
 
+use jiff::Timestamp;
+
 use crate::api::v1alpha1::FindingStatus;
-use crate::api::{Evidence, NamedObject, Reason};
+use crate::api::{Evidence, Finding, NamedObject, Reason, Status};
 
 const MISSING: &str = " replicas missing";
 const PATH: &str = "kubelet through API server ";
 /// The expected value in the evidence for a primary without a switchover candidate.
 pub(crate) const CANDIDATE: &str = "a Ready instance on another node";
+/// The field of the evidence that no window is open, in contrast to a blackout or a hard stop.
+pub(crate) const WINDOW: &str = "window";
 
 /// What a piece of evidence shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,8 +76,21 @@ pub(crate) fn path_field(server: &str) -> String {
 /// The API server that a finding is about. The evidence of one that is down names the kubelets that it cannot reach.
 pub(crate) fn failed_server(finding: &FindingStatus) -> Option<&str> {
     let evidence = finding.evidence.first()?;
-    let of_path = evidence.field.strip_prefix(PATH).filter(|_| finding.reason == Reason::APIServerUnreachable);
-    of_path.or_else(|| NamedObject::api_server(&evidence.object))
+    if finding.reason == Reason::APIServerUnreachable
+        && let Some(server) = evidence.field.strip_prefix(PATH)
+    {
+        return Some(server);
+    }
+    NamedObject::api_server(&evidence.object)
+}
+
+impl Finding {
+    /// When the next window opens, if the finding is about nothing else, such as a blackout or the clocks.
+    pub fn next_window(&self) -> Option<Timestamp> {
+        let is_closed = self.status == Status::Block && self.reason == Reason::OutsideWindow;
+        let is_all = self.evidence.iter().all(|evidence| evidence.field == WINDOW);
+        if is_closed && is_all { self.outlook.as_ref()?.wait_ends } else { None }
+    }
 }
 
 #[cfg(test)]
