@@ -52,6 +52,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::TargetPods,
         SourceId::PodDisruptionBudgets,
         SourceId::DaemonSets,
+        SourceId::KuredPods,
         SourceId::PersistentVolumes,
         SourceId::OtherPods,
     ],
