@@ -358,3 +358,6 @@ impl Default for ControlPlane {
         }
     }
 }
+
+/// Separates the help from the problem in a message of serde.
+const HELP: &str = "; help: ";

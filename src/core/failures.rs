@@ -22,6 +22,7 @@
 mod cause;
 pub(crate) mod host_data;
 mod machines;
+mod pods;
 mod records;
 #[cfg(test)]
 mod tests;

@@ -26,7 +26,6 @@ pub mod release;
 pub mod request;
 mod resolver;
 pub mod response;
-mod selectors;
 mod sentinel;
 mod version;
 mod window;
@@ -43,6 +42,7 @@ pub use lint::{
     ConfigIssue, DRAIN_SELECTOR, filters_alerts, flux_strips_lock, is_gated, lint_alert_filter, lint_flags,
     queries_any_installation, validate_url,
 };
+pub use location::pod_selectors;
 pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
@@ -50,7 +50,6 @@ pub use node_lock::{NodeLock, NodeLocks};
 pub use pods::{drain_grace_seconds, flags_for_node};
 pub use redact::redacted;
 pub use resolver::lint_resolver;
-pub use selectors::pod_selectors;
 pub use sentinel::{SentinelError, sentinel_of};
 pub use version::{UnknownVersion, Version};
 pub use window::Window;

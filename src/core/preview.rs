@@ -6,7 +6,6 @@
 mod all;
 mod clock;
 mod forecast;
-mod hooks;
 mod need;
 mod night;
 pub mod obstacles;

@@ -62,7 +62,6 @@ mod heartbeat;
 mod input;
 mod measure;
 mod notifications;
-mod ownership;
 mod phases;
 mod queue;
 mod reads;

@@ -19,6 +19,7 @@ pub mod release;
 mod remaining;
 mod spared;
 mod start;
+mod successors;
 #[cfg(test)]
 mod tests;
 mod unread;

@@ -2,7 +2,8 @@
 
 use jiff::Timestamp;
 
-use super::{Evidence, Explanation, Finding, Fix, Reason, Remediation, SelfResolving, Status, Subject};
+use super::{Evidence, Explanation, Finding, Reason, Remediation, SelfResolving, Status, Subject};
+use crate::text::command::Command;
 
 /// One problem that a gate has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -140,4 +141,15 @@ impl Problem {
     fn resolves(self, heals: SelfResolving, wait_ends: Option<Timestamp>) -> Self {
         Self { outlook: self.outlook.with_resolution(heals, wait_ends), ..self }
     }
+}
+
+/// What removes a problem, in a form that can be listed with the fixes of other objects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fix {
+    /// What the command achieves and costs, as the start of a sentence. It is the same for all objects of one kind.
+    pub purpose: &'static str,
+    /// The command.
+    pub command: Command,
+    /// What to change where the object is defined, if a tool could undo the command.
+    pub at_source: Option<String>,
 }

@@ -23,14 +23,12 @@ mod message;
 mod other_workloads;
 mod outbox;
 mod pre_pull;
-mod prediction;
 mod regression;
 mod report;
 mod roll;
 mod short_form;
 mod skipped_check;
 mod software;
-mod stability;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -64,7 +62,6 @@ pub use other_workloads::OtherWorkloads;
 pub use outbox::{Attention, Content, OutboxEntry, PendingDelivery, Severity, is_resolved};
 pub(crate) use outbox::{OpenCalls, open_entries};
 pub use pre_pull::{PrePullStatus, PullState, PullStatus};
-pub use prediction::Prediction;
 pub use regression::{Regression, Remedy};
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WaitStatus, WindowSpan,
@@ -74,7 +71,6 @@ pub use short_form::ShortForm;
 pub use skipped_check::SkippedCheck;
 pub(crate) use software::Difference;
 pub use software::{Software, SuspectedKernel};
-pub use stability::StorageWait;
 pub use workload::WorkloadStatus;
 
 /// Seconds from the first attempt until a notification is abandoned. Also the maximum age for a first attempt.
@@ -646,4 +642,26 @@ pub struct StoppedBy {
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_zero(number: &i64) -> bool {
     *number == 0
+}
+
+/// A warning about what the run may cause.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Prediction {
+    /// Its entry in `warnings`.
+    pub message: String,
+    /// The eviction itself makes it true. Otherwise the run checks for the harm, and reports what it finds.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub follows_from_eviction: bool,
+}
+
+/// A block by Longhorn, after which its gates must keep passing for a time before the run starts.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StorageWait {
+    /// A time at which Longhorn blocked the request. A run that settles later ends the wait.
+    pub blocked_at: Time,
+    /// Since when Longhorn's gates have passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clear_since: Option<Time>,
 }

@@ -16,17 +16,15 @@ use toml::de::{DeArray, DeTable, DeValue};
 use self::errors::position;
 pub use self::errors::{ConfigError, ConfigErrors};
 use self::seconds::Durations;
-use super::Settings;
 use super::custom::{Cel, MAX_SOURCE_BYTES};
 use super::rules::RULES;
+use super::{HELP, Settings};
 use crate::api::UnknownName;
 
 /// The maximum number of errors that are reported.
 const MAX_ERRORS: usize = 20;
 /// The maximum number of mistakes that [`repair`] accepts in one file. Each costs another pass.
 const MAX_REPAIRS: usize = 200;
-/// Separates the help from the problem in a message of serde.
-pub(super) const HELP: &str = "; help: ";
 
 /// The prefix with which a rule reports a missing key.
 const IS_MISSING: &str = "is missing";

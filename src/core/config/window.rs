@@ -17,7 +17,7 @@ use jiff::civil::{self, Time};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::parse::HELP;
+use super::HELP;
 
 pub use blackout::{Blackout, BlackoutDate};
 pub use cron::Cron;

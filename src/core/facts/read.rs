@@ -249,12 +249,6 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// Reads a map of integers. An unset map is empty.
-    pub fn integer_map(&self, key: &str) -> Result<BTreeMap<String, i64>, Malformed> {
-        let Some(map) = self.optional_object(key)? else { return Ok(BTreeMap::new()) };
-        map.map.keys().map(|name| Ok((name.clone(), map.i64(name)?))).collect()
-    }
-
     /// The keys of this object.
     pub fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.map.keys().map(String::as_str)

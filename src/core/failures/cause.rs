@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::State;
-use super::workloads::Pods;
+use super::pods::Pods;
 use crate::api::v1alpha1::{Difference, Regression};
 use crate::api::{NextStep, WorkloadName};
 use crate::command;

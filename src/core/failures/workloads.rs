@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::pods::Pods;
 use super::records::{self, Record, Suspect};
 use super::{Excuse, Failure, Input, Object, State, cause, machines, watch, way_back};
 use crate::api::{NextStep, Phase, WorkloadName, accept_command, after};
@@ -20,20 +21,6 @@ use crate::text::{duration, few};
 
 /// How long the record of a finished run counts if the pods cannot be read.
 const UNCHECKED_SECONDS: i64 = 86_400;
-
-/// The pods of a workload.
-#[derive(Debug, Clone)]
-pub(super) struct Pods<'a> {
-    /// With its kind, which a record can lack.
-    pub name: WorkloadName,
-    pub live: Vec<&'a Pod>,
-    pub working: i64,
-    /// `None` for a controller that maint does not read.
-    pub wanted: Option<i64>,
-    pub lacks_primary: bool,
-    /// Whether the API server rejects its new pods.
-    pub is_rejected: bool,
-}
 
 /// The workloads of the cluster, as far as they were read.
 struct Cluster<'a> {
@@ -271,19 +258,6 @@ impl<'a> Cluster<'a> {
         }
         let fault = pods.failing(now).and_then(|pod| Fault::find(pod, now));
         (pods.working == 0 && pods.wanted != Some(0)).then_some(State::Down(fault))
-    }
-}
-
-impl<'a> Pods<'a> {
-    /// Those of a workload that has no pod.
-    fn none(name: &WorkloadName, wanted: Option<i64>) -> Self {
-        Self { name: name.clone(), live: Vec::new(), working: 0, wanted, lacks_primary: false, is_rejected: false }
-    }
-
-    /// The pod that best explains the failure.
-    fn failing(&self, now: jiff::Timestamp) -> Option<&'a Pod> {
-        let failing = self.live.iter().copied().filter(|pod| !is_stable(pod, now));
-        failing.min_by_key(|pod| (Fault::find(pod, now).is_none(), pod.is_ready()))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::facts::{
     services_of_receivers,
 };
 use crate::gates::replacements::controllers::ATTACHER;
-use crate::gates::replacements::node_services::{is_node_service, serves_volumes};
+use crate::gates::support::node_services::{is_node_service, serves_volumes};
 
 /// The number of rounds in which the follow-ups are read.
 pub const ROUNDS: usize = 3;

@@ -10,6 +10,7 @@ pub(super) mod drain;
 pub(super) mod flight;
 pub(super) mod listing;
 pub(super) mod longhorn_settings;
+pub(super) mod node_services;
 pub(crate) mod nodes;
 pub(crate) mod other_pods;
 pub(crate) mod parallel;

@@ -5,7 +5,9 @@ use super::flags::{FlagProblem, Flags};
 use super::lock::{Format, Lock, LockError};
 use crate::api::Subject;
 use crate::api::names::ANNOTATION_KURED_LOCK;
-use crate::facts::{Container, DaemonSet, Facts, Item, Observation, OwnerReference, Pod};
+use crate::facts::{
+    Container, DaemonSet, Facts, FailureKind, Item, Listed, Observation, OwnerReference, Pod, PodSelector,
+};
 
 /// A request from kured expires when kured has not queried for at least this long and this many periods.
 const SILENCE_SECONDS: i64 = 30 * 60;
@@ -252,6 +254,14 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
 }
 
 /// Fixtures for lock tests.
+/// The distinct selectors of all DaemonSets that run kured.
+///
+/// # Errors
+/// The DaemonSets are unknown, or one is malformed and may be kured's.
+pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>, (FailureKind, String)> {
+    PodSelector::of_daemon_sets(daemon_sets, "kured's", |set| kured_container(set).is_some())
+}
+
 #[cfg(test)]
 pub(super) mod testing {
     use super::*;

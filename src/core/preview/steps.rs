@@ -1,5 +1,7 @@
 //! Describes the steps that a run would take.
 
+mod hooks;
+
 use serde::Serialize;
 
 use super::Drain;
@@ -80,7 +82,7 @@ pub(super) fn steps(
         ),
     ];
     if let Some(target) = input.facts.nodes.valid().find(|other| other.metadata.name == node) {
-        super::hooks::insert(&mut steps, settings, target, &input.scope.name);
+        hooks::insert(&mut steps, settings, target, &input.scope.name);
     }
     steps
 }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::record::api_outage::expects_outage;
+use super::measure::expects_outage;
 use super::state::placement::LeaderPosition;
 use super::state::{Run, Target};
 use super::steps::{acceptance, addresses, failing, hooks, host, host_data, other_workloads, workloads};

@@ -12,7 +12,6 @@ use jiff::Timestamp;
 
 use super::effect::Effect;
 use super::input::{ExpectedRun, FINALIZER, StepInput};
-use super::ownership;
 use super::transition::{Flow, back_out, stay};
 use crate::api::v1alpha1::{FindingStatus, MaintenanceStatus, MessageTopic, Roll, StoppedBy};
 use crate::api::{Action, Finding, Moment, Outcome, Phase, Strategy, Trigger, after};
@@ -199,12 +198,15 @@ impl<'a> Run<'a> {
         self.owns_cordon(node) && !self.was_unschedulable()
     }
 
+    /// Whether the annotation names the run, and maint's field manager owns `spec.unschedulable`. A client that uncordons and
+    /// cordons again takes over the field, which the annotation alone does not show.
     pub fn owns_cordon(&self, node: &Node) -> bool {
-        ownership::owns_cordon(node, self.uid())
+        node.is_cordoned_by_maint() && self.owns_node(node)
     }
 
+    /// Whether the owner annotation names the run, regardless of who set the cordon.
     pub fn owns_node(&self, node: &Node) -> bool {
-        ownership::owns_node(node, self.uid())
+        node.owner().is_some_and(|owner| owner.maintenance == self.uid())
     }
 
     pub fn emit(&mut self, effect: Effect) {

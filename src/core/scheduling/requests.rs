@@ -40,7 +40,6 @@ use crate::api::{Action, Outcome, Phase, RequestCause, SourceId};
 use crate::config::Settings;
 use crate::facts::{self, Facts, Item, Node, Observation};
 use crate::kured::request;
-use crate::scheduling::upgrades::waiting_agents;
 
 pub use action::{ActionChoice, Reboot, Requested, Route, Routes, trigger_action};
 pub(crate) use action::{NextRun, choose_action, talos_reboot};
@@ -181,14 +180,4 @@ pub(crate) fn withdrawn(
 
     let stands = triggers_of(facts, node, settings, now).iter().any(|trigger| trigger.name == spec.requested_by);
     (!stands).then(|| format!("its trigger no longer applies ({})", spec.requested_by))
-}
-
-/// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader. Agents that wait for the
-/// servers' new k3s follow in the same order.
-pub fn sort_for_roll(nodes: &mut [&Node], settings: &Settings, leader: Option<&str>) {
-    let waiting = waiting_agents(nodes.iter().copied(), settings);
-    nodes.sort_by_cached_key(|node| {
-        let name = &node.metadata.name;
-        (waiting.contains(name.as_str()), leader == Some(name.as_str()), node.is_server(settings), name.clone())
-    });
 }

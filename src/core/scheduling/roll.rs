@@ -10,9 +10,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::upgrades::waiting_agents;
 use crate::api::v1alpha1::Roll;
 use crate::api::{Lenient, Outcome, Phase, after};
-use crate::facts::{Facts, MaintenanceSummary};
+use crate::config::Settings;
+use crate::facts::{Facts, MaintenanceSummary, Node};
 
 /// How long after the creation of one request the next must exist.
 const CREATION_SECONDS: i64 = 60;
@@ -143,4 +145,14 @@ pub fn continues_with<'a>(facts: &'a Facts, roll: &Roll, name: &str) -> Vec<&'a 
     let waiting =
         remaining(facts, roll).into_iter().filter(|run| run.phase == Phase::Pending && run.metadata.name != name);
     waiting.map(|run| run.node_name.as_str()).collect()
+}
+
+/// Sorts nodes for a rolling reboot: workers, then servers, then the node of maint's leader. Agents that wait for the
+/// servers' new k3s follow in the same order.
+pub fn sort_for_roll(nodes: &mut [&Node], settings: &Settings, leader: Option<&str>) {
+    let waiting = waiting_agents(nodes.iter().copied(), settings);
+    nodes.sort_by_cached_key(|node| {
+        let name = &node.metadata.name;
+        (waiting.contains(name.as_str()), leader == Some(name.as_str()), node.is_server(settings), name.clone())
+    });
 }

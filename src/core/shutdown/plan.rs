@@ -6,7 +6,6 @@ use super::order::{Position, order_servers, replications};
 use super::remaining::{self, Remaining, Stays, has_data};
 use super::spared::{Spared, SparedFor};
 use super::unread::Unread;
-use super::warnings::{self, Warning};
 use crate::api::Verdict;
 use crate::config::Settings;
 use crate::drain::{DeletionCheck, EvictionHarm, precedes};
@@ -117,11 +116,6 @@ impl<'a> Plan<'a> {
     /// its clients.
     pub(super) fn must_wait(&self, pod: &Pod) -> bool {
         self.needed_by_others.contains(pod.metadata.uid.as_str())
-    }
-
-    /// What the user should know before the confirmation, the most serious first. `seconds` is the time for the stop.
-    pub fn warnings(&self, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
-        warnings::collect(self, facts, settings, seconds)
     }
 }
 

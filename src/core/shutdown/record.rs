@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::start::unreturned;
+use super::successors::unreturned;
 use crate::api::{StoppedPod, StoppedPods, names};
 use crate::config::Settings;
 use crate::drain::{NodeDependencies, is_pinned, workload_of};

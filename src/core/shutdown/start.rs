@@ -7,7 +7,6 @@
 mod kubelets;
 mod placement;
 mod sorting;
-mod successors;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +18,7 @@ use self::sorting::Sorted;
 use super::observed_time::ObservedTime;
 use super::record::is_partly_released;
 use super::spared::backends;
+use super::successors::{self, unreturned};
 use super::unread::Unread;
 use super::waiting::{WaitCause, Waiting};
 use crate::api::names::ANNOTATION_SHUTDOWN;
@@ -29,7 +29,6 @@ use crate::post_check::PodStatuses;
 use crate::text::list;
 
 pub(super) use placement::needs_scheduler;
-pub(super) use successors::unreturned;
 
 /// How long the start waits for the next pod, and for all of them, before the scheduler may place the others.
 const IDLE_SECONDS: i64 = 180;

@@ -105,7 +105,7 @@ pub(super) fn name_of(pod: &Pod) -> String {
     format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
 }
 
-pub(super) fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
+fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
     let stopped: Vec<&Pod> = plan.pods().collect();
     let mut warnings = losses::warnings(&stopped, facts, settings);
     warnings.extend(of_unrecorded_pods(plan, facts, settings));
@@ -243,4 +243,11 @@ fn of_runs(facts: &Facts) -> impl Iterator<Item = Warning> {
             format!("run {name} on {node} is cancelled first")
         })
     })
+}
+
+impl Plan<'_> {
+    /// What the user should know before the confirmation, the most serious first. `seconds` is the time for the stop.
+    pub fn warnings(&self, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
+        collect(self, facts, settings, seconds)
+    }
 }

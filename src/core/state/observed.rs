@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::since::{is_cluster_wide, objects};
 use super::{Grid, HealthyMatrix, QueryResults};
-use crate::api::{Finding, GateId, Moment, Reason, Status};
+use crate::api::{Extent, Finding, GateId, Moment, Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Node, Observation};
 use crate::matrix::{Matrix, PathVerdict, Readiness};
@@ -197,4 +196,14 @@ fn healthy_matrix(matrix: &Matrix) -> Option<HealthyMatrix> {
     let at = Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at);
     let (servers, nodes) = (matrix.servers.len(), matrix.nodes.len());
     (complete && all).then(|| HealthyMatrix { at, servers, nodes, line: matrix.summary() })
+}
+
+/// Whether a finding is the same for every target node.
+pub(super) fn is_cluster_wide(finding: &Finding) -> bool {
+    finding.gate != GateId::Target && finding.reason.extent() == Extent::Cluster
+}
+
+/// Returns the distinct evidence objects of a finding.
+fn objects(finding: &Finding) -> BTreeSet<String> {
+    finding.evidence.iter().map(|evidence| evidence.object.to_string()).collect()
 }

@@ -1,21 +1,17 @@
 //! Tracks when findings first appeared, across restarts and leader changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::observed::is_cluster_wide;
 use super::{ObservedState, SinceEntry};
-use crate::api::{Extent, Finding, GateId, names};
+use crate::api::{Finding, names};
 use crate::config::Settings;
 use crate::facts::{Facts, MaintenanceSummary};
 
 /// Maximum number of entries. The oldest are retained, because the entries exist to report age.
 const MAX_ENTRIES: usize = 100;
-
-/// Whether a finding is the same for every target node.
-pub(super) fn is_cluster_wide(finding: &Finding) -> bool {
-    finding.gate != GateId::Target && finding.reason.extent() == Extent::Cluster
-}
 
 /// Returns the entries after an observation. An evaluated gate's entries are replaced. A gate that could not be
 /// evaluated also keeps its old entries, because they may not be resolved.
@@ -80,9 +76,4 @@ pub fn fill_since_from_request(request: &MaintenanceSummary, findings: &mut [Fin
         let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.to_string());
         finding.set_since(request.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since));
     }
-}
-
-/// Returns the distinct evidence objects of a finding.
-pub(super) fn objects(finding: &Finding) -> BTreeSet<String> {
-    finding.evidence.iter().map(|evidence| evidence.object.to_string()).collect()
 }

@@ -1,5 +1,5 @@
 //! Checks that the modules of core, and the parts of its drain, import each other only in the order that the architecture
-//! page draws.
+//! page draws, and that the parts of a module form no circle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -105,4 +105,57 @@ fn the_parts_of_the_drain_keep_their_order() {
     // A name that `drain` exports would hide the part that it comes from.
     let hidden: Vec<String> = graph.values().flatten().filter(|name| !graph.contains_key(*name)).cloned().collect();
     assert_none("name the part, as in `crate::drain::model::view`", &hidden);
+}
+
+/// The part of a module that provides each name that the module exports.
+fn exporters(module: &str) -> BTreeMap<String, String> {
+    static EXPORT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?m)^pub\S* use (\w+)::([^;]+);").expect("a pattern"));
+    let text = read_text(&root().join(format!("src/core/{module}.rs")));
+
+    let mut exporters = BTreeMap::new();
+    for export in EXPORT.captures_iter(&text) {
+        for path in export[2].split([',', '{', '}']) {
+            let name = path.trim().rsplit([':', ' ']).next().expect("a name");
+            exporters.insert(name.to_owned(), export[1].to_owned());
+        }
+    }
+    exporters
+}
+
+/// The parts that are in a circle or import one.
+fn parts_in_circles(mut graph: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
+    loop {
+        let is_leaf = |part: &&String| graph[*part].iter().all(|other| other == *part || !graph.contains_key(other));
+        let Some(leaf) = graph.keys().find(is_leaf).cloned() else { return graph.into_keys().collect() };
+        graph.remove(&leaf);
+    }
+}
+
+#[test]
+fn the_parts_of_a_module_form_no_circle() {
+    // These two define the types of objects, which refer to each other.
+    const OF_TYPES: [&str; 2] = ["api", "facts"];
+
+    let mut failures = Vec::new();
+    for module in drawn_order("## The modules of core\n") {
+        let folder = format!("src/core/{module}");
+        if !root().join(&folder).is_dir() {
+            continue;
+        }
+
+        let exporters = exporters(&module);
+        let mut graph = graph(&folder, &format!("crate::{module}::"));
+        for names in graph.values_mut() {
+            *names = names.iter().map(|name| exporters.get(name).unwrap_or(name).clone()).collect();
+        }
+
+        let parts = parts_in_circles(graph);
+        if OF_TYPES.contains(&module.as_str()) {
+            assert!(!parts.is_empty(), "{module} has no circle, or imports were not recognized");
+        } else if !parts.is_empty() {
+            failures.push(format!("{module}: {}", parts.join(", ")));
+        }
+    }
+    assert_none("some of these parts import each other", &failures);
 }

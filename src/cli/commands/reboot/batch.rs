@@ -3,7 +3,7 @@
 use maint_core::api::v1alpha1::{Maintenance, MaintenanceSpec, Roll};
 use maint_core::api::{Phase, SourceId};
 use maint_core::config::Scope;
-use maint_core::scheduling::requests::sort_for_roll;
+use maint_core::scheduling::roll::sort_for_roll;
 use maint_core::text::count;
 
 use super::target::{Target, select_nodes};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{EvidenceStatus, FindingStatus, MaintenanceStatus};
+use super::{EvidenceStatus, FindingStatus, MaintenanceStatus, WorkloadStatus};
 use crate::api::{GateId, Lenient, NamedObject, Phase, Reason, Time};
 use crate::text::list;
 
@@ -90,5 +90,17 @@ impl MaintenanceStatus {
             );
         }
         Some(extent)
+    }
+}
+
+impl MaintenanceStatus {
+    /// Whether a user has accepted the failure of this workload.
+    pub(crate) fn has_accepted(&self, workload: &str) -> bool {
+        self.accepted_faults.iter().flat_map(|all| all.workloads()).any(|fault| fault.object == workload)
+    }
+
+    /// The workloads of the node that had no working pod before the run.
+    pub(crate) fn broken_before(&self) -> impl Iterator<Item = &WorkloadStatus> {
+        self.workloads.iter().filter(|workload| workload.ready == 0 && !self.has_accepted(&workload.to_string()))
     }
 }

@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use super::{TimeOfDay, Zone, spelling};
-use crate::config::parse::HELP;
+use crate::config::HELP;
 
 /// A year that has every day of the calendar.
 const LEAP_YEAR: i16 = 2000;

@@ -9,7 +9,7 @@ use croner::parser::CronParser;
 use jiff::civil::{Date, Time};
 
 use super::TimeOfDay;
-use crate::config::parse::HELP;
+use crate::config::HELP;
 
 /// The name of each field, and what it accepts.
 const FIELDS: [(&str, &str); 5] = [

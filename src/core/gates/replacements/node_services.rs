@@ -8,58 +8,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Pods;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Constraints, DaemonSet, Node, PersistentVolume, Pod, Taints};
+use crate::gates::support::node_services::{
+    is_csi_plugin, is_node_service, serves_all_pods, serves_volumes, settings, words,
+};
 use crate::gates::support::parallel::{OtherRuns, tolerated_failures};
 use crate::gates::support::reading::required;
 use crate::gates::support::storage;
 use crate::gates::{Check, GateInput};
 
-/// Names or selector values of the DaemonSets that every pod depends on, from their upstream manifests and charts.
-const FOR_ALL_PODS: [&str; 5] = ["kube-proxy", "node-local-dns", "nodelocaldns", "multus", "rke2-multus"];
 /// Parts of a CSI driver's name that do not identify it.
 const GENERIC_WORDS: [&str; 10] = ["csi", "driver", "storage", "k8s", "kube", "io", "com", "org", "net", "dev"];
 
 /// The name of Longhorn's CSI driver.
 pub(super) const LONGHORN_DRIVER: &str = crate::facts::PersistentVolume::LONGHORN_DRIVER;
-
-fn serves_all_pods(set: &DaemonSet) -> bool {
-    set.selector.values().chain([&set.metadata.name]).any(|name| FOR_ALL_PODS.contains(&name.as_str()))
-}
-
-fn words(name: &str) -> impl Iterator<Item = &str> {
-    name.split(['.', '-'])
-}
-
-/// The arguments, variables and host paths of a DaemonSet. A CSI plugin has its socket path among them.
-fn settings(set: &DaemonSet) -> impl Iterator<Item = &String> {
-    set.containers.iter().flat_map(|container| {
-        let values = container.env.iter().filter_map(|(_, value)| value.as_ref());
-        container.args.iter().chain(values).chain(container.mounts.iter().filter_map(|mount| mount.host_path.as_ref()))
-    })
-}
-
-/// Whether a DaemonSet looks like a CSI node plugin. node-driver-registrar takes `--kubelet-registration-path`.
-fn is_csi_plugin(set: &DaemonSet) -> bool {
-    words(&set.metadata.name).any(|word| word == "csi")
-        || settings(set).any(|text| text.contains("kubelet-registration-path") || text.contains("/plugins_registry"))
-}
-
-/// Whether volumes can depend on this DaemonSet.
-pub(in crate::gates) fn serves_volumes(set: &DaemonSet) -> bool {
-    !set.metadata.is_untrusted && resembles_storage(set)
-}
-
-fn resembles_storage(set: &DaemonSet) -> bool {
-    is_csi_plugin(set) || storage::is_engine_image(set)
-}
-
-/// Whether pods can depend on this DaemonSet.
-pub(in crate::gates) fn is_node_service(set: &DaemonSet) -> bool {
-    !set.metadata.is_untrusted && resembles_node_service(set)
-}
-
-pub(crate) fn resembles_node_service(set: &DaemonSet) -> bool {
-    serves_all_pods(set) || resembles_storage(set)
-}
 
 /// How well a plugin matches a driver. A path or argument with the driver's name outranks any similarity of names.
 fn similarity(set: &DaemonSet, driver: &str) -> usize {

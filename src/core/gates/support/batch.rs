@@ -53,17 +53,6 @@ impl<'a> BatchEvaluation<'a> {
         self.map(facts, targets, |_, _, findings| findings)
     }
 
-    /// Adds the failed pull for which a request of the target waits. Only the leader pulls images.
-    pub fn add_failed_pull(&self, facts: &Facts, target: &str, findings: &mut [Finding]) {
-        let mut requests = facts.maintenances.valid().filter(|run| !run.failed_pulls.is_empty());
-        let request = requests.find(|run| run.node_name == target && run.phase == crate::api::Phase::Pending);
-        if self.moment == Moment::Start
-            && let Some(request) = request
-        {
-            crate::gates::pulls::add_recorded(&self.input(facts, target), &request.metadata.name, findings);
-        }
-    }
-
     /// Like [`Self::findings`], but passes each target's position and findings to `convert`. The facts that `convert`
     /// gets are complete only for the target, its pods and their drain.
     pub(crate) fn map<T>(

@@ -2,11 +2,11 @@
 
 use super::GATE;
 use crate::api::v1alpha1::PullStatus;
-use crate::api::{Evidence, Finding, GateId, Reason, Strategy, Subject};
+use crate::api::{Evidence, Finding, GateId, Moment, Phase, Reason, Strategy, Subject};
 use crate::drain::{NeededPull, images_without_space, needed_pulls};
-use crate::facts::Node;
+use crate::facts::{Facts, Node};
 use crate::gates::support::drain::classify_pods;
-use crate::gates::{Check, GateInput};
+use crate::gates::{BatchEvaluation, Check, GateInput};
 
 /// The pulls that the run needs now. `None` if the pods of its node are unknown.
 pub(crate) fn needed<'a>(input: &'a GateInput<'a>) -> Option<Vec<NeededPull<'a>>> {
@@ -82,5 +82,18 @@ pub(crate) fn add_recorded(input: &GateInput<'_>, request: &str, findings: &mut 
         && let Some(own) = own
     {
         *own = failed;
+    }
+}
+
+impl BatchEvaluation<'_> {
+    /// Adds the failed pull for which a request of the target waits. Only the leader pulls images.
+    pub fn add_failed_pull(&self, facts: &Facts, target: &str, findings: &mut [Finding]) {
+        let mut requests = facts.maintenances.valid().filter(|run| !run.failed_pulls.is_empty());
+        let request = requests.find(|run| run.node_name == target && run.phase == Phase::Pending);
+        if self.moment == Moment::Start
+            && let Some(request) = request
+        {
+            add_recorded(&self.input(facts, target), &request.metadata.name, findings);
+        }
     }
 }

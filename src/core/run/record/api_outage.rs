@@ -15,25 +15,20 @@
 
 use jiff::Timestamp;
 
-use crate::api::v1alpha1::{FindingStatus, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry, open_entries};
+use crate::api::v1alpha1::{IncidentKind, Maintenance, OutboxEntry, open_entries};
 use crate::api::{Phase, Time, after};
 use crate::config::Settings;
-use crate::gates::predicts_api_outage;
 use crate::messages::Notification;
 use crate::messages::alerts::{Alert, Repeat};
 use crate::messages::api_outage::{self, ApiOutage};
 use crate::mutant;
+use crate::run::measure::expects_outage;
 use crate::state::election::MIN_OUTAGE;
 
 /// How long the API must be away before that is worth a call. A restart of its server takes less.
 const CALL_SECONDS: i64 = 120;
 /// How long after the deadline of a predicted outage a replica that did not lead the run notifies.
 const STANDBY_SECONDS: i64 = 600;
-
-/// Whether the gates predicted at the start that the API goes down with the node.
-pub fn expects_outage(status: &MaintenanceStatus) -> bool {
-    status.baseline.iter().filter_map(FindingStatus::parse).any(|finding| predicts_api_outage(&finding))
-}
 
 /// What is remembered of a run for the time in which it cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,7 +12,6 @@ use crate::gates::parallel::busy_nodes;
 use crate::matrix::PathVerdict;
 use crate::run::measure::downtime::{self, DATABASE_KIND, MAX_MEASURED};
 use crate::run::state::Run;
-use crate::run::steps::workloads::broken_before;
 
 /// Maximum number of failed paths in the status.
 const MAX_PATHS: usize = 8;
@@ -115,7 +114,7 @@ impl Run<'_> {
     }
 
     fn set_downtime(&mut self, mut downtime: DowntimeStatus) {
-        let failing: BTreeSet<_> = broken_before(&self.status).map(WorkloadStatus::key).collect();
+        let failing: BTreeSet<_> = self.status.broken_before().map(WorkloadStatus::key).collect();
         for one in &mut downtime.workloads {
             one.failing_before = failing.contains(&(one.namespace.as_str(), one.kind.as_str(), one.name.as_str()));
         }

@@ -5,13 +5,14 @@ use std::ops::ControlFlow::Continue;
 
 use jiff::Timestamp;
 
-use super::api_outage::{self, RunInFlight};
+use super::api_outage::RunInFlight;
 use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{Phase, Time, after};
 use crate::drain::is_only_node;
 use crate::facts::Node;
 use crate::gates::{failed_servers, nodes};
 use crate::matrix::Readiness;
+use crate::run::measure::expects_outage;
 use crate::run::state::{FAST_POLL_SECONDS, Run};
 use crate::run::transition::Flow;
 use crate::state::election::Outage;
@@ -76,7 +77,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     let missed = missed_deadline(run, from, until);
     let late = missed.map(|deadline| format!(", past the run's deadline of {}", Time::from(deadline)));
     let text = format!("{what} for {} from {started_at}{}", crate::text::duration(seconds), late.unwrap_or_default());
-    let is_predicted = api_outage::expects_outage(&run.status);
+    let is_predicted = expects_outage(&run.status);
     let is_expected = (is_predicted || is_only_node(run.input.facts)) && began_with_action(&run.status, from);
     run.status.incidents.push(Incident {
         unexpected: !is_expected,

@@ -1,6 +1,6 @@
 //! Records the faults that a run stops waiting for, so that no later run or post-check asks about them again.
 
-use crate::api::v1alpha1::{AcceptedFault, MaintenanceStatus};
+use crate::api::v1alpha1::AcceptedFault;
 use crate::api::{Author, Finding, GateId, Reason, Status, Time};
 use crate::facts::Node;
 use crate::facts::working::is_stable;
@@ -79,16 +79,11 @@ fn record(run: &mut Run<'_>, by: String, faults: Vec<AcceptedFault>, booted: Opt
     }
 }
 
-/// Whether the run has stopped waiting for a workload, given as `Kind namespace/name`.
-pub fn has_workload(status: &MaintenanceStatus, object: &str) -> bool {
-    status.accepted_faults.iter().flat_map(|all| all.workloads()).any(|fault| fault.object == object)
-}
-
 /// The part of a result about the workloads that the run has stopped waiting for, and that are not back.
 pub fn headline(run: &Run<'_>) -> Option<String> {
     let (facts, now) = (run.input.facts, run.input.now);
     let released =
-        run.status.workloads.iter().filter(|one| one.ready == 0 && has_workload(&run.status, &one.to_string()));
+        run.status.workloads.iter().filter(|one| one.ready == 0 && run.status.has_accepted(&one.to_string()));
     let down: Vec<_> = released.filter(|one| !live_pods(one, facts).iter().any(|pod| is_stable(pod, now))).collect();
 
     let verb = plural(down.len(), "is", "are");

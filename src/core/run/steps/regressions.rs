@@ -6,8 +6,8 @@
 //! that rolls back or leaves its node cordoned does not wait for a recovery, so it reports only volumes that cannot
 //! recover by themselves.
 
+use super::addresses;
 use super::drain::storage;
-use super::{acceptance, addresses};
 use crate::api::v1alpha1::{FindingStatus, Regression};
 use crate::api::{Finding, Moment, SelfResolving};
 use crate::code;
@@ -25,7 +25,7 @@ pub fn record(run: &mut Run<'_>) -> String {
     let mut found = find(run);
     // The monitor follows the accepted workloads of a small cluster.
     if is_small_cluster(run.input.facts, run.input.settings) && run.input.settings.monitor.is_enabled() {
-        found.retain(|regression| !acceptance::has_workload(&run.status, &regression.object));
+        found.retain(|regression| !run.status.has_accepted(&regression.object));
     }
 
     found.splice(..0, addresses::lost(run));

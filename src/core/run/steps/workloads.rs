@@ -3,12 +3,11 @@
 //! Settling waits for them on the way to success. A rollback waits for a minute. [`super::failing`] follows those that
 //! are missing then.
 
-use super::{acceptance, host_data};
+use super::host_data;
 use crate::api::v1alpha1::{MaintenanceStatus, WorkloadStatus};
 use crate::api::{Moment, Outcome, Phase, Reason, Time, after};
-use crate::facts::Pod;
 use crate::facts::stop::{READ_RETRY_SECONDS, RECOVERY_SECONDS};
-use crate::facts::working;
+use crate::facts::{Pod, working};
 use crate::failures::watch;
 use crate::gates::other_pods::is_small_cluster;
 use crate::gates::recovery::{self, Shortfall};
@@ -108,15 +107,9 @@ fn new_workload(run: &Run<'_>, pod: &Pod) -> Option<WorkloadStatus> {
     })
 }
 
-/// The workloads of the node that had no working pod before the run.
-pub fn broken_before(status: &MaintenanceStatus) -> impl Iterator<Item = &WorkloadStatus> {
-    let unrequired = status.workloads.iter().filter(|workload| workload.ready == 0);
-    unrequired.filter(|workload| !acceptance::has_workload(status, &workload.to_string()))
-}
-
 /// Names them, so that the run's result says nothing of them.
 pub fn failing_before(status: &MaintenanceStatus) -> Option<String> {
-    let failing = broken_before(status);
+    let failing = status.broken_before();
     let names = list(failing.map(|workload| format!("{}/{}", workload.namespace, workload.name)), MAX_NAMED);
     (!names.is_empty()).then(|| format!("not working before the run, and so not waited for: {names}"))
 }

@@ -6,6 +6,7 @@ use super::*;
 use crate::api::names::{ANNOTATION_PROVEN, ANNOTATION_REBOOT_REQUESTED, ANNOTATION_TRIGGERS};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::testing::{ago, known, node, now, valid};
+use crate::scheduling::roll::sort_for_roll;
 use crate::testing::settings;
 use crate::text::command::plain;
 

@@ -2,12 +2,12 @@
 
 use super::Start;
 use super::placement::{self, Occupants};
-use super::successors::Pair;
 use crate::api::{StoppedPod, StoppedPods};
 use crate::config::Settings;
 use crate::facts::{Constraints, Facts, Node, Pod};
 use crate::failures::host_data::was_moved_by_user;
 use crate::shutdown::disks::Disks;
+use crate::shutdown::successors::Pair;
 use crate::shutdown::waiting::{WaitCause, Waiting};
 
 /// For how long the service lets pods wait for the first report of their host. They then start on that host.

@@ -6,7 +6,7 @@ use crate::api::v1alpha1::{Incident, IncidentKind, MaintenanceStatus};
 use crate::api::{Time, after};
 use crate::drain::is_only_node;
 use crate::facts::{Facts, Lease, TriState};
-use crate::run::record::api_outage::expects_outage;
+use crate::run::measure::expects_outage;
 use crate::state::election::Outage;
 
 /// The duration of a kubelet's Lease, if that does not say it. The kubelet renews it four times as often.

@@ -54,7 +54,7 @@ pub fn release(run: &mut Run<'_>, missing: &[Shortfall], since: Option<Timestamp
     }
 
     // An outdated CRD drops this record, and nothing would show the workloads as down.
-    if !missing.iter().all(|shortfall| acceptance::has_workload(&run.status, &shortfall.object)) {
+    if !missing.iter().all(|shortfall| run.status.has_accepted(&shortfall.object)) {
         acceptance::of_workloads(run, None, missing);
         return None;
     }

@@ -5,10 +5,10 @@ use crate::facts::{Facts, Node, Pod, ReplicaSet};
 use crate::gates::recovery;
 
 /// A recorded pod, and its pending replacement if there is one.
-pub(in crate::shutdown) type Pair<'r, 'a> = (&'r StoppedPod, Option<&'a Pod>);
+pub(super) type Pair<'r, 'a> = (&'r StoppedPod, Option<&'a Pod>);
 
 /// The recorded pods that have not returned and may still do so.
-pub(in crate::shutdown) fn unreturned<'r, 'a>(record: &'r StoppedPods, facts: &'a Facts) -> Vec<Pair<'r, 'a>> {
+pub(super) fn unreturned<'r, 'a>(record: &'r StoppedPods, facts: &'a Facts) -> Vec<Pair<'r, 'a>> {
     let vacant = record.occupancy(facts.target_pods.valid().filter(|pod| !pod.is_terminating())).vacant;
     let mut pending: Vec<&Pod> = pending(facts).collect();
     let mut pairs: Vec<Pair<'r, 'a>> = vacant.into_iter().map(|stopped| (stopped, None)).collect();
