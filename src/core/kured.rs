@@ -47,6 +47,7 @@ pub use location::{
     LockLocation, LockLocations, container_of, find_locks, find_locks_in, kured_container, lock_annotations,
 };
 pub use node_lock::{NodeLock, NodeLocks};
+pub(crate) use pods::is_pod_of;
 pub use pods::{drain_grace_seconds, flags_for_node};
 pub use redact::redacted;
 pub use resolver::lint_resolver;

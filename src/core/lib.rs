@@ -3,6 +3,8 @@
 //! This crate reads no clock, file or network, and depends on no async runtime or client. Time and facts are passed in
 //! as values.
 //!
+//! `runbooks/development/glossary.md` defines the terms, such as gate, commit, sweep and surge.
+//!
 //! Data flows `facts -> gates -> run -> report`. `api` holds every name that is an external contract, `state` is what
 //! the leader persists in the cluster, and `monitor` covers the checks between runs.
 

@@ -65,7 +65,7 @@ pub use dns::DnsHealth;
 pub use expected::expected_run;
 pub use hosts::NodePod;
 pub(crate) use incidents::has_open_call;
-pub use reports::{acceptance, is_monitor_report, open, verdict_of};
+pub use reports::{acceptance, is_monitor_report, is_open_report, open, verdict_of};
 pub use warnings::{MAX_FORECAST_NODES, can_forecast};
 
 /// The sources that every poll reads, to detect a node or API server that returned, the runs in flight, a halt and

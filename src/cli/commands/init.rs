@@ -155,6 +155,7 @@ fn describe(obstacles: &[Obstacle]) -> Text {
     let mut text = Text::new();
     let groups = [
         (Status::Block, "would block reboots every night"),
+        // An obstacle only warns if a run would cause it.
         (Status::Warn, "would block reboots after the first"),
         (Status::Unknown, "could not be ruled out"),
     ];

@@ -14,6 +14,7 @@ use crate::cli::cluster::{Permission, Session, conflict, explain, warn_skipped};
 use crate::cli::health::Observed;
 use crate::cli::output::{ReportDocument, problems, report_text};
 use crate::cli::{Common, Exit, Failure};
+use maint_core::monitor::is_open_report;
 
 const MAX_NAMES_IN_ERROR: usize = 10;
 
@@ -131,7 +132,9 @@ impl Report {
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
         // An unresolved report counts as the latest, regardless of timestamps.
-        reports.sort_by_key(|report| (is_open(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0)));
+        reports.sort_by_key(|report| {
+            (is_open_report(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0))
+        });
         let newest: Vec<String> = reports
             .iter()
             .rev()
@@ -157,11 +160,6 @@ impl Report {
             None => report.spec.window.is_some(),
         }
     }
-}
-
-/// Whether it is the report of a monitor's check that is not clear.
-fn is_open(report: &MaintenanceReport) -> bool {
-    is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear)
 }
 
 /// Whether a window needed its user only for runs that were held or have failed, and nothing does now.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, RemediationStatus, StoppedBy};
+use super::v1alpha1::{EvidenceStatus, Explanation, FindingStatus, MaintenanceStatus, RemediationStatus, StoppedBy};
 use super::{GateId, Problem, Property, Reason, Remediation, Subject, Time};
 use crate::mutant;
 use crate::text::command::Command;
@@ -201,8 +201,8 @@ impl Finding {
         parts
     }
 
-    /// The whole finding as one problem, for a view that names only its first cause.
-    pub(crate) fn as_problem(&self) -> Problem {
+    /// The whole finding as one problem.
+    fn as_problem(&self) -> Problem {
         Problem::new(self.status, self.reason, &self.message, self.evidence.clone())
             .since(self.since)
             .with_outlook(self.outlook.clone().unwrap_or_else(|| Remediation::default_for(self.reason)))
@@ -235,4 +235,11 @@ impl Finding {
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_zero(count: &usize) -> bool {
     *count == 0
+}
+
+impl MaintenanceStatus {
+    /// Whether the stored finding of this gate blocks.
+    pub(crate) fn is_blocked_by(&self, gate: GateId) -> bool {
+        self.findings.iter().any(|finding| finding.gate == gate.as_str() && finding.blocks())
+    }
 }

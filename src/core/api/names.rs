@@ -1,5 +1,7 @@
 //! Annotations, labels, object names and field managers that maint reads or writes.
 
+use super::meta::selector::Labels;
+
 /// API group of maint's own resources.
 pub const GROUP: &str = "maint.dev";
 /// Field manager for all writes. maint recognizes its own cordon by this entry in the `managedFields` of
@@ -157,3 +159,17 @@ pub const LABEL_SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub const POD_LOG: &str = "maint-probe";
 /// kured's field manager, which is its client's default.
 pub const KURED_FIELD_MANAGER: &str = "kured";
+
+/// Whether it is a lowercase RFC 1123 label, such as the name of a namespace.
+pub(crate) fn is_dns_label(name: &str) -> bool {
+    (1..=63).contains(&name.len())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        && !name.starts_with('-')
+        && !name.ends_with('-')
+}
+
+/// Whether these are the labels of cluster DNS.
+pub(crate) fn is_dns(labels: &Labels) -> bool {
+    // Match the exact value: `node-local-dns` is only a cache, and `kube-dns-autoscaler` is not a DNS server.
+    labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
+}

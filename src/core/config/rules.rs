@@ -16,6 +16,7 @@ mod workloads;
 use std::collections::BTreeSet;
 
 use super::Settings;
+use crate::api::names::is_dns_label;
 use crate::api::{GateId, Moment, Policy};
 
 /// Rule violations: the path of each invalid value and its problem.
@@ -417,13 +418,6 @@ fn unique_names<T>(list: &[&str], noun: &str, entries: &[T], name_of: fn(&T) -> 
         Some(([path(list), path(&[&index.to_string(), "name"])].concat(), format!("is `{name}`, which {problem}")))
     });
     found.collect()
-}
-
-fn is_dns_label(name: &str) -> bool {
-    (1..=63).contains(&name.len())
-        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
-        && !name.starts_with('-')
-        && !name.ends_with('-')
 }
 
 fn is_address(address: &str) -> bool {

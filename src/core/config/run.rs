@@ -23,11 +23,12 @@ pub struct RunSettings {
     pub sweeps: i64,
     /// Minimum interval between sweeps that are counted.
     pub sweep_interval_seconds: i64,
-    /// How long the cluster must stay healthy before the run ends, and Longhorn after it has blocked a request.
+    /// How long the cluster must stay healthy before the run ends. A request that Longhorn has blocked starts only after
+    /// Longhorn has been healthy for as long.
     pub settle_for_seconds: i64,
     /// Maximum number of concurrent eviction requests, 1 to 256. Terminating and waiting pods do not count.
     pub parallel_evictions: usize,
-    /// How long a client has to claim a `go`.
+    /// How long the permission to begin the action is valid, such as the one that kured asks for.
     pub go_seconds: i64,
     /// What a held run does when its node recovers: `finish` or `wait`.
     pub when_healed: WhenHealed,

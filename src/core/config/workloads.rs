@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::PodSelection;
+use crate::api::meta::selector::Labels;
 
 /// Settings for the warnings of the `workloads` gate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,4 +51,11 @@ pub struct Database {
     pub pods: PodSelection,
     /// The expected number of instances, which maint needs to detect a missing pod.
     pub instances: usize,
+}
+
+impl Database {
+    /// Whether a pod in this namespace with these labels belongs to it.
+    pub fn selects(&self, namespace: &str, labels: &Labels) -> bool {
+        self.namespace == namespace && self.pods.selector().matches(labels)
+    }
 }

@@ -176,7 +176,7 @@ fn plugins(spec: &Fields<'_>) -> Result<Vec<String>, Malformed> {
 fn on_earlier_timeline(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
     let (current, mut names) = (status.optional_i64("timelineID")?, Vec::new());
     for (name, state) in status.members("instancesReportedState")? {
-        // An instance that has not reported has no timeline.
+        // An instance that has not reported has no timeline. The operator spells this field differently.
         if let Some(own) = state.optional_i64("timeLineID")?
             && current.is_some_and(|current| own < current)
         {

@@ -44,20 +44,13 @@ impl DaemonSet {
     /// Its pod on each node, preferring a Ready one. An unscheduled pod counts for the node that it is meant for.
     pub fn pods_by_node<'p>(&self, pods: impl Iterator<Item = &'p Pod>) -> BTreeMap<&'p str, &'p Pod> {
         let mut by_node = BTreeMap::new();
-        for pod in pods.filter(|pod| self.is_controller_of(pod)) {
+        for pod in pods.filter(|pod| pod.is_owned_by("DaemonSet", &self.metadata)) {
             let Some(node) = pod.node_name.as_ref().or(pod.placement.pinned_to.first()) else { continue };
             if pod.is_ready() || !by_node.contains_key(node.as_str()) {
                 by_node.insert(node.as_str(), pod);
             }
         }
         by_node
-    }
-
-    fn is_controller_of(&self, pod: &Pod) -> bool {
-        let Some(controller) = &pod.controller else { return false };
-        pod.metadata.namespace == self.metadata.namespace
-            && controller.kind == "DaemonSet"
-            && controller.name == self.metadata.name
     }
 
     /// Whether all pods have the current template and the status is up to date.

@@ -370,6 +370,12 @@ impl Pod {
         self.metadata.namespace == namespace && self.metadata.labels.get(label).is_some_and(|found| found == value)
     }
 
+    /// Whether this object is its controller.
+    pub fn is_owned_by(&self, kind: &str, controller: &Metadata) -> bool {
+        controller.namespace == self.metadata.namespace
+            && self.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name)
+    }
+
     /// Whether the phase is Succeeded or Failed.
     pub const fn is_finished(&self) -> bool {
         self.phase.is_finished()

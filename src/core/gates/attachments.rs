@@ -32,7 +32,6 @@ use super::support::drain;
 use super::support::storage::{NodeIndex, claims_of};
 use super::{Batch, Check, GateInput, GateSpec, Options, Problem, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Subject};
-use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
 
 pub(super) const GATE: GateSpec = GateSpec {
@@ -116,10 +115,7 @@ fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'
         return None;
     };
     let view = drain::classify_pods(&mut scratch, input)?;
-    let staying = view
-        .entries
-        .iter()
-        .filter(|entry| matches!(entry.disposition, Disposition::Stays(_)) && !entry.pod.is_finished());
+    let staying = view.entries.iter().filter(|entry| entry.stays() && !entry.pod.is_finished());
     let claims: BTreeSet<String> = staying.flat_map(|entry| claims_of(entry.pod)).collect();
     let retained = volumes.into_iter().filter(|volume| {
         volume.claim.as_ref().is_some_and(|(namespace, name)| claims.contains(&format!("{namespace}/{name}")))

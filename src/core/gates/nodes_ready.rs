@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::support::baseline::was_failing;
 use super::support::nodes;
+use super::support::nodes::is_other_worker;
 use super::support::parallel::tolerated_failures;
 use super::support::reading::required;
 use super::{Batch, Check, GateInput, GateSpec, Options, Problem};
@@ -69,11 +70,6 @@ fn check(input: &GateInput<'_>) -> Finding {
     let noun = if input.moment == Moment::Settle { "node" } else { "other node" };
     let (subject, verb) = (crate::text::count(count, noun), crate::text::plural(count, "is", "are"));
     check.finish(format!("{subject} {verb} Ready and healthy (Lease, conditions)"))
-}
-
-/// Only the failure of such a node can be tolerated.
-fn is_other_worker(input: &GateInput<'_>, node: &Node) -> bool {
-    !node.is_server(input.settings) && node.metadata.name != input.target
 }
 
 /// Indexes Leases by node, to avoid a quadratic scan in large clusters.

@@ -1,15 +1,19 @@
 //! Nodes that cannot reboot until the user fixes something, and which problem already tells why a node waits.
 
 use super::{Health, HealthEntry, HealthInput, Level, MAX_NAMES, ProblemKind};
-use crate::api::{Explanation, Finding, NextStep, Phase, Reason};
+use crate::api::{Explanation, Finding, NextStep, Phase, Problem, Reason};
 use crate::command;
 use crate::preview::obstacles::Obstacle;
 use crate::preview::{Blocker, Forecast};
 use crate::text::command::Command;
 use crate::text::{list, uppercase_first};
 
-/// A node, and what needs a fix there.
-type Blocked<'a> = (&'a str, Finding);
+/// A node, and the first thing that needs a fix there.
+struct Blocked<'a> {
+    node: &'a str,
+    reason: Reason,
+    explanation: Explanation,
+}
 
 /// What the requests have recorded. It can be ten minutes old, so it only warns.
 pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
@@ -17,9 +21,9 @@ pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
     for request in input.maintenances.iter().filter(|request| request.phase() == Phase::Pending) {
         let mut findings = request.status.iter().flat_map(|status| &status.findings);
         if let Some(finding) = findings.find(|finding| finding.standing().needs_fix())
-            && let Some(finding) = finding.parse()
+            && let Some(reason) = finding.reason.known()
         {
-            blocked.push((request.spec.node_name.as_str(), finding));
+            blocked.push(Blocked { node: &request.spec.node_name, reason, explanation: finding.explain() });
         }
     }
     entries(&blocked, Level::Warning)
@@ -27,18 +31,18 @@ pub(super) fn recorded(input: &HealthInput<'_>) -> Vec<HealthEntry> {
 
 /// One entry for each obstacle, which the finding of its first node explains.
 fn entries(blocked: &[Blocked<'_>], level: Level) -> Vec<HealthEntry> {
-    let mut obstacles =
-        Obstacle::group(Vec::new(), blocked.iter().map(|(node, finding)| (*node, finding.as_problem())));
+    let problems = blocked.iter().map(|one| (one.node, Problem::block(one.reason, &one.explanation.cause, Vec::new())));
+    let mut obstacles = Obstacle::group(Vec::new(), problems);
     obstacles.sort_by_key(|obstacle| obstacle.reason);
 
     let mut entries = Vec::new();
     for Obstacle { reason, nodes, .. } in obstacles {
-        let first = blocked.iter().find(|(_, finding)| finding.reason == reason);
+        let first = blocked.iter().find(|one| one.reason == reason);
         let next = NextStep::required("It does not resolve by itself; see", Command::explain(reason));
         let summary = format!("BLOCKED {}: {reason}", list(&nodes, MAX_NAMES));
 
         let mut entry = HealthEntry::new(ProblemKind::WaitsForUser, level, summary, next)
-            .explained(first.map(|(_, finding)| finding.explain()));
+            .explained(first.map(|one| one.explanation.clone()));
         entry.blocked = nodes.into_iter().map(|node| (node, reason)).collect();
         entries.push(entry);
     }
@@ -56,7 +60,7 @@ impl Health {
                 without_window.push(&node.node);
                 continue;
             };
-            blocked.push((&node.node, finding.clone()));
+            blocked.push(Blocked { node: &node.node, reason: finding.reason, explanation: finding.explain() });
             for problem in self.problems.iter_mut().filter(|problem| problem.has_failed_for(finding)) {
                 problem.restate(finding);
             }
@@ -68,7 +72,7 @@ impl Health {
         }
 
         // What the gates say now replaces what the requests have recorded.
-        let current: Vec<Reason> = blocked.iter().map(|(_, finding)| finding.reason).collect();
+        let current: Vec<Reason> = blocked.iter().map(|one| one.reason).collect();
         self.problems.retain(|problem| !problem.blocked.iter().any(|(_, reason)| current.contains(reason)));
         let mut problems = entries(&blocked, Level::Broken);
         if !without_window.is_empty() {

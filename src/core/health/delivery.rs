@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use super::{DAY, HealthEntry, HealthInput, Level, MINUTE, ProblemKind};
+use crate::api::NextStep;
 use crate::api::v1alpha1::{OutboxEntry, PendingDelivery};
-use crate::api::{NextStep, Verdict};
 use crate::command;
-use crate::monitor::{is_monitor_report, verdict_of};
+use crate::monitor::is_open_report;
 use crate::state::receivers::{ReceiverKeys, ReceiverState, TestResult};
 use crate::text::count;
 
@@ -52,7 +52,7 @@ fn undelivered(input: &HealthInput<'_>, test: Option<&TestResult>) -> Vec<Health
         entries.extend(maintenance.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
     }
     for report in input.reports {
-        let is_open = is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
+        let is_open = is_open_report(report);
         entries.extend(report.status.iter().flat_map(|status| &status.outbox).map(|entry| (entry, is_open)));
     }
     entries.sort_by_cached_key(|(entry, _)| entry.created_at.instant());

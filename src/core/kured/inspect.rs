@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::hold::{is_maint_entry, node_of, owner_of};
+use super::hold::belongs_to_run;
+use super::hold::{is_maint_entry, owner_of};
 use super::lock::{Entry, Format, Lock, LockError};
 use super::{LockLocation, release};
 use crate::command;
@@ -74,10 +75,8 @@ impl Holder {
 
 /// Whether the entry names the run as its owner, or has no owner and names the node of a run in flight.
 fn is_owner(maintenance: &MaintenanceSummary, entry: &Entry) -> bool {
-    match owner_of(entry) {
-        Some(owner) => maintenance.metadata.uid == owner,
-        None => maintenance.in_flight() && node_of(entry) == Some(maintenance.node_name.as_str()),
-    }
+    belongs_to_run(entry, &maintenance.node_name, &maintenance.metadata.uid)
+        && (owner_of(entry).is_some() || maintenance.in_flight())
 }
 
 /// Inspects a lock.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::flag::Flag;
 use super::flags::{FlagProblem, Flags};
+use crate::api::names::is_dns_label;
 
 /// The maximum length of a label's name and value.
 const NAME_LIMIT: usize = 63;
@@ -46,8 +47,4 @@ fn is_name(text: &str) -> bool {
 fn is_key(text: &str) -> bool {
     let Some((prefix, name)) = text.split_once('/') else { return is_name(text) };
     prefix.len() <= PREFIX_LIMIT && prefix.split('.').all(is_dns_label) && is_name(name)
-}
-
-fn is_dns_label(text: &str) -> bool {
-    is_name(text) && !text.contains(|letter: char| letter == '_' || letter.is_ascii_uppercase())
 }

@@ -253,7 +253,6 @@ fn locate_lock(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Opt
     }))
 }
 
-/// Fixtures for lock tests.
 /// The distinct selectors of all DaemonSets that run kured.
 ///
 /// # Errors
@@ -262,6 +261,7 @@ pub fn pod_selectors(daemon_sets: &Listed<DaemonSet>) -> Result<Vec<PodSelector>
     PodSelector::of_daemon_sets(daemon_sets, "kured's", |set| kured_container(set).is_some())
 }
 
+/// Fixtures for lock tests.
 #[cfg(test)]
 pub(super) mod testing {
     use super::*;

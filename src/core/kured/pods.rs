@@ -24,7 +24,7 @@ fn runs_on_node(set: &DaemonSet, facts: &Facts, node: &str) -> bool {
     facts.target_pods.valid().any(|pod| pod.node_name.as_deref() == Some(node) && is_pod_of(set, pod))
 }
 
-pub(super) fn is_pod_of(set: &DaemonSet, pod: &Pod) -> bool {
+pub(crate) fn is_pod_of(set: &DaemonSet, pod: &Pod) -> bool {
     set.metadata.namespace == pod.metadata.namespace
         && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
 }

@@ -180,7 +180,7 @@ fn notification(input: &WindowInput<'_>, results: &Results<'_>, report_name: &st
     let mut runs = results.last_runs();
     runs.sort_by_key(|run| NodeResult::from_run(&run.reported));
     let (verified, others): (Vec<&WindowRun<'_>>, Vec<&WindowRun<'_>>) =
-        runs.iter().copied().partition(|run| NodeResult::from_run(&run.reported) == NodeResult::Verified);
+        runs.iter().copied().partition(|run| run.is_verified());
     let mut lines: Vec<String> = others.iter().copied().map(run_line).collect();
     for (node, regression) in regressions(results).take(MAX_NOTIFIED / 2) {
         lines.push(format!("new since the run of {node}: {regression}"));

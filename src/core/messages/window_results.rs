@@ -158,3 +158,9 @@ fn got_past_cordon(status: &MaintenanceStatus) -> bool {
     let mut phases = status.timeline.iter().map(|entry| entry.phase.effective());
     phases.any(|phase| phase.is_in_flight() && !matches!(phase, Phase::Pending | Phase::Cordoning | Phase::BackingOut))
 }
+
+impl WindowRun<'_> {
+    pub(crate) fn is_verified(&self) -> bool {
+        NodeResult::from_run(&self.reported) == NodeResult::Verified
+    }
+}

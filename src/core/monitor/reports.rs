@@ -96,6 +96,11 @@ pub fn verdict_of(report: &MaintenanceReport) -> Option<Verdict> {
     Some(value.parse().unwrap_or(Verdict::Unknown))
 }
 
+/// Whether the monitor writes it, and it is not clear.
+pub fn is_open_report(report: &MaintenanceReport) -> bool {
+    is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear)
+}
+
 /// The first report of this kind that is not clear.
 pub fn open(reports: &[MaintenanceReport], kind: ReportKind) -> Option<&MaintenanceReport> {
     of_kind(reports, kind).find(|report| verdict_of(report) != Some(Verdict::Clear))

@@ -25,6 +25,7 @@ pub(super) fn load_balancers<'a>(
         check.warn(Reason::LoadBalancerWithoutAddress, message, evidence);
     }
 
+    // The Services of a large cluster are not all listed.
     if !services.is_complete() || !is_small_cluster(input.facts, input.settings) {
         return PassResult::skipped("not all Services were read");
     }

@@ -48,9 +48,29 @@ pub struct Obstacle {
     /// When it began there, if that is known.
     #[serde(skip)]
     pub since: Option<Timestamp>,
-    /// The command that adds a DNS replica, if that is its fix.
+    /// What adds a DNS replica, if that is what it needs.
     #[serde(skip)]
-    dns_fix: Option<Command>,
+    dns_remedy: Option<DnsRemedy>,
+}
+
+/// What ends one of the [`DNS_SHORTAGES`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum DnsRemedy {
+    Run(Command),
+    /// No command helps, as on a single node or with a proportional autoscaler.
+    Needs(String),
+}
+
+impl DnsRemedy {
+    fn for_problem(problem: &Problem) -> Option<Self> {
+        if !DNS_SHORTAGES.contains(&problem.reason) {
+            return None;
+        }
+        match problem.fix.as_deref() {
+            Some(fix) => Some(Self::Run(fix.command.clone())),
+            None => Some(Self::Needs(problem.outlook.needs.clone())),
+        }
+    }
 }
 
 /// One object that blocks a node.
@@ -100,7 +120,7 @@ impl Obstacle {
             temporary_on: Vec::new(),
             resolution: None,
             since: None,
-            dns_fix: None,
+            dns_remedy: None,
         }
     }
 
@@ -109,12 +129,8 @@ impl Obstacle {
         let can_wait = !part.standing().is_lasting();
         let is_lasting = !can_wait && !part.standing().is_chosen();
 
-        let mut dns_fix = None;
         let (fix, objects) = match part.fix.as_deref() {
-            Some(fix) if DNS_SHORTAGES.contains(&part.reason) => {
-                dns_fix = Some(fix.command.clone());
-                (format!("run: {}", fix.command), Vec::new())
-            }
+            Some(fix) if DNS_SHORTAGES.contains(&part.reason) => (format!("run: {}", fix.command), Vec::new()),
             Some(fix) => (format!("{}, run: {}", fix.purpose, fix.command), vec![BlockingObject::from_problem(part)]),
             None => (format!("needs {}", part.outlook.needs), vec![BlockingObject::from_problem(part)]),
         };
@@ -131,7 +147,7 @@ impl Obstacle {
             temporary_on: if is_lasting { Vec::new() } else { vec![node.to_owned()] },
             resolution: can_wait.then(|| part.outlook.resolution()),
             since: part.since,
-            dns_fix,
+            dns_remedy: DnsRemedy::for_problem(part),
         }
     }
 
@@ -149,7 +165,7 @@ impl Obstacle {
     }
 
     fn belongs_with(&self, other: &Self) -> bool {
-        self.reason == other.reason || (self.dns_fix.is_some() && self.dns_fix == other.dns_fix)
+        self.reason == other.reason || (self.dns_remedy.is_some() && self.dns_remedy == other.dns_remedy)
     }
 
     /// Marks the obstacles that block all of these many nodes as such.
@@ -233,4 +249,23 @@ pub(crate) fn at_sources<'a>(advice: impl Iterator<Item = &'a String>, is_brief:
 pub(crate) fn distinct<T: Ord + Copy>(items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let mut seen = BTreeSet::new();
     items.filter(move |item| seen.insert(*item))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dns_shortages_with_one_remedy_are_one_obstacle() {
+        let problem = |reason, needs| ("n1", Problem::block(reason, "too few", Vec::new()).needs(needs));
+        let problems = [
+            problem(Reason::CoreDNSReplicasInsufficient, "a second node"),
+            problem(Reason::CoreDNSReplicasColocated, "a second node"),
+            problem(Reason::CoreDNSOnlyOnTarget, "a Ready replica"),
+            problem(Reason::NodeNotReady, "a second node"),
+        ];
+
+        let reasons: Vec<Reason> = Obstacle::group(Vec::new(), problems).iter().map(|one| one.reason).collect();
+        assert_eq!(reasons, [Reason::CoreDNSReplicasInsufficient, Reason::CoreDNSOnlyOnTarget, Reason::NodeNotReady]);
+    }
 }

@@ -57,7 +57,7 @@ impl Progress {
 
     /// `9 of 12 pods evicted, wave ordinary`
     pub(super) fn count(&self) -> String {
-        let wave = self.wave.as_ref().map_or_default(|wave| format!(", wave {}", wave));
+        let wave = self.wave.as_ref().map_or_default(|wave| format!(", wave {wave}"));
         format!("{} of {} evicted{wave}", self.gone, crate::text::count(self.planned, "pod"))
     }
 

@@ -24,7 +24,7 @@ impl FirstRequests {
         known
     }
 
-    /// Adds a Maintenance. The order and repetitions do not matter.
+    /// Adds a Maintenance. The order and repetitions do not matter, because a node's boots follow each other.
     pub(crate) fn add(&mut self, maintenance: &Maintenance) {
         if let Some(boot) = &maintenance.spec.boot_id {
             self.insert(&maintenance.spec.node_name, boot, maintenance.created());
@@ -86,6 +86,7 @@ pub(crate) fn overdue<'a>(facts: &'a Facts, settings: &Settings, now: Timestamp)
 /// Whether this is a pending unattended request, or the run whose backoff holds back a request of its node.
 fn is_waiting(run: &MaintenanceSummary, backoff: Option<&HeldBack>) -> bool {
     match backoff {
+        // Without `requested_by`, nothing asks for the reboot any more.
         Some(backoff) => backoff.requested_by.is_some() && backoff.last_run == run.metadata.name,
         None => run.phase == Phase::Pending && run.trigger == Trigger::Unattended,
     }

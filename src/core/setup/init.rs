@@ -85,11 +85,7 @@ pub fn installed<'a>(input: &InitInput<'_>, published: Option<&'a Settings>) -> 
 
 /// Whether the pod is a replica of maint in this namespace that has not ended.
 fn is_replica(pod: &Pod, namespace: &str) -> bool {
-    let (key, value) = names::LABEL_OWN_PODS;
-    pod.metadata.namespace == namespace
-        && pod.metadata.labels.get(key).is_some_and(|label| label == value)
-        && !pod.is_finished()
-        && !pod.is_terminating()
+    pod.is_own(namespace) && !pod.is_finished() && !pod.is_terminating()
 }
 
 /// Proposes a configuration in mode `observe`.

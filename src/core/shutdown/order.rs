@@ -86,9 +86,8 @@ impl Position {
         }
 
         let wave = Wave::for_pod(pod, &Treatment::for_pod(pod, &settings.drain), &settings.namespace);
-        let is_configured = settings.databases.iter().any(|database| {
-            database.namespace == pod.metadata.namespace && database.pods.selector().matches(&pod.metadata.labels)
-        });
+        let is_configured =
+            settings.databases.iter().any(|database| database.selects(&pod.metadata.namespace, &pod.metadata.labels));
         let stage = match cnpg::instance_of(pod) {
             Some(_) if is_primary(pod, facts) => Stage::Databases,
             Some(_) => Stage::Standbys,

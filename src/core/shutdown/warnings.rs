@@ -105,37 +105,6 @@ pub(super) fn name_of(pod: &Pod) -> String {
     format!("{}/{}", pod.metadata.namespace, workload.as_ref().map_or(&pod.metadata.name, |workload| &workload.name))
 }
 
-fn collect(plan: &Plan<'_>, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
-    let stopped: Vec<&Pod> = plan.pods().collect();
-    let mut warnings = losses::warnings(&stopped, facts, settings);
-    warnings.extend(of_unrecorded_pods(plan, facts, settings));
-
-    warnings.extend(receivers::warning(&stopped, facts, settings));
-    warnings.extend(access::warnings(&stopped, facts, settings));
-    if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
-        warnings.extend(of_deadline(facts, seconds).into_iter().chain(of_databases(&stopped, facts)));
-    }
-    warnings.extend(of_finished_jobs(plan, facts).into_iter().chain(of_runs(facts)));
-
-    warnings.extend(of_down_nodes(facts, settings));
-
-    let ignored = facts.nodes.valid().filter(|node| node.is_ready() && node.is_ignored(settings));
-    warnings.extend(Warning::listing(
-        "applications start without waiting for the nodes in ignore_nodes: ",
-        ignored.map(|node| node.metadata.name.clone()),
-        "; switch them off before the other nodes are back, or leave them on",
-    ));
-
-    let has_claims = stopped.iter().any(|pod| pod.placement.lasting_claims().next().is_some());
-    if has_claims && matches!(facts.persistent_volume_claims, Observation::NotQueried) {
-        let sentence = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
-        warnings.push(Warning::new(sentence.to_owned()));
-    }
-
-    warnings.extend(of_unexamined_hosts(&stopped, facts, settings));
-    warnings
-}
-
 /// The nodes that are not Ready, unless they are ignored or an active shutdown awaits them.
 fn of_down_nodes(facts: &Facts, settings: &Settings) -> Option<Warning> {
     let stored = facts.shutdown(settings);
@@ -248,6 +217,33 @@ fn of_runs(facts: &Facts) -> impl Iterator<Item = Warning> {
 impl Plan<'_> {
     /// What the user should know before the confirmation, the most serious first. `seconds` is the time for the stop.
     pub fn warnings(&self, facts: &Facts, settings: &Settings, seconds: i64) -> Vec<Warning> {
-        collect(self, facts, settings, seconds)
+        let stopped: Vec<&Pod> = self.pods().collect();
+        let mut warnings = losses::warnings(&stopped, facts, settings);
+        warnings.extend(of_unrecorded_pods(self, facts, settings));
+
+        warnings.extend(receivers::warning(&stopped, facts, settings));
+        warnings.extend(access::warnings(&stopped, facts, settings));
+        if stopped.iter().any(|pod| cnpg::instance_of(pod).is_some()) {
+            warnings.extend(of_deadline(facts, seconds).into_iter().chain(of_databases(&stopped, facts)));
+        }
+        warnings.extend(of_finished_jobs(self, facts).into_iter().chain(of_runs(facts)));
+
+        warnings.extend(of_down_nodes(facts, settings));
+
+        let ignored = facts.nodes.valid().filter(|node| node.is_ready() && node.is_ignored(settings));
+        warnings.extend(Warning::listing(
+            "applications start without waiting for the nodes in ignore_nodes: ",
+            ignored.map(|node| node.metadata.name.clone()),
+            "; switch them off before the other nodes are back, or leave them on",
+        ));
+
+        let has_claims = stopped.iter().any(|pod| pod.placement.lasting_claims().next().is_some());
+        if has_claims && matches!(facts.persistent_volume_claims, Observation::NotQueried) {
+            let sentence = "PersistentVolumeClaims were not checked for a pending deletion: the input contains none";
+            warnings.push(Warning::new(sentence.to_owned()));
+        }
+
+        warnings.extend(of_unexamined_hosts(&stopped, facts, settings));
+        warnings
     }
 }

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maint_core::api::Verdict;
 use maint_core::api::v1alpha1::{MaintenanceReport, OutboxEntry};
-use maint_core::monitor::{is_monitor_report, verdict_of};
 use tokio::sync::Notify;
 
 use super::outbox::Outbox;
 use super::reporter::ReportContext;
 use crate::execute::WriteError;
 use crate::notify::OutboxOwner;
+use maint_core::monitor::is_open_report;
 
 /// The outboxes of reports with undelivered notifications.
 #[derive(Default)]
@@ -43,7 +42,7 @@ impl ReportOutboxes {
     ) -> Result<(), WriteError> {
         let (Some(name), Some(status)) = (report.metadata.name.clone(), report.status.as_ref()) else { return Ok(()) };
         // The alerts of an open check are renewed, so its outbox stays submitted.
-        let open = is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
+        let open = is_open_report(report);
         let is_done = |entries: &[OutboxEntry]| !open && context.dispatcher.delivery.is_settled(entries);
         if !self.boxes.contains_key(&name) && is_done(&status.outbox) {
             context.dispatcher.delivery.repeat_resolutions(&name, None, &status.outbox);

@@ -1,4 +1,4 @@
-//! Gives access to the lists of [`Facts`] without their types.
+//! Gives access to the lists of [`Facts`] without their types, so that one loop can read all kinds.
 
 use maint_core::api::SourceId;
 use maint_core::facts::{Facts, ListVisitor, Listed, LiveRead, Source, SourceSpec};
@@ -8,6 +8,7 @@ use crate::ports::{AnyList, NewItems, items_of, typed};
 /// A list in the facts.
 pub(super) struct Slot<'a> {
     pub(super) spec: &'static SourceSpec,
+    /// Creates the empty list into which items of its kind are decoded.
     pub(super) new: NewItems,
     pub(super) list: &'a mut dyn SetList,
 }
@@ -23,7 +24,7 @@ impl<S: Source> SetList for Listed<S> {
     }
 }
 
-/// The wanted lists that are read in this way, in the order of the source table.
+/// The wanted lists that a live cluster provides as `live` says.
 pub(super) fn for_facts<'a>(
     facts: &'a mut Facts,
     live: LiveRead,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::{Reason, Status};
-use maint_core::matrix::{ApiServer, PathResult, PathVerdict, Probe, Readiness};
+use maint_core::matrix::{PathResult, PathVerdict, Probe, Readiness};
 use maint_core::text::command::Command;
 use unicode_width::UnicodeWidthStr as _;
 
@@ -235,7 +235,7 @@ impl MatrixRenderer<'_> {
             text.indent(2).line(&suspect.advice);
             reasons.push(suspect.reason);
         }
-        if report.api_servers.iter().any(is_down) {
+        if report.api_servers.iter().any(super::is_down) {
             reasons.push(Reason::APIServerUnreachable);
         }
         if let Some(reachable) = &report.last_healthy {
@@ -249,8 +249,4 @@ impl MatrixRenderer<'_> {
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);
         text.line(format!("next: {}", Command::explain(first)));
     }
-}
-
-const fn is_down(server: &ApiServer) -> bool {
-    !matches!(server.readiness, Readiness::Ready | Readiness::Unknown { .. })
 }

@@ -129,6 +129,11 @@ pub struct PodEntry<'a> {
 }
 
 impl PodEntry<'_> {
+    /// Whether the drain leaves the pod on its node.
+    pub const fn stays(&self) -> bool {
+        matches!(self.disposition, Disposition::Stays(_))
+    }
+
     /// Whether the pod arrived on the node after the drain began, and stays.
     pub const fn has_returned(&self) -> bool {
         matches!(self.disposition, Disposition::Stays(StayReason::Returned))
@@ -251,6 +256,6 @@ impl<'a> DrainView<'a> {
 
     /// Returns the pods that must leave the node, including unevictable ones, in eviction order.
     pub fn to_evict(&self) -> impl Iterator<Item = &PodEntry<'a>> {
-        self.entries.iter().filter(|entry| !matches!(entry.disposition, Disposition::Stays(_)))
+        self.entries.iter().filter(|entry| !entry.stays())
     }
 }

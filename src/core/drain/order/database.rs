@@ -6,8 +6,6 @@
 //! primary during the switchover. An evicted primary refuses new connections until its last one closes, and only the
 //! operator recreates an instance and labels the new primary for the Service.
 //!
-//! The cordon makes the operator switch over, but not while a standby shares the primary's node.
-//!
 //! | Pod | Is evicted when |
 //! |---|---|
 //! | a standby | the database serves writes, and its other instances are Ready, except those that wait for this node |

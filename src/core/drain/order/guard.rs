@@ -173,7 +173,7 @@ fn wait_among<'p>(
             Some(WaitReason::LastReplica {
                 workload: name.to_owned(),
                 why: format!("pod {} is not Ready ({})", other.metadata.name, other.not_ready_reason()),
-                is_hopeless: all_exist && others.iter().all(|other| keeps_crashing(other, now)),
+                is_hopeless: all_exist && others.iter().all(|other| has_lasting_fault(other, now)),
             })
         }
         None if others.is_empty() => wait("no replacement exists yet".to_owned()),
@@ -188,7 +188,7 @@ fn has_no_place(pod: &Pod, now: Timestamp) -> bool {
 }
 
 /// Whether the replica crashes or cannot start, and has had its time to recover.
-fn keeps_crashing(pod: &Pod, now: Timestamp) -> bool {
+fn has_lasting_fault(pod: &Pod, now: Timestamp) -> bool {
     Fault::find(pod, now).is_some_and(|fault| fault != Fault::Unready) && is_unready_for(pod, CRASHING_SECONDS, now)
 }
 

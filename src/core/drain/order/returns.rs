@@ -95,7 +95,7 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
         .facts
         .volumes_in_use(entry.pod)
         .find(|volume| volume.exclusive && volume.csi_driver.as_deref() == Some(PersistentVolume::LONGHORN_DRIVER))?;
-    if !view.to_evict().any(is_instance_manager) {
+    if !view.to_evict().any(is_longhorn_storage_pod) {
         return None;
     }
     Some(format!(
@@ -104,7 +104,7 @@ fn holds_instance_manager(view: &DrainView<'_>, entry: &PodEntry<'_>) -> Option<
     ))
 }
 
-fn is_instance_manager(entry: &PodEntry<'_>) -> bool {
+fn is_longhorn_storage_pod(entry: &PodEntry<'_>) -> bool {
     entry.operator == Some(Operator::Longhorn) && entry.wave().is_some_and(|wave| wave.kind == WaveKind::Storage)
 }
 

@@ -257,10 +257,6 @@ fn may_have_host_name(pod: &Pod, name: &str) -> bool {
     name == pod.metadata.name || !pod.is_controlled_by("StatefulSet")
 }
 
-const fn stays(entry: &PodEntry<'_>) -> bool {
-    matches!(entry.disposition, Disposition::Stays(_))
-}
-
 /// Whether the client leaves, and does not have to wait for the server in turn.
 fn can_precede(client: &PodEntry<'_>, server: &PodEntry<'_>) -> bool {
     let is_last = matches!(client.position().kind, WaveKind::Storage | WaveKind::Own);
@@ -268,7 +264,7 @@ fn can_precede(client: &PodEntry<'_>, server: &PodEntry<'_>) -> bool {
     // The budget would wait for the client's replacement, which needs the node.
     let exhausts_budget =
         client.pinned && matches!(client.queue, EvictionQueue::Budget(_)) && client.queue == server.queue;
-    !stays(client) && (stays(server) || !(is_last || is_sibling || exhausts_budget))
+    !client.stays() && (server.stays() || !(is_last || is_sibling || exhausts_budget))
 }
 
 /// Whether a chain of clients and their servers leads from one pod to another.

@@ -1,7 +1,7 @@
 //! Selects the pods that the guard for the last Ready replica applies to.
 
 use super::rules::Treatment;
-use crate::api::names::LABEL_DNS;
+use crate::api::names;
 use crate::config::{Settings, Then};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
@@ -27,8 +27,7 @@ pub(in crate::drain) fn is_dns(pod: &Pod, treatment: &Treatment, settings: &Sett
 
 /// Whether the pod serves cluster DNS.
 pub(in crate::drain) fn serves_dns(pod: &Pod, settings: &Settings) -> bool {
-    pod.metadata.namespace == settings.coredns.namespace
-        && pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
+    pod.metadata.namespace == settings.coredns.namespace && names::is_dns(&pod.metadata.labels)
 }
 
 /// The namespaces that the guard needs for these pods. They can repeat.

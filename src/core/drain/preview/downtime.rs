@@ -29,7 +29,6 @@ use crate::drain::order::servers::clients_of_node;
 use crate::drain::placement::capacity::FreeCapacity;
 use crate::drain::placement::destination::Destination;
 use crate::drain::placement::node_content::fails_elsewhere;
-use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::workload::workload_of;
 use crate::facts::cnpg::{self, Database};
 use crate::facts::components::{only_announcing_node, serves_ingresses, services_of};
@@ -206,7 +205,7 @@ fn down_until(
     reboots: bool,
     has_room: bool,
 ) -> Option<DownUntil> {
-    if !evicts || matches!(entry.disposition, Disposition::Stays(_)) {
+    if !evicts || entry.stays() {
         return reboots.then_some(DownUntil::NodeReturns);
     }
     if entry.pod.controller.is_none() {

@@ -7,7 +7,6 @@ use crate::api::v1alpha1::PullStatus;
 use crate::drain::model::down_until::DownUntil;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::placement::node_content::other_nodes;
-use crate::drain::pod::classify::Disposition;
 use crate::drain::pod::workload::workload_of;
 use crate::facts::working::is_failing;
 use crate::facts::working::is_in_crash_loop;
@@ -100,7 +99,7 @@ fn has_space(node: &Node) -> bool {
 
 /// The nodes on which a pod can start again, among those that are `usable`.
 fn nodes_of<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>, evicts: bool, usable: fn(&Node) -> bool) -> Vec<&'a Node> {
-    let is_evicted = evicts && !matches!(entry.disposition, Disposition::Stays(_));
+    let is_evicted = evicts && !entry.stays();
     let mut nodes: Vec<&Node> = other_nodes(view, entry).filter(|node| is_evicted && usable(node)).collect();
     if nodes.is_empty() {
         // It starts again on its own node, which has its images. With policy `Always`, it still needs the registry.

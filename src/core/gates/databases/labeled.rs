@@ -24,8 +24,7 @@ pub(super) fn check<'a>(check: &mut Check<'a>, input: &'a GateInput<'a>) {
     let other_runs = OtherRuns::from_input(input);
     for database in &input.settings.databases {
         let selected_pods = pods.items.iter().copied().filter(|pod| {
-            let selected =
-                pod.metadata.namespace == database.namespace && database.pods.selector().matches(&pod.metadata.labels);
+            let selected = database.selects(&pod.metadata.namespace, &pod.metadata.labels);
             // Helm charts give their backup Jobs the labels of the database.
             selected && !pod.is_controlled_by("Job") && !pod.is_finished()
         });

@@ -85,7 +85,7 @@ fn switchover_obstacle(input: &GateInput<'_>, view: &DrainView<'_>, leader: &Pod
         return Some("it ignores the cordon of a node labeled master=true".to_owned());
     }
     let standbys: Vec<&Pod> = input.facts.other_pods.valid().filter(|pod| is_standby_of(leader.pod, pod)).collect();
-    if standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !is_pinned(view, pod)) {
+    if standbys.is_empty() || standbys.iter().any(|pod| pod.is_ready() && !has_pinned_entry(view, pod)) {
         return None;
     }
     Some("no Ready standby can run on another node".to_owned())
@@ -97,6 +97,6 @@ fn is_standby_of(leader: &Pod, pod: &Pod) -> bool {
         && pod.controller == leader.controller
 }
 
-fn is_pinned(view: &DrainView<'_>, pod: &Pod) -> bool {
+fn has_pinned_entry(view: &DrainView<'_>, pod: &Pod) -> bool {
     view.entries.iter().any(|entry| entry.pinned && entry.pod.metadata == pod.metadata)
 }

@@ -140,13 +140,13 @@ pub(super) fn replicated_claims<'a>(input: &'a GateInput<'a>) -> BTreeMap<String
 fn configured_database(input: &GateInput<'_>, pod: &Pod) -> Option<(String, i64)> {
     let Metadata { namespace, labels, .. } = &pod.metadata;
     let mut all = input.settings.databases.iter();
-    let database = all.find(|database| database.namespace == *namespace && database.pods.selector().matches(labels))?;
+    let database = all.find(|database| database.selects(namespace, labels))?;
     Some((format!("database {} in {namespace}", database.pods), i64::try_from(database.instances).ok()?))
 }
 
 /// The name and size of the pod's PostgreSQL cluster, if all its instances are Ready.
 fn ready_cluster(clusters: &[&Cluster], pod: &Pod) -> Option<(String, i64)> {
-    let cluster = clusters.iter().find(|cluster| is_owned_by(pod, "Cluster", &cluster.metadata))?;
+    let cluster = clusters.iter().find(|cluster| pod.is_owned_by("Cluster", &cluster.metadata))?;
     if cluster.ready_instances < cluster.instances {
         return None;
     }
@@ -155,16 +155,11 @@ fn ready_cluster(clusters: &[&Cluster], pod: &Pod) -> Option<(String, i64)> {
 
 /// The name and size of the pod's StatefulSet, if all its replicas are Ready.
 fn ready_stateful_set(sets: &[&StatefulSet], pod: &Pod) -> Option<(String, i64)> {
-    let set = sets.iter().find(|set| is_owned_by(pod, "StatefulSet", &set.metadata))?;
+    let set = sets.iter().find(|set| pod.is_owned_by("StatefulSet", &set.metadata))?;
     if set.ready_replicas < set.replicas {
         return None;
     }
     Some((format!("StatefulSet {}", set.metadata.full_name()), set.replicas))
-}
-
-fn is_owned_by(pod: &Pod, kind: &str, controller: &Metadata) -> bool {
-    controller.namespace == pod.metadata.namespace
-        && pod.controller.as_ref().is_some_and(|owner| owner.kind == kind && owner.name == controller.name)
 }
 
 /// The items of a source that is readable and not stale.

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Subject};
 use crate::facts::network::{Plugin, is_cilium};
+use crate::facts::working::readiness_changed;
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
 use crate::gates::support::nodes;
+use crate::gates::support::nodes::is_other_worker;
 use crate::gates::support::parallel::tolerated_failures;
 use crate::gates::{Check, GateInput, Problem};
 
@@ -106,7 +108,7 @@ impl<'a> AgentChecker<'a> {
         }
         let object = pod.metadata.subject("Pod");
         let returned = self.input.run.and_then(|run| run.returned_at);
-        let since = ready_condition(pod).and_then(|condition| condition.last_transition);
+        let since = readiness_changed(pod);
         let (Some(since), Some(returned)) = (since, returned) else {
             let message = format!("cannot determine when the {} agent on {node} became Ready", plugin.name);
             let evidence = Evidence::new(object, "status.conditions[Ready].lastTransitionTime", "missing", "a time");
@@ -250,17 +252,13 @@ impl<'a> AgentChecker<'a> {
         }
     }
 
-    /// Only the failure of such a node can be tolerated.
     fn is_other_worker(&self, name: &str) -> bool {
-        name != self.input.target && self.checked.get(name).is_some_and(|node| !node.is_server(self.input.settings))
+        self.checked.get(name).is_some_and(|node| is_other_worker(self.input, node))
     }
 }
 
 fn is_agent_of(daemon_set: &DaemonSet, pod: &Pod) -> bool {
-    let owner = pod.controller.as_ref();
-    pod.metadata.namespace == daemon_set.metadata.namespace
-        && owner.is_some_and(|owner| owner.kind == "DaemonSet" && owner.name == daemon_set.metadata.name)
-        && !pod.is_finished()
+    pod.is_owned_by("DaemonSet", &daemon_set.metadata) && !pod.is_finished()
 }
 
 fn ready_condition(pod: &Pod) -> Option<&Condition> {

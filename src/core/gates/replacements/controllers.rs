@@ -84,8 +84,5 @@ fn check_replica_set(check: &mut Check<'_>, set: &ReplicaSet, evicted: &[&PodEnt
 }
 
 fn is_ready_member(pod: &Pod, set: &ReplicaSet) -> bool {
-    pod.is_ready()
-        && pod.is_controlled_by("ReplicaSet")
-        && pod.metadata.namespace == set.metadata.namespace
-        && pod.controller.as_ref().is_some_and(|owner| owner.name == set.metadata.name)
+    pod.is_ready() && pod.is_owned_by("ReplicaSet", &set.metadata)
 }

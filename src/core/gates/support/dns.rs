@@ -13,8 +13,7 @@ use std::collections::BTreeSet;
 use super::baseline::is_no_lower;
 use super::listing::{Listing, read_built_in};
 use super::nodes;
-use crate::api::meta::selector::Labels;
-use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
+use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME, is_dns};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Subject};
 use crate::facts::{Deployment, Endpoint, EndpointSlice, Facts, Lease, Node, Pod, Service, TriState};
 use crate::gates::{Check, GateInput, Problem};
@@ -195,11 +194,6 @@ pub(crate) fn deployments<'a>(
 fn serves_dns(deployment: &Deployment, services: &Listing<'_, Service>) -> bool {
     let labels = &deployment.pod_labels;
     is_dns(labels) || services.items.iter().any(|service| service.selects(labels))
-}
-
-fn is_dns(labels: &Labels) -> bool {
-    // Match the exact value: `node-local-dns` is only a cache, and `kube-dns-autoscaler` is not a DNS server.
-    labels.get(LABEL_DNS.0).is_some_and(|value| value == LABEL_DNS.1)
 }
 
 fn slices<'a>(

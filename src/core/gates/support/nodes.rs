@@ -112,3 +112,8 @@ pub(crate) fn others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a N
         .filter(|node| node.metadata.name != input.target && !node.is_ignored(input.settings))
         .collect()
 }
+
+/// Only the failure of such a node can be tolerated.
+pub(crate) fn is_other_worker(input: &GateInput<'_>, node: &Node) -> bool {
+    !node.is_server(input.settings) && node.metadata.name != input.target
+}

@@ -11,6 +11,7 @@ use crate::api::meta::selector::LabelSelector;
 use crate::api::{Evidence, GateId, Reason, SourceId, Subject};
 use crate::config::Then;
 use crate::drain::{Destination, DrainView, LostWebhook, ReturnCause, lost_webhooks, webhooks_near};
+use crate::facts::working::readiness_changed;
 use crate::facts::{Listed, Node, PersistentVolume, Pod};
 use crate::gates::support::reading::required;
 use crate::gates::{Check, GateInput, Problem};
@@ -171,8 +172,7 @@ fn stalled_shares(check: &mut Check<'_>, input: &GateInput<'_>, moving: &[&Pod])
 }
 
 fn is_unready_for_long(input: &GateInput<'_>, pod: &Pod) -> bool {
-    let since =
-        pod.conditions.iter().find(|condition| condition.kind == "Ready").and_then(|ready| ready.last_transition);
+    let since = readiness_changed(pod);
     since.is_some_and(|since| input.now.duration_since(since).as_secs() > STALLED_SECONDS)
 }
 

@@ -5,8 +5,8 @@ mod tests;
 
 use crate::api::{Evidence, Fix, Moment, Reason, SourceId, Status, Strategy, Subject, Trigger, reboot_command};
 use crate::drain::{
-    CannotStay, Disposition, DrainView, EvictionHarm, EvictionQueue, PodEntry, ReplacementCheck, missing_for_start,
-    own_state, protection, rule_in_words,
+    CannotStay, DrainView, EvictionHarm, EvictionQueue, PodEntry, ReplacementCheck, missing_for_start, own_state,
+    protection, rule_in_words,
 };
 use crate::facts::{Observation, Pod};
 use crate::gates::support::listing::read_built_in;
@@ -23,7 +23,7 @@ fn stopped<'v, 'a>(input: &GateInput<'_>, view: &'v DrainView<'a>) -> Vec<&'v Po
 
 /// Whether the maintenance has a drain that removes the pod.
 pub(super) fn is_evicted(input: &GateInput<'_>, entry: &PodEntry<'_>) -> bool {
-    input.strategy == Strategy::Drain && !matches!(entry.disposition, Disposition::Stays(_))
+    input.strategy == Strategy::Drain && !entry.stays()
 }
 
 /// The pods that are not on the target. Only a small cluster lists them all.

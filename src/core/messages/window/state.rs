@@ -9,7 +9,7 @@ use crate::facts::Facts;
 use crate::facts::kernels::Kernels;
 use crate::failures::{Failure, Failures, State};
 use crate::messages::waiting::overdue_subject;
-use crate::messages::window_results::{NodeResult, Results, WindowInput, WindowRun, window_report_name};
+use crate::messages::window_results::{Results, WindowInput, WindowRun, window_report_name};
 use crate::messages::{Notification, blockers};
 use crate::text::{few, list};
 
@@ -44,7 +44,7 @@ pub(super) fn add(
     }
 
     if !report.content.needs_action {
-        if is_fine && results.skipped.is_empty() && results.last_runs().into_iter().all(is_verified) {
+        if is_fine && results.skipped.is_empty() && results.last_runs().into_iter().all(WindowRun::is_verified) {
             report = report.attention(Attention::Never);
         }
         return failures.tell(report, |_| false);
@@ -54,10 +54,6 @@ pub(super) fn add(
     short.lines.extend(lines);
     let short = short.step("Details", &command!("maint report {}", window_report_name(input.span)));
     failures.tell(report.short(short), |failure| is_subject(failure, results))
-}
-
-fn is_verified(run: &WindowRun<'_>) -> bool {
-    NodeResult::from_run(&run.reported) == NodeResult::Verified
 }
 
 /// Whether a report that needs the user is about this failure.

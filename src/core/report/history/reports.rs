@@ -1,9 +1,8 @@
 //! The reports that are kept of a long list.
 
 use super::{Selection, newest, oldest};
-use crate::api::Verdict;
 use crate::api::v1alpha1::{MaintenanceReport, OutboxEntry};
-use crate::monitor::{is_monitor_report, verdict_of};
+use crate::monitor::is_open_report;
 
 /// A list of at most this many reports stays complete.
 const MAX_COMPLETE: usize = 500;
@@ -34,7 +33,7 @@ pub fn thin_reports(reports: &mut Vec<MaintenanceReport>, is_wanted: impl Fn(&Ma
         let created = report.metadata.creation_timestamp.as_ref().map(|created| created.0);
         let ended = report.spec.window.as_ref().and_then(|window| window.ends_at.instant());
         let mut add = |series, limit, rank| selection.add(series, limit, rank, position);
-        if is_wanted(report) || (is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear)) {
+        if is_wanted(report) || is_open_report(report) {
             add(Series::Required, usize::MAX, None);
         }
         add(Series::Oldest(report.spec.kind.as_str()), OLDEST, oldest(ended.or(created)));

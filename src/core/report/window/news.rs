@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use jiff::civil::Weekday;
 
-use super::{NodeResult, Results, WindowInput, belongs_to, night};
+use super::{Results, WindowInput, belongs_to, night};
 use crate::api::host::REBOOT_REQUIRED;
 use crate::api::stored_text::lines_before_advice;
 use crate::api::v1alpha1::{Content, Maintenance, MaintenanceReport};
@@ -73,8 +73,7 @@ fn problems(
 ) -> Vec<ProblemKey> {
     let mut keys = Vec::new();
     for run in &results.runs {
-        let has_step = NodeResult::from_run(&run.reported) != NodeResult::Verified
-            && run.maintenance.next_steps().iter().any(|step| step.required);
+        let has_step = !run.is_verified() && run.maintenance.next_steps().iter().any(|step| step.required);
         let mut status = run.maintenance.status.iter();
         if has_step || status.any(|status| !status.unrecovered.is_empty() || !status.regressions.is_empty()) {
             keys.push(of_run(run.maintenance));

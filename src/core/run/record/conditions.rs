@@ -77,8 +77,7 @@ fn gates_passed(phase: Phase, status: &MaintenanceStatus) -> &'static str {
 
 /// The `KubeletReachable` status. In Held it follows the findings, because a node that has not returned was not probed.
 fn reachable(phase: Phase, status: &MaintenanceStatus) -> &'static str {
-    let broken =
-        status.findings.iter().any(|finding| finding.gate == GateId::KubeletReachability.as_str() && finding.blocks());
+    let broken = status.is_blocked_by(GateId::KubeletReachability);
     match phase {
         Phase::Uncordoning | Phase::Settling | Phase::Succeeded if status.accepted_by.is_empty() && !broken => "True",
         Phase::Held | Phase::Verifying | Phase::Settling | Phase::Succeeded if broken => "False",

@@ -109,12 +109,8 @@ pub fn awaited_sources(status: &MaintenanceStatus) -> Vec<SourceId> {
     }
 
     let awaited =
-        GateId::ALL.iter().copied().filter(|gate| *gate != GateId::KubeletReachability && has_blocked(status, *gate));
+        GateId::ALL.iter().copied().filter(|gate| *gate != GateId::KubeletReachability && status.is_blocked_by(*gate));
     awaited.filter_map(spec_of).flat_map(|gate| gate.reads_at(Moment::Verify)).collect()
-}
-
-fn has_blocked(status: &MaintenanceStatus, gate: GateId) -> bool {
-    status.findings.iter().any(|found| found.gate == gate.as_str() && found.blocks())
 }
 
 fn is_allowed(run: &Run<'_>, node: &Node) -> bool {

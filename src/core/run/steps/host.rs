@@ -251,7 +251,7 @@ fn is_due(run: &Run<'_>) -> bool {
     let Some(examined) = active(&run.status).and_then(|host| host.examined_at.as_ref()?.instant()) else { return true };
     let entered = run.status.step_started_at.as_ref().and_then(Time::instant).unwrap_or(examined);
     let pause = pause_after(examined.duration_since(entered));
-    let blocks = run.status.findings.iter().any(|finding| finding.gate == GATE.id.as_str() && finding.blocks());
+    let blocks = run.status.is_blocked_by(GATE.id);
     match run.status.phase.effective() {
         _ if blocks => !is_newer_than(run, pause),
         Phase::Draining => !is_newer_than(run, DRAIN_RENEW_SECONDS),

@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::names::LABEL_DNS;
+use crate::api::names;
 use crate::config::{Database, Settings};
 use crate::facts::{Facts, Metadata, OwnerReference, Pod, PodDisruptionBudget, ReplicaSet, StatefulSet};
 use crate::mutant;
@@ -82,7 +82,7 @@ impl<'a> Quorums<'a> {
         quorums
     }
 
-    /// Adds the members that a node had before its drain. A group without a pod on the node spares none.
+    /// Adds the members that a node had before its drain. A group that has no pod in the facts any more spares none.
     #[must_use]
     pub fn with_evicted(mut self, node: &'a str, before: &Members) -> Self {
         let members = self.members.entry(node).or_default();
@@ -126,8 +126,7 @@ impl<'a> Quorums<'a> {
 /// The pod's groups that two runs never share.
 fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     let Metadata { namespace, labels, .. } = &pod.metadata;
-    let is_dns =
-        *namespace == settings.coredns.namespace && labels.get(LABEL_DNS.0).is_some_and(|app| app == LABEL_DNS.1);
+    let is_dns = *namespace == settings.coredns.namespace && names::is_dns(labels);
     let mut groups = Vec::new();
     if is_dns {
         groups.push(DNS.to_owned());
@@ -146,7 +145,7 @@ fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
 
 fn is_instance_of(database: &Database, pod: &Pod) -> bool {
     let Metadata { namespace, labels, .. } = &pod.metadata;
-    database.namespace == *namespace && database.pods.selector().matches(labels) && !pod.is_controlled_by("Job")
+    database.selects(namespace, labels) && !pod.is_controlled_by("Job")
 }
 
 /// The controllers by namespace and name, and the budgets by namespace.

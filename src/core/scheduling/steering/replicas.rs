@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Phase;
-use crate::api::names::LABEL_DNS;
+use crate::api::names::is_dns;
 use crate::drain::workload_of;
 use crate::facts::{Constraints, Facts, Item, Node, Observation, Pod, Resources, Spreading, Taints};
 
@@ -220,9 +220,5 @@ fn is_replica(pod: &Pod) -> bool {
 
 /// The pods of DNS are siblings whatever their controllers.
 fn are_siblings(pod: &Pod, other: &Pod) -> bool {
-    workload_of(pod) == workload_of(other) || (is_dns(pod) && is_dns(other))
-}
-
-fn is_dns(pod: &Pod) -> bool {
-    pod.metadata.labels.get(LABEL_DNS.0).is_some_and(|name| name == LABEL_DNS.1)
+    workload_of(pod) == workload_of(other) || (is_dns(&pod.metadata.labels) && is_dns(&other.metadata.labels))
 }

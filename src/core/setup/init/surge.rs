@@ -42,7 +42,7 @@ impl SurgeOffer {
     /// The offer as a sentence that names at most `limit` workloads.
     pub fn describe(&self, limit: usize) -> String {
         let (number, names) = (text::count(self.0.len(), "Deployment"), text::list(&self.0, limit));
-        format!("{number} with one replica would stay up during a drain: {}.", names)
+        format!("{number} with one replica would stay up during a drain: {names}.")
     }
 }
 

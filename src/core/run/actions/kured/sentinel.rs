@@ -10,7 +10,8 @@ use super::request;
 use crate::api::v1alpha1::Sentinel;
 use crate::api::{Action, Outcome, Phase, Time, Trigger, after};
 use crate::facts::stop::LATE_CREATE_SECONDS;
-use crate::facts::{DaemonSet, Node, Pod, PodPhase};
+use crate::facts::{Node, PodPhase};
+use crate::kured::is_pod_of;
 use crate::kured::{LockLocations, kured_container, sentinel_of};
 use crate::run::actions::failure;
 use crate::run::effect::{Effect, PodRole};
@@ -48,13 +49,9 @@ pub fn host_path(run: &Run<'_>) -> Result<String, String> {
     // Node pools can share a lock and differ in their sentinel: the DaemonSet with a pod on the target comes first.
     let pods = run.kured_pods().unwrap_or_default();
     let kureds = run.input.facts.daemon_sets.valid().filter_map(|set| Some((set, kured_container(set)?)));
-    let (set, container) = kureds.min_by_key(|(set, _)| !owns_any(set, &pods)).ok_or("no DaemonSet runs kured")?;
+    let (set, container) =
+        kureds.min_by_key(|(set, _)| !pods.iter().any(|pod| is_pod_of(set, pod))).ok_or("no DaemonSet runs kured")?;
     sentinel_of(container).map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name()))
-}
-
-fn owns_any(set: &DaemonSet, pods: &[&Pod]) -> bool {
-    let in_namespace = pods.iter().filter(|pod| pod.metadata.namespace == set.metadata.namespace);
-    in_namespace.flat_map(|pod| &pod.controller).any(|owner| owner.name == set.metadata.name)
 }
 
 /// Pending: why a reboot through kured cannot start, if so.
