@@ -52,7 +52,6 @@ pub(super) const GATE: GateSpec = GateSpec {
         SourceId::TargetPods,
         SourceId::PodDisruptionBudgets,
         SourceId::DaemonSets,
-        SourceId::KuredPods,
         SourceId::PersistentVolumes,
         SourceId::OtherPods,
     ],
