@@ -22,7 +22,7 @@ use crate::failures::{self, Failures, WORKLOAD_SOURCES};
 use crate::gates::host::unread_hosts;
 use crate::gates::other_pods::is_small_cluster;
 use crate::messages;
-use crate::messages::window_results::{NodeResult, Results, WindowRun};
+use crate::messages::window_results::{Results, WindowRun};
 
 pub use crate::messages::window_results::{WindowInput, WindowVerdict, window_report_name};
 pub use databases::{WINDOW_READS, shared_nodes};
