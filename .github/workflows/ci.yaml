@@ -1,4 +1,4 @@
-# Runs .ci/run without its stage `nodes`: real nodes need cgroup v1, and hosted runners have only v2.
+# Runs .ci/run without its stage `nodes`. The weekly workflow runs real nodes.
 name: ci
 
 on:

@@ -3,13 +3,14 @@ assert_equal "$(in_hub ip route show default)" ""
 assert_equal "$(in_hub ip -json link | jq -r 'map(select(.flags | index("UP")).ifname) | sort | join(" ")')" "bridge0 lo ${NODES[*]}"
 assert_equal "$(host_sysctls)" "$HOST_SYSCTLS"
 
+if has_cgroup_v2; then root_cgroup=/sys/fs/cgroup; else root_cgroup=/sys/fs/cgroup/memory; fi
 for node in "${NODES[@]}"; do
   # Bits 16, 22 and 25 are CAP_SYS_MODULE, CAP_SYS_BOOT and CAP_SYS_TIME.
   bounding_set=$(on "$node" sed -n 's/^CapBnd:\t//p' /proc/1/status)
   assert_equal "$((0x$bounding_set & (1 << 16 | 1 << 22 | 1 << 25)))" 0
   on "$node" cmp /bin/systemctl "$STATE/node/systemctl"
   on "$node" mountpoint -q /proc/sys/kernel/panic
-  assert_equal "$(on "$node" stat -c %i /sys/fs/cgroup/memory)" "$(stat -c %i "$(grep /memory/ "$STATE/cgroups")-$node")"
+  assert_equal "$(on "$node" stat -c %i "$root_cgroup")" "$(stat -c %i "$(memory_cgroup "$node")")"
 done
 
 # Elsewhere, a kubeconfig fails before its client connects. The namespace is empty, so a broken guard sends nothing either.

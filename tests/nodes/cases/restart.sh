@@ -1,5 +1,5 @@
 # A test of the harness. SIGKILL leaves no process of the cluster, and the next start removes the rest.
-cgroup=$(grep /memory/ "$STATE/cgroups")-worker1
+cgroup=$(memory_cgroup worker1)
 no_process_is_left() { assert_equal "$(find "$cgroup" -name cgroup.procs -exec cat {} +)" ""; }
 inode=$(stat -c %i "$cgroup")
 

@@ -4,6 +4,7 @@ umask 022
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 ROOT=$(cd "$HERE/../.." && pwd)
 source "$HERE/lib/common.sh"
+source "$HERE/lib/cgroups.sh"
 source "$HERE/lib/host.sh"
 source "$HERE/lib/images.sh"
 source "$HERE/lib/lifecycle.sh"

@@ -80,11 +80,3 @@ power_on() {
   local node
   for node; do rm "$STATE/$node/power/off"; done
 }
-
-# remove_cgroups NODE
-remove_cgroups() {
-  local prefix
-  while read -r prefix; do
-    [[ ! -d $prefix-$1 ]] || wait_until 30 find "$prefix-$1" -depth -type d -delete
-  done <"$STATE/cgroups"
-}

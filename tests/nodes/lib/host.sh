@@ -17,10 +17,7 @@ missing_packages() {
 # What no package can provide.
 check_kernel() {
   [[ $(uname -sm) == "Linux x86_64" ]] || fail "real nodes need Linux on x86_64; this host is $(uname -sm)"
-  # A newer distribution may ignore the option: systemd does from version 256.
-  [[ -e /sys/fs/cgroup/memory/cgroup.procs ]] ||
-    fail "real nodes need cgroup v1, which this host lacks. A virtual machine with Debian 12 has it if its kernel's" \
-      "command line has systemd.unified_cgroup_hierarchy=0: see tests/nodes/README.md"
+  check_cgroups
 }
 
 check_host() {
@@ -32,14 +29,4 @@ check_host() {
   missing=$(missing_packages | xargs)
   [[ -z $missing ]] || fail "packages are missing: apt-get install $missing"
   unshare --net --mount --pid --cgroup --fork true || fail "this host does not allow new namespaces"
-}
-
-# One line per hierarchy: the prefix of the nodes' cgroups, which are children of the caller's.
-cgroup_prefixes() {
-  local controllers own root
-  while IFS=: read -r _ controllers own; do
-    controllers=${controllers#name=}
-    root=/sys/fs/cgroup/${controllers:-unified}
-    [[ ! -d $root ]] || echo "$root${own%/}/maint-nodes"
-  done </proc/self/cgroup
 }

@@ -38,7 +38,7 @@ cluster_up() {
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || copy_longhorn
   [[ -z ${MAINT_TEST_CNPG:-} ]] || copy_cnpg
   started=$SECONDS
-  cgroup_prefixes >"$STATE/cgroups"
+  prepare_cgroups
   set_down_seconds "${MAINT_TEST_DOWN_SECONDS:-5}"
   create_receiver_certificate
   if is_k3s; then start_k3s; else start_kubeadm; fi
