@@ -300,7 +300,7 @@ macro_rules! reason_table {
         DisruptionBudgetsOverlap: Target, No, Protected, [], "at most one PodDisruptionBudget for the pod";
         /// A PodDisruptionBudget allows no eviction until it or its workload is changed.
         DisruptionBudgetPermanent: Target, No, Protected, [],
-            "more replicas, or a PodDisruptionBudget that allows one eviction";
+            "a PodDisruptionBudget that allows one eviction";
         /// A PodDisruptionBudget currently allows no eviction.
         DisruptionBudgetExhausted: Target, Perhaps, Protected, [InDrainPlan],
             "more Ready pods under the PodDisruptionBudget";

@@ -11,6 +11,7 @@ use crate::drain::model::refusal::{ALLOW_UNHEALTHY, Refusal};
 use crate::drain::model::surge_state::Surge;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::pod::operator::Operator;
+use crate::facts::UnhealthyPolicy;
 use crate::facts::{Pod, PodDisruptionBudget};
 use crate::text::command::Command;
 use crate::text::count;
@@ -378,10 +379,17 @@ fn relaxation(view: &DrainView<'_>, budget: &PodDisruptionBudget, entries: &[&Po
         return None;
     }
 
-    let patch = serde_json::json!({"spec": {"minAvailable": null, "maxUnavailable": 1}});
+    let mut patch = serde_json::json!({"spec": {"minAvailable": null, "maxUnavailable": 1}});
+    let mut change = "set spec.maxUnavailable to 1 and remove spec.minAvailable";
+    // A pod that is not Ready uses up that one disruption, so the API server would still refuse its eviction.
+    let has_unready_pod = entries.iter().any(|entry| entry.pod.is_live() && !entry.pod.has_ready_condition());
+    if has_unready_pod && budget.unhealthy_policy != UnhealthyPolicy::AlwaysAllow {
+        patch["spec"]["unhealthyPodEvictionPolicy"] = "AlwaysAllow".into();
+        change = "set spec.maxUnavailable to 1 and spec.unhealthyPodEvictionPolicy to AlwaysAllow, and remove spec.minAvailable";
+    }
+
     let [namespace, name] = [&budget.metadata.namespace, &budget.metadata.name].map(|name| crate::text::quoted(name));
     let object = format!("PodDisruptionBudget {}", budget.metadata.full_name());
-    let change = "set spec.maxUnavailable to 1 and remove spec.minAvailable";
     Some(Fix {
         purpose: "to allow the eviction, which takes a workload with one replica down for a while",
         command: command!("kubectl -n {namespace} patch poddisruptionbudget {name} --type merge -p '{patch}'"),

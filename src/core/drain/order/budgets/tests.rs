@@ -360,6 +360,28 @@ fn each_budget_has_a_verdict_and_a_remedy() {
 }
 
 #[test]
+fn the_patch_of_a_budget_also_lets_a_crashing_pod_go() {
+    for (pod, healthy, needs_policy) in [(json!({}), 1, false), (unready(), 0, true)] {
+        let pod = pod_document("web-1", pod);
+        let owner = &pod["metadata"]["ownerReferences"][0];
+        let set = json!({
+            "metadata": {"namespace": "shop", "name": owner["name"], "uid": owner["uid"]},
+            "spec": {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": {"spec": {}}},
+            "status": {"replicas": 1, "readyReplicas": healthy},
+        });
+        let budget = budget_document("web", with(status(0, healthy, 1, 1), json!({"spec": {"minAvailable": 1}})));
+        let mut facts = Cluster { pods: vec![pod], budgets: vec![budget], ..Cluster::default() }.facts(now());
+        facts.replica_sets = crate::testing::valid(&[set]);
+
+        with_view(&facts, &settings(""), now(), |view| {
+            let fix = summaries(view).remove(0).fix.expect("a patch");
+            assert!(fix.command.line().contains(r#""maxUnavailable":1"#), "{fix:?}");
+            assert_eq!(fix.command.line().contains(r#""unhealthyPodEvictionPolicy":"AlwaysAllow""#), needs_policy);
+        });
+    }
+}
+
+#[test]
 fn longhorn_removes_a_sidecar_budget_if_the_drain_detaches_all_volumes() {
     use crate::drain::{EvictionHistory, next_step};
     use crate::gates::testing::{longhorn::longhorn_volume, valid};
