@@ -22,7 +22,7 @@ pub struct ConfigIssue {
     pub reason: Reason,
     /// The problem, phrased to follow `kured on worker2`.
     pub description: String,
-    /// The flag concerned, or `None` for a problem with the image or the DNS policy.
+    /// The flag concerned, or `None` for a problem with the image, the DNS policy or an unknown argument.
     pub flag: Option<Flag>,
     /// The actual value.
     pub value: String,
@@ -36,6 +36,7 @@ impl ConfigIssue {
         match self.flag {
             Some(flag) => format!("--{flag}"),
             None if self.reason == Reason::KuredNotGated => "spec.dnsPolicy".to_owned(),
+            None if self.reason == Reason::KuredSettingUnreadable => "an argument".to_owned(),
             None => "image".to_owned(),
         }
     }
@@ -70,6 +71,9 @@ impl ConfigIssue {
             Some(flag) => format!("set {}: {expected}", flags.describe(flag)),
             None if self.reason == Reason::KuredNotGated => {
                 format!("set {} in the pod template: {expected}", self.field())
+            }
+            None if self.reason == Reason::KuredSettingUnreadable => {
+                format!("remove it from kured's container, or replace it with {expected}")
             }
             None => format!("set the image (chart: image.tag): {expected}"),
         }
@@ -109,13 +113,21 @@ pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp
 }
 
 fn unreadable(problem: &FlagProblem) -> ConfigIssue {
+    let flag = problem.flag.parse().ok();
+    let (value, expected) = if flag.is_none() && problem.flag != ALL_FLAGS {
+        (problem.flag.clone(), "a flag that kured knows")
+    } else {
+        let value = if problem.value.is_empty() { "unknown" } else { &problem.value };
+        (value.to_owned(), "a literal value in the container's arguments")
+    };
+
     ConfigIssue {
         status: Status::Unknown,
         reason: Reason::KuredSettingUnreadable,
         description: format!("has an unreadable flag: {problem}"),
-        flag: problem.flag.parse().ok(),
-        value: if problem.value.is_empty() { "unknown".to_owned() } else { problem.value.clone() },
-        expected: "a literal value in the container's arguments".to_owned(),
+        flag,
+        value,
+        expected: expected.to_owned(),
     }
 }
 

@@ -132,6 +132,15 @@ fn reports_each_bad_flag_once() {
 }
 
 #[test]
+fn an_unknown_flag_is_not_blamed_on_the_image() {
+    let found = lint("1.23.0", &["--new-flag=x"]).remove(0);
+    let flags = Flags::from_container(&Container::default(), None);
+
+    assert_eq!((found.field().as_str(), found.value.as_str()), ("an argument", "new-flag"));
+    assert!(found.remedy(&flags, &Settings::default()).starts_with("remove it from kured's container"));
+}
+
+#[test]
 fn accepts_flags_that_keep_denials() {
     let rows: [&[&str]; 5] = [
         &["--alert-filter-regexp=^RebootRequired$"],
