@@ -108,6 +108,7 @@ impl Sweeper<'_> {
     fn report(&self, facts: &Facts, earlier: &[Sweep]) -> MatrixReport {
         let persisted = state::data_of(facts, self.settings).and_then(|data| data.get(names::STATE_MATRIX_KEY));
         let last_healthy = persisted.and_then(|text| HealthyMatrix::parse(text).ok());
+        let awaited = Vec::from_iter(facts.awaited_nodes());
         let sweeps = Sweeps {
             api_servers: &facts.api_servers,
             matrix: &facts.matrix,
@@ -116,6 +117,7 @@ impl Sweeper<'_> {
             last_healthy: last_healthy.as_ref(),
             only: self.args.node(),
             is_in_run: facts.maintenances.valid().any(MaintenanceSummary::is_past_commit),
+            awaited: &awaited,
         };
         MatrixReport::new(&sweeps, self.observer.source(), self.clock.now())
     }

@@ -59,6 +59,8 @@ pub struct Sweeps<'a> {
     pub only: Option<&'a str>,
     /// Whether a run is past its commit. No other run can start meanwhile.
     pub is_in_run: bool,
+    /// The nodes that a run has taken down, and still waits for.
+    pub awaited: &'a [&'a str],
 }
 
 /// The result of one earlier sweep.
@@ -253,7 +255,16 @@ fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagno
     let ready = reported.map(|node| (node.metadata.name.as_str(), node.is_ready())).collect();
     let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.paths.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&matrix.paths, &Context { ready, histories: courses, partial, is_in_run: sweeps.is_in_run })
+    diagnose(
+        &matrix.paths,
+        &Context {
+            ready,
+            histories: courses,
+            partial,
+            is_in_run: sweeps.is_in_run,
+            awaited: sweeps.awaited.iter().copied().collect(),
+        },
+    )
 }
 
 /// The observed value. If there is none, adds the cause to `problems`.

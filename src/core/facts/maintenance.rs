@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
+use super::{Facts, Fields, Malformed, Metadata, Reboot, Request, RunRecord, TriState};
 use crate::api::v1alpha1::{
     AcceptedFaults, FindingStatus, MaintenanceSpec, MaintenanceStatus, PullStatus, Software, SuspectedKernel,
     WorkloadStatus,
@@ -320,4 +320,12 @@ fn failed_surges(status: &MaintenanceStatus) -> Vec<String> {
     }
     let pods = status.drain.iter().flat_map(|drain| &drain.pods);
     pods.filter(|pod| pod.surges).map(|pod| pod.name.clone()).collect()
+}
+
+impl Facts {
+    /// The nodes that a run has taken down, and still waits for.
+    pub fn awaited_nodes(&self) -> BTreeSet<&str> {
+        let returning = self.maintenances.valid().filter(|run| run.phase == Phase::Returning);
+        returning.map(|run| run.node_name.as_str()).collect()
+    }
 }

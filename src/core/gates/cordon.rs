@@ -5,6 +5,7 @@ use std::fmt;
 use jiff::Timestamp;
 
 use crate::api::names::ANNOTATION_OWNER;
+use crate::api::{Phase, Remediation, SelfResolving};
 use crate::facts::stop::Stop;
 use crate::facts::{Facts, MaintenanceSummary, Node};
 use crate::kured::{NodeLock, NodeLocks};
@@ -140,6 +141,17 @@ impl CordonRemedy<'_> {
             Self::KeepHold => command!("maint release {node} && kubectl uncordon {node}"),
             Self::Uncordon => command!("kubectl uncordon {node}"),
         }
+    }
+
+    /// How the cordon ends, if that may need no user.
+    pub(super) fn outlook(self) -> Option<Remediation> {
+        let (needs, heals) = match self {
+            Self::FollowRun(run) if run.phase == Phase::Held => return None,
+            Self::FollowRun(_) => ("that run to end", SelfResolving::Yes),
+            Self::WaitForKured => ("kured to finish the reboot", SelfResolving::Perhaps),
+            Self::CheckRuns | Self::CheckLock | Self::KeepHold | Self::Uncordon => return None,
+        };
+        Some(Remediation { needs: needs.to_owned(), heals, wait_ends: None })
     }
 
     /// The command, with the reason for it.

@@ -344,7 +344,13 @@ fn report_broken(check: &mut Check<'_>, input: &GateInput<'_>, matrix: &Matrix, 
     let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), path.node.is_ready()));
     let is_in_run = input.run.is_some_and(|run| run.committed_at.is_some())
         || input.facts.maintenances.valid().any(MaintenanceSummary::is_past_commit);
-    let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), is_in_run, ..Context::default() };
+    let mut awaited = input.facts.awaited_nodes();
+    // A run verifies its node when that is back, even if the facts still have its earlier phase.
+    if input.run.is_some() {
+        awaited.remove(input.target);
+    }
+    let context =
+        Context { ready: ready.collect(), partial: matrix.around.is_some(), is_in_run, awaited, ..Context::default() };
     let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
         paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();
     for problem in

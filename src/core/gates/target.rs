@@ -10,6 +10,7 @@
 
 use std::collections::BTreeSet;
 
+use super::cordon::CordonRemedy;
 use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{document, node_exists, required};
@@ -133,7 +134,7 @@ fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &No
     };
     let name = &node.metadata.name;
     let object = Subject::node(name);
-    let (state, advice, evidence) = if let Some((why, field, value)) = node.departure() {
+    let (state, remedy, evidence) = if let Some((why, field, value)) = node.departure() {
         let sign = if field == "spec.taints" { "taint" } else { "since" };
         (format!("{why} ({sign} {value})"), None, Evidence::new(&object, field, value, format!("not {why}")))
     } else if !node.is_cordoned() || (is_own && node.is_cordoned_by_maint()) {
@@ -145,12 +146,17 @@ fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &No
             true => ("spec.unschedulable", format!("true, set by {}", manager(node))),
             false => ("spec.taints", Node::UNSCHEDULABLE_TAINT.to_owned()),
         };
-        (owner.to_string(), Some(remedy.advice(name)), Evidence::new(&object, field, value, "not cordoned"))
+        (owner.to_string(), Some(remedy), Evidence::new(&object, field, value, "not cordoned"))
     };
     match input.trigger {
         Trigger::Unattended => {
-            let advice = advice.map_or_default(|advice| format!(": {advice}"));
-            check.block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
+            let advice = remedy.map_or_default(|remedy| format!(": {}", remedy.advice(name)));
+            let mut problem =
+                Problem::block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
+            if let Some(outlook) = remedy.and_then(CordonRemedy::outlook) {
+                problem = problem.with_outlook(outlook);
+            }
+            check.push(problem);
         }
         Trigger::Manual => {
             let message = format!("node {name} is {state}; a manual run continues and leaves this cordon in place");

@@ -57,6 +57,8 @@ pub struct Context<'a> {
     pub partial: bool,
     /// Whether a committed run waits for the paths. No other run can start meanwhile.
     pub is_in_run: bool,
+    /// The nodes that a run has taken down, and still waits for.
+    pub awaited: BTreeSet<&'a str>,
 }
 
 /// The path from one API server to one node.
@@ -117,6 +119,10 @@ const SHOWN: usize = 5;
 
 /// Appended to any advice that requires an action.
 const NOT_BY_MAINT: &str = "maint does not fix this automatically";
+
+fn wait_for(node: &str) -> String {
+    format!("{node} is being maintained, so wait until it is back")
+}
 
 /// Diagnoses a sweep.
 pub fn diagnose<'a>(paths: impl IntoIterator<Item = &'a PathResult>, context: &'a Context<'a>) -> Diagnosis {
@@ -202,7 +208,14 @@ impl<'a> Analyzer<'a> {
     }
 
     fn broken_group(&self, group: &Group<'_>) -> PathFault {
-        let advice = format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group));
+        let (others, mut explanation) = (self.describe_other_paths(group), self.explain(group));
+        let advice = match self.awaited_node(group) {
+            Some(node) => {
+                explanation.remedy = wait_for(node);
+                format!("{others}{}", wait_for(node))
+            }
+            None => format!("{others}{}; {NOT_BY_MAINT}", self.advice(group)),
+        };
         let shape = match group.pattern {
             Pattern::Pair => Shape::Pair,
             Pattern::Column => Shape::Column,
@@ -210,7 +223,12 @@ impl<'a> Analyzer<'a> {
             Pattern::Everything => Shape::Everything,
         };
         let problem = self.problem(shape, Reason::KubeletUnreachable, self.describe(group), advice, &group.paths);
-        PathFault { explanation: Some(self.explain(group)), ..problem }
+        PathFault { explanation: Some(explanation), ..problem }
+    }
+
+    /// The end of all these paths that is down for a run, if any. A restart would only disturb that run.
+    fn awaited_node<'g>(&self, group: &Group<'g>) -> Option<&'g str> {
+        [group.node, group.server].into_iter().flatten().find(|node| self.context.awaited.contains(node))
     }
 
     /// Describes what is broken.

@@ -45,7 +45,16 @@ fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, PathVerdict, 
 
 fn sweeps<'a>(servers: &'a Observation<Vec<ApiServer>>, matrix: &'a Observation<Matrix>) -> Sweeps<'a> {
     let nodes = &Observation::NotQueried;
-    Sweeps { api_servers: servers, matrix, earlier: &[], nodes, last_healthy: None, only: None, is_in_run: false }
+    Sweeps {
+        api_servers: servers,
+        matrix,
+        earlier: &[],
+        nodes,
+        last_healthy: None,
+        only: None,
+        is_in_run: false,
+        awaited: &[],
+    }
 }
 
 fn known<T>(value: T) -> Observation<T> {

@@ -35,3 +35,21 @@ fn cordon_ownership_requires_every_marker() {
         }
     }
 }
+
+#[test]
+fn the_cordon_of_a_run_needs_a_user_only_if_the_run_is_held_or_has_ended() {
+    for (phase, needs_user) in [("Returning", false), ("Held", true), ("Failed", true)] {
+        let run = json!({
+            "metadata": {"name": "worker2-a", "uid": "u-1", "creationTimestamp": crate::testing::ago(60)},
+            "spec": {"nodeName": "worker2", "scope": "reboot", "trigger": "manual", "action": "kured"},
+            "status": {"phase": phase},
+        });
+        let mut case = Case { trigger: crate::api::Trigger::Unattended, ..Case::default() };
+        case.facts.nodes = known(&[node("worker1"), cordoned_by_maint(), node("worker3")]);
+        case.facts.maintenances = crate::testing::valid(&[run]);
+
+        let finding = case.evaluate(&GATE);
+        assert_eq!(finding.reason, crate::api::Reason::TargetCordonedByOther, "{phase}");
+        assert_eq!(finding.standing().needs_fix(), needs_user, "{phase}");
+    }
+}

@@ -9,7 +9,7 @@ fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnos
     let last = sweeps.last().expect("a sweep");
     let histories = if sweeps.len() > 1 { path_histories(sweeps) } else { BTreeMap::new() };
     let partial = last.paths.len() < last.servers.len() * last.nodes.len();
-    diagnose(&last.paths, &Context { ready: ready.iter().copied().collect(), histories, partial, is_in_run: false })
+    diagnose(&last.paths, &Context { ready: ready.iter().copied().collect(), histories, partial, ..Context::default() })
 }
 
 #[test]
@@ -248,4 +248,17 @@ fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
     }
     assert_eq!(count, 4_096);
     assert_eq!(testing::SERVERS.len(), 3);
+}
+
+#[test]
+fn no_restart_is_advised_for_a_node_that_a_run_waits_for() {
+    let sweep = matrix(&["...xx", "...xx", "...xx"]);
+    let context = Context { awaited: BTreeSet::from(["a4"]), ..Context::default() };
+    let found = diagnose(&sweep.paths, &context).problems;
+
+    let [awaited, other] = found.as_slice() else { panic!("{found:?}") };
+    let remedy = &awaited.explanation.as_ref().expect("an explanation").remedy;
+    assert_eq!(remedy, "a4 is being maintained, so wait until it is back");
+    assert!(awaited.advice.ends_with(remedy), "{}", awaited.advice);
+    assert!(other.advice.contains("try restarting"), "{}", other.advice);
 }
