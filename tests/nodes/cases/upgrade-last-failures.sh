@@ -48,7 +48,8 @@ has_records "$records"
 run_has worker1 '.phase == "Succeeded" and .outcome == "AcceptedUnproven"'
 run_has worker2 '.phase == "Cancelled" and (.unrecovered | map(.object) == ["Deployment shop/left"])'
 run_has worker3 '.phase == "Held" and .outcome == "NotSettled"'
-for name in accepted left holding; do expect 5 "shop/$name" upgraded_maint status; done
+for name in left holding; do expect 5 "shop/$name" upgraded_maint status; done
+has_acceptance
 
 # The held run ends when its workload is back. The finished one still keeps the nodes waiting.
 kubectl -n shop create configmap holding
@@ -61,6 +62,8 @@ kubectl -n shop create configmap left
 wait_until 180 run_has worker2 '.unrecovered == null'
 wait_until 120 upgraded_maint check worker2 --manual
 wait_until 120 upgraded_maint post-check
+# `status` shows it only while nothing needs the user.
+wait_until 120 expect 0 shop/accepted upgraded_maint status
 has_acceptance
 assert_equal "$(kubectl -n shop get deployment accepted -o jsonpath='{.status.readyReplicas}')" ""
 assert_equal "$(for node in "${NODES[@]}"; do boot_id "$node"; done)" "$boots"
