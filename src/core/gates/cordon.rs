@@ -76,6 +76,16 @@ impl<'a> Cordon<'a> {
         Some(Self { owner, remedy })
     }
 
+    /// How the cordon ends, if that may need no user. A run and kured remove only their own.
+    pub(super) fn outlook(&self) -> Option<Remediation> {
+        let (needs, heals) = match (&self.owner, self.remedy) {
+            (CordonOwner::Run(run), _) if run.phase != Phase::Held => ("that run to end", SelfResolving::Yes),
+            (CordonOwner::Kured, CordonRemedy::WaitForKured) => ("kured to finish the reboot", SelfResolving::Perhaps),
+            _ => return None,
+        };
+        Some(Remediation { needs: needs.to_owned(), heals, wait_ends: None })
+    }
+
     /// A sentence about the owner and the remedy.
     pub fn describe(&self, node: &str) -> String {
         format!("node {node} is {}: {}", self.owner, self.remedy.advice(node))
@@ -141,17 +151,6 @@ impl CordonRemedy<'_> {
             Self::KeepHold => command!("maint release {node} && kubectl uncordon {node}"),
             Self::Uncordon => command!("kubectl uncordon {node}"),
         }
-    }
-
-    /// How the cordon ends, if that may need no user.
-    pub(super) fn outlook(self) -> Option<Remediation> {
-        let (needs, heals) = match self {
-            Self::FollowRun(run) if run.phase == Phase::Held => return None,
-            Self::FollowRun(_) => ("that run to end", SelfResolving::Yes),
-            Self::WaitForKured => ("kured to finish the reboot", SelfResolving::Perhaps),
-            Self::CheckRuns | Self::CheckLock | Self::KeepHold | Self::Uncordon => return None,
-        };
-        Some(Remediation { needs: needs.to_owned(), heals, wait_ends: None })
     }
 
     /// The command, with the reason for it.

@@ -10,7 +10,6 @@
 
 use std::collections::BTreeSet;
 
-use super::cordon::CordonRemedy;
 use super::support::batch::nodes_that;
 use super::support::nodes;
 use super::support::reading::{document, node_exists, required};
@@ -134,26 +133,26 @@ fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &No
     };
     let name = &node.metadata.name;
     let object = Subject::node(name);
-    let (state, remedy, evidence) = if let Some((why, field, value)) = node.departure() {
+    let (state, cordon, evidence) = if let Some((why, field, value)) = node.departure() {
         let sign = if field == "spec.taints" { "taint" } else { "since" };
         (format!("{why} ({sign} {value})"), None, Evidence::new(&object, field, value, format!("not {why}")))
     } else if !node.is_cordoned() || (is_own && node.is_cordoned_by_maint()) {
         return;
     } else {
         let locks = NodeLocks::from_facts(input.facts, input.now);
-        let Some(Cordon { owner, remedy }) = Cordon::on_node(node, input.facts, &locks, input.now) else { return };
+        let Some(cordon) = Cordon::on_node(node, input.facts, &locks, input.now) else { return };
         let (field, value) = match node.unschedulable {
             true => ("spec.unschedulable", format!("true, set by {}", manager(node))),
             false => ("spec.taints", Node::UNSCHEDULABLE_TAINT.to_owned()),
         };
-        (owner.to_string(), Some(remedy), Evidence::new(&object, field, value, "not cordoned"))
+        (cordon.owner.to_string(), Some(cordon), Evidence::new(&object, field, value, "not cordoned"))
     };
     match input.trigger {
         Trigger::Unattended => {
-            let advice = remedy.map_or_default(|remedy| format!(": {}", remedy.advice(name)));
+            let advice = cordon.as_ref().map_or_default(|cordon| format!(": {}", cordon.remedy.advice(name)));
             let mut problem =
                 Problem::block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
-            if let Some(outlook) = remedy.and_then(CordonRemedy::outlook) {
+            if let Some(outlook) = cordon.as_ref().and_then(Cordon::outlook) {
                 problem = problem.with_outlook(outlook);
             }
             check.push(problem);

@@ -37,19 +37,28 @@ fn cordon_ownership_requires_every_marker() {
 }
 
 #[test]
-fn the_cordon_of_a_run_needs_a_user_only_if_the_run_is_held_or_has_ended() {
-    for (phase, needs_user) in [("Returning", false), ("Held", true), ("Failed", true)] {
+fn a_cordon_needs_no_user_only_if_its_own_run_is_at_work() {
+    let rows = [
+        ("Returning", "maint", false),
+        ("Held", "maint", true),
+        ("Failed", "maint", true),
+        // A manual run leaves an earlier cordon in place.
+        ("Returning", "kubectl-cordon", true),
+    ];
+    for (phase, manager, needs_user) in rows {
+        let mut cordoned = cordoned_by_maint();
+        cordoned["metadata"]["managedFields"][0]["manager"] = json!(manager);
         let run = json!({
             "metadata": {"name": "worker2-a", "uid": "u-1", "creationTimestamp": crate::testing::ago(60)},
             "spec": {"nodeName": "worker2", "scope": "reboot", "trigger": "manual", "action": "kured"},
             "status": {"phase": phase},
         });
         let mut case = Case { trigger: crate::api::Trigger::Unattended, ..Case::default() };
-        case.facts.nodes = known(&[node("worker1"), cordoned_by_maint(), node("worker3")]);
+        case.facts.nodes = known(&[node("worker1"), cordoned, node("worker3")]);
         case.facts.maintenances = crate::testing::valid(&[run]);
 
         let finding = case.evaluate(&GATE);
         assert_eq!(finding.reason, crate::api::Reason::TargetCordonedByOther, "{phase}");
-        assert_eq!(finding.standing().needs_fix(), needs_user, "{phase}");
+        assert_eq!(finding.standing().needs_fix(), needs_user, "{phase} {manager}");
     }
 }
