@@ -196,9 +196,15 @@ impl<'a> Analyzer<'a> {
 
     fn server_down(&self, server: &str, row: &[&PathResult]) -> PathFault {
         let what = format!("API server {server} does not respond, so no kubelet is reachable through it");
-        let advice = format!("restore the API server; {NOT_BY_MAINT}");
+        let (advice, remedy) = if self.context.awaited.contains(server) {
+            (wait_for(server), wait_for(server))
+        } else {
+            (
+                format!("restore the API server; {NOT_BY_MAINT}"),
+                format!("check that {server} is up and that its API server runs"),
+            )
+        };
         let paths: Vec<(&str, &str)> = row.iter().map(|path| path.path()).collect();
-        let remedy = format!("check that {server} is up and that its API server runs");
         let explanation = Some(explain::parts(format!("API server {server} does not respond"), what.clone(), remedy));
         PathFault { explanation, ..self.problem(Shape::ServerDown, Reason::APIServerUnreachable, what, advice, &paths) }
     }

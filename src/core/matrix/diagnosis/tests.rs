@@ -262,3 +262,19 @@ fn no_restart_is_advised_for_a_node_that_a_run_waits_for() {
     assert!(awaited.advice.ends_with(remedy), "{}", awaited.advice);
     assert!(other.advice.contains("try restarting"), "{}", other.advice);
 }
+
+#[test]
+fn an_api_server_that_a_run_waits_for_needs_no_repair() {
+    let sweep = matrix(&["ddd", "x..", "x.."]);
+    let context = Context { awaited: BTreeSet::from(["s1"]), ..Context::default() };
+    let found = diagnose(&sweep.paths, &context).problems;
+
+    assert_eq!(found[0].shape, Shape::ServerDown);
+    for problem in found {
+        assert_eq!(
+            problem.explanation.expect("an explanation").remedy,
+            "s1 is being maintained, so wait until it is back"
+        );
+        assert!(problem.advice.ends_with("so wait until it is back"), "{}", problem.advice);
+    }
+}
