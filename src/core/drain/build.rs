@@ -220,7 +220,7 @@ fn reason_to_leave(pod: &Pod, treatment: &Treatment, facts: &Facts, input: &Drai
         None
     } else if pod.is_own(&input.settings.namespace) && is_pinned(pod, input.node, facts) {
         Some(StayReason::Own)
-    } else if guarded::serves_dns(pod, input.settings) && is_only_node(facts) {
+    } else if pod.serves_dns(&input.settings.coredns.namespace) && is_only_node(facts) {
         Some(StayReason::Dns)
     } else {
         None

@@ -60,7 +60,6 @@ use super::order::servers::{mounts_share_of_node, volume_clients};
 use super::placement::move_cost;
 use super::pod::cannot_stay::CannotStay;
 use super::pod::classify::{Disposition, StayReason};
-use super::pod::guarded::serves_dns;
 use super::pod::loss::{Loss, NodeAddress, NodeDependencies, Weight};
 use super::pod::operator::Operator;
 use super::pod::rules::Treatment;
@@ -278,7 +277,7 @@ fn obstacle_of_pod(view: &DrainView<'_>, entry: &PodEntry<'_>, losses: &[Loss]) 
         Some(CannotStay::VolumeClient)
     } else if mounts_share_of_node(view, pod) {
         Some(CannotStay::OwnShare)
-    } else if serves_dns(pod, view.settings) {
+    } else if pod.serves_dns(&view.settings.coredns.namespace) {
         Some(CannotStay::NeededByRun)
     } else {
         None

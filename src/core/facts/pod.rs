@@ -370,6 +370,11 @@ impl Pod {
         self.metadata.namespace == namespace && self.metadata.labels.get(label).is_some_and(|found| found == value)
     }
 
+    /// Whether the pod serves cluster DNS, whose namespace this is.
+    pub fn serves_dns(&self, namespace: &str) -> bool {
+        self.metadata.namespace == namespace && names::is_dns(&self.metadata.labels)
+    }
+
     /// Whether this object is its controller.
     pub fn is_owned_by(&self, kind: &str, controller: &Metadata) -> bool {
         controller.namespace == self.metadata.namespace

@@ -1,7 +1,6 @@
 //! Selects the pods that the guard for the last Ready replica applies to.
 
 use super::rules::Treatment;
-use crate::api::names;
 use crate::config::{Settings, Then};
 use crate::facts::{Facts, Pod, PodDisruptionBudget};
 
@@ -22,12 +21,7 @@ pub(in crate::drain) fn is_candidate<'b>(
 
 /// Whether the pod serves cluster DNS, so that it is not evicted together with another one.
 pub(in crate::drain) fn is_dns(pod: &Pod, treatment: &Treatment, settings: &Settings) -> bool {
-    treatment.keep_last_replica && serves_dns(pod, settings)
-}
-
-/// Whether the pod serves cluster DNS.
-pub(in crate::drain) fn serves_dns(pod: &Pod, settings: &Settings) -> bool {
-    pod.metadata.namespace == settings.coredns.namespace && names::is_dns(&pod.metadata.labels)
+    treatment.keep_last_replica && pod.serves_dns(&settings.coredns.namespace)
 }
 
 /// The namespaces that the guard needs for these pods. They can repeat.

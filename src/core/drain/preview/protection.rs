@@ -12,7 +12,6 @@ use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::placement::labels::identifying_labels;
 use crate::drain::placement::move_cost;
 use crate::drain::placement::node_content::{claimed_data_paths, data_paths, node_selector};
-use crate::drain::pod::guarded::serves_dns;
 use crate::drain::pod::obstacle::EvictionHarm;
 use crate::drain::pod::workload::{is_same_workload, workload_of};
 use crate::drain::staying::address_of;
@@ -28,7 +27,7 @@ pub fn protection(view: &DrainView<'_>, entry: &PodEntry<'_>, obstacle: &Evictio
         | EvictionHarm::Certificates(_)
         | EvictionHarm::Tainted(_) => None,
         // The replicas of DNS must run on different nodes.
-        _ if serves_dns(entry.pod, view.settings) => None,
+        _ if entry.pod.serves_dns(&view.settings.coredns.namespace) => None,
         _ => pin_workload(view, entry.pod).or_else(|| pin_volume(view, entry.pod)),
     }
 }
@@ -69,7 +68,7 @@ impl fmt::Display for Unpinned {
 pub fn pin_advice(view: &DrainView<'_>) -> Vec<Unpinned> {
     // A pod that cannot stay with its host path blocks its node, and has its pin there. DNS must not be pinned.
     view.disrupted()
-        .filter(|entry| !blocks_its_node(view, entry) && !serves_dns(entry.pod, view.settings))
+        .filter(|entry| !blocks_its_node(view, entry) && !entry.pod.serves_dns(&view.settings.coredns.namespace))
         .filter_map(|entry| unpinned(view, entry))
         .collect()
 }

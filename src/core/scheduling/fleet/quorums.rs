@@ -14,7 +14,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::names;
 use crate::config::{Database, Settings};
 use crate::facts::{Facts, Metadata, OwnerReference, Pod, PodDisruptionBudget, ReplicaSet, StatefulSet};
 use crate::mutant;
@@ -126,9 +125,8 @@ impl<'a> Quorums<'a> {
 /// The pod's groups that two runs never share.
 fn unshared_groups(pod: &Pod, settings: &Settings) -> Vec<String> {
     let Metadata { namespace, labels, .. } = &pod.metadata;
-    let is_dns = *namespace == settings.coredns.namespace && names::is_dns(labels);
     let mut groups = Vec::new();
-    if is_dns {
+    if pod.serves_dns(&settings.coredns.namespace) {
         groups.push(DNS.to_owned());
     }
     if pod.is_own(&settings.namespace) {
