@@ -202,6 +202,9 @@ rules:
   - apiGroups: [""]
     resources: [pods, configmaps]
     verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
   # the leader's Lease; RBAC cannot restrict create by name
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -329,6 +332,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
+  # why no replica leads
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
   # the current leader
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -425,6 +432,9 @@ rules:
   - apiGroups: [""]
     resources: [pods, configmaps]
     verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -486,6 +496,10 @@ rules:
   # the health of maint's replicas
   - apiGroups: [""]
     resources: [pods]
+    verbs: [list]
+  # why no replica leads
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
     verbs: [list]
   # the current leader
   - apiGroups: [coordination.k8s.io]

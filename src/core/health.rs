@@ -5,6 +5,7 @@
 
 mod blocked;
 mod delivery;
+mod egress;
 mod failures;
 mod kured;
 mod lock;
@@ -102,8 +103,8 @@ crate::api::names! {
         /// Level: broken. Reported when the circuit breaker is open. It ends when you run `maint breaker reset`. The
         /// level is unknown if the breaker's state cannot be read.
         BreakerOpen = "breaker-open",
-        /// Level: broken. Reported when no replica renews the Lease. It ends when a replica leads. It is only a warning
-        /// while one replica hands over to another.
+        /// Level: broken. Reported when no replica renews the Lease; it names a NetworkPolicy that can be the cause. It
+        /// ends when a replica leads. It is only a warning while one replica hands over to another.
         NoLeader = "no-leader",
         /// Level: broken. Reported when a replica leads, but has not evaluated a request for a minute. It ends when the
         /// leader evaluates the request. Its log and `maint config check FILE` warn of configured times that prevent
@@ -310,9 +311,15 @@ impl HealthInput<'_> {
     }
 }
 
-/// The sources beyond the [`SOURCES`] that show whether the recorded failures still exist. Usually there are none.
+/// The sources beyond the [`SOURCES`] that show whether the recorded failures still exist, or why no replica leads.
+/// Usually there are none.
 pub fn further_sources(input: &HealthInput<'_>) -> BTreeSet<SourceId> {
-    regressions::sources(input.maintenances).into_iter().chain(failures::sources(input)).collect()
+    let mut sources = BTreeSet::from_iter(regressions::sources(input.maintenances));
+    sources.extend(failures::sources(input));
+    if service::no_leader(input).is_some() {
+        sources.extend([SourceId::NetworkPolicies, SourceId::EndpointSlices]);
+    }
+    sources
 }
 
 /// Finds everything that is wrong.

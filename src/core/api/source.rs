@@ -37,6 +37,8 @@ macro_rules! source_table {
         UnscheduledPods = "unscheduled-pods", unscheduled_pods: Pod, UNSCHEDULED, Direct, Never;
         /// maint's own pods. Read only during a run.
         OwnPods = "own-pods", own_pods: Pod, OWN, Direct, Never;
+        /// The NetworkPolicies of maint's namespace. Read only while no replica leads.
+        NetworkPolicies = "network-policies", network_policies: NetworkPolicy, SPEC, Direct, Never;
         /// The pods that run kured, on all nodes.
         KuredPods = "kured-pods", kured_pods: KuredPod, SPEC, Dependent, Required;
         /// Deployments in the DNS namespace.

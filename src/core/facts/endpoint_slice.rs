@@ -13,6 +13,8 @@ pub struct EndpointSlice {
     pub address_type: String,
     /// `endpoints`; the API writes `null` for none.
     pub endpoints: Vec<Endpoint>,
+    /// `ports[].port`
+    pub ports: Vec<i64>,
 }
 
 /// One endpoint. Absent conditions are resolved as the API defines them.
@@ -78,7 +80,12 @@ impl Source for EndpointSlice {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let mut ports = Vec::new();
+        for port in root.objects("ports")? {
+            ports.extend(port.optional_i64("port")?);
+        }
         Ok(Self {
+            ports,
             metadata: Metadata::decode(root)?,
             address_type: root.optional_str("addressType")?.unwrap_or_default().to_owned(),
             endpoints: root.objects("endpoints")?.iter().map(endpoint).collect::<Result<_, _>>()?,

@@ -1,5 +1,6 @@
 //! The service itself: the halt, the leader, the replicas, and its post-checks and sweeps.
 
+use super::egress::LimitedEgress;
 use super::{HealthEntry, HealthInput, Level, MINUTE, ProblemKind, read_error};
 use crate::api::{NextStep, ReportKind, ShutdownResult, Verdict, names};
 use crate::facts::working::{Fault, Patience};
@@ -109,7 +110,7 @@ pub(super) fn halt_error(input: &HealthInput<'_>) -> Option<String> {
     }
 }
 
-fn no_leader(input: &HealthInput<'_>) -> Option<HealthEntry> {
+pub(super) fn no_leader(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let (level, detail, since) = match input.lease {
         Observation::Absent { .. } => (Level::Broken, "the Lease does not exist".to_owned(), None),
         Observation::Known { value: lease, .. } => {
@@ -128,7 +129,11 @@ fn no_leader(input: &HealthInput<'_>) -> Option<HealthEntry> {
     let next =
         NextStep::required("Check the replicas", command!("kubectl -n {} get pods", quoted(&input.settings.namespace)));
     let problem = HealthEntry::new(ProblemKind::NoLeader, level, "NO LEADER: no run starts or continues", next);
-    Some(problem.detail(detail).since(since))
+    let problem = problem.detail(detail).since(since);
+    match LimitedEgress::find(input.facts) {
+        Some(egress) if level == Level::Broken => Some(egress.explain(problem)),
+        _ => Some(problem),
+    }
 }
 
 /// A request without a status, although a replica leads and is not working through other requests.

@@ -1,5 +1,6 @@
 //! Tests of the verdict on a healthy cluster with one change.
 
+mod egress;
 mod waiting;
 
 use serde_json::{Value, json};
@@ -15,6 +16,7 @@ struct Cluster {
     kured: Value,
     config_maps: Vec<Value>,
     pods: Vec<Value>,
+    network_policies: Vec<Value>,
     lease: Option<Value>,
     maintenances: Vec<Value>,
     reports: Vec<Value>,
@@ -48,6 +50,7 @@ impl Cluster {
             kured: kured_daemon_set(),
             config_maps: Vec::new(),
             pods: vec![replica],
+            network_policies: Vec::new(),
             lease: Some(lease("maint-0", 3)),
             maintenances: Vec::new(),
             reports: Vec::new(),
@@ -174,6 +177,7 @@ impl Cluster {
             daemon_sets: known(std::slice::from_ref(&self.kured)),
             config_maps: known(&self.config_maps),
             own_pods: known(&self.pods),
+            network_policies: known(&self.network_policies),
             maintenances: known(&self.maintenances),
             maintenance_reports: known(&self.reports),
             ..Facts::default()

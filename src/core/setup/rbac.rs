@@ -289,6 +289,7 @@ const VIEWER: &[Row] = &[
     (CLUSTER, all(RBAC_GROUP, "clusterroles"), &["list"], "whether kured's namespace is trusted"),
     (IN_OWN, all("", "configmaps"), &["get", "list"], "halt, state and configuration"),
     (IN_OWN, all("", "pods"), &["list"], "the health of maint's replicas"),
+    (IN_OWN, all("networking.k8s.io", "networkpolicies"), &["list"], "why no replica leads"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get"], "the current leader"),
 ];
 

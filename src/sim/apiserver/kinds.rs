@@ -88,6 +88,7 @@ const BUILT_IN: &[(&str, &str, &str, &str, &str)] = &[
     ("policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets", "nsg"),
     ("coordination.k8s.io", "v1", "Lease", "leases", "n"),
     ("discovery.k8s.io", "v1", "EndpointSlice", "endpointslices", "ng"),
+    ("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", "ng"),
     ("events.k8s.io", "v1", "Event", "events", "n"),
     ("storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", "s"),
     ("storage.k8s.io", "v1", "CSINode", "csinodes", ""),
