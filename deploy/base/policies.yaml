@@ -266,9 +266,9 @@ spec:
     - name: refusedFields
       expression: >-
         variables.pod.filter(key, !(key in ['activeDeadlineSeconds', 'affinity', 'automountServiceAccountToken',
-        'containers', 'dnsConfig', 'dnsPolicy', 'enableServiceLinks', 'hostPID', 'imagePullSecrets', 'nodeName',
-        'nodeSelector', 'os', 'overhead', 'preemptionPolicy', 'priority', 'priorityClassName', 'restartPolicy',
-        'runtimeClassName', 'schedulerName', 'securityContext', 'serviceAccount', 'serviceAccountName',
+        'containers', 'dnsConfig', 'dnsPolicy', 'enableServiceLinks', 'hostNetwork', 'hostPID', 'imagePullSecrets',
+        'nodeName', 'nodeSelector', 'os', 'overhead', 'preemptionPolicy', 'priority', 'priorityClassName',
+        'restartPolicy', 'runtimeClassName', 'schedulerName', 'securityContext', 'serviceAccount', 'serviceAccountName',
         'terminationGracePeriodSeconds', 'tolerations', 'topologySpreadConstraints', 'volumes'])) +
         variables.container.filter(key, !(key in ['args', 'command', 'env', 'image', 'imagePullPolicy', 'name',
         'resources', 'securityContext', 'terminationMessagePath', 'terminationMessagePolicy', 'volumeMounts']))
@@ -314,7 +314,8 @@ spec:
       expression: >-
         !variables.pod.?securityContext.?sysctls.hasValue() &&
         (variables.kind == 'action' ||
-        !variables.pod.?hostPID.orValue(false) && !variables.security.?privileged.orValue(false) &&
+        !variables.pod.?hostNetwork.orValue(false) && !variables.pod.?hostPID.orValue(false) &&
+        !variables.security.?privileged.orValue(false) &&
         !variables.security.?allowPrivilegeEscalation.orValue(true) && !has(variables.security.procMount) &&
         variables.security.?capabilities.orValue({}) == {'drop': ['ALL']})
     # These pods bypass the scheduler, so only a system class lets them preempt. A default class is added to every pod.

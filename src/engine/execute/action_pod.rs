@@ -40,6 +40,8 @@ pub(super) fn privileged(settings: &Settings, name: &str, node: &str, mut contai
         Some(SecurityContext { privileged: Some(true), run_as_user: Some(0), ..SecurityContext::default() });
     let spec = PodSpec {
         host_pid: Some(true),
+        // Otherwise the pod cannot start on a node whose network plugin is broken, which a reboot may repair.
+        host_network: Some(true),
         active_deadline_seconds: Some(DEADLINE_SECONDS),
         termination_grace_period_seconds: Some(5),
         ..PodSpec::default()
@@ -77,6 +79,7 @@ mod tests {
         let pod = json!(manifest(&settings, RUN, "maint-a", "worker2", "boot-1"));
         assert_eq!(pod["spec"]["containers"][0]["image"], "busybox@sha256:00");
         assert_eq!(pod["spec"]["nodeName"], "worker2");
+        assert_eq!(pod["spec"]["hostNetwork"], true);
         let container = &pod["spec"]["containers"][0];
         assert_eq!(container["env"][0]["value"], "boot-1");
         let script = container["command"][2].as_str().expect("a script");

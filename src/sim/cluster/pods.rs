@@ -30,7 +30,7 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
     let lacks_service = matches!(state.settings.outage, Some(Outage::NodeService(broken)) if broken == node)
         && (key.namespace == "default" || key.name.starts_with(NODE_SERVICE));
     let is_broken = state.settings.broken_application.is_some_and(|name| pod["metadata"]["labels"]["app"] == name);
-    let is_held_up = lacks_service || is_broken || state.lagging.contains(node);
+    let is_held_up = lacks_service || lacks_network(store, pod, node) || is_broken || state.lagging.contains(node);
     if is_held_up || volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
         return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
@@ -91,6 +91,19 @@ pub fn start(state: &mut State, store: &Store, key: &ObjectKey, uid: &str, now: 
         writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));
     }
     writes
+}
+
+/// Whether the pod needs the network plugin, and Cilium's agent on its node is not Ready.
+fn lacks_network(store: &Store, pod: &Value, node: &str) -> bool {
+    !has_host_network(pod) && nodes::pods_on(store, node).any(is_failing_agent)
+}
+
+fn is_failing_agent(pod: &Value) -> bool {
+    has_host_network(pod) && pod["metadata"]["labels"]["k8s-app"] == "cilium" && !object::is_true(pod, "Ready")
+}
+
+fn has_host_network(pod: &Value) -> bool {
+    pod["spec"]["hostNetwork"] == true
 }
 
 /// When the pod's container starts or has started, and how much is left of its readiness probe's initial delay.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maint_core::api::Verdict;
-use maint_core::api::v1alpha1::{FindingStatus, MaintenanceReport};
+use maint_core::api::v1alpha1::{FindingStatus, Maintenance, MaintenanceReport};
 use maint_core::monitor::verdict_of;
 use serde_json::json;
 
@@ -13,7 +13,7 @@ use crate::apiserver::proxy::KubeletPath;
 use crate::cluster::fixture::LONGHORN_NAMESPACE;
 use crate::cluster::{self, LEARNER_ANNOTATION, START_ANNOTATION, World};
 use crate::faults::Fault;
-use crate::scenarios::{Person, REPLICAS, start_time};
+use crate::scenarios::{MAINTENANCE, Person, REPLICAS, start_time};
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 
@@ -198,6 +198,36 @@ fn failed_post_check_blocks_runs() {
             ("Succeeded", 2),
             "a reboot by a run needs no post-check"
         );
+    });
+}
+
+/// No pod that needs the network plugin starts on the node until it has rebooted.
+#[test]
+fn node_with_a_failing_network_agent_can_be_rebooted() {
+    run_script(Transport::Typed, async |sim| {
+        let labels = json!({"k8s-app": "cilium"});
+        let pod = json!({"metadata": {"labels": labels},
+            "spec": {"hostNetwork": true, "nodeSelector": {"kubernetes.io/hostname": "n1"},
+                "containers": [{"name": "main", "image": "cilium"}]}});
+        let agents = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
+            "metadata": {"name": "cilium", "namespace": "kube-system"},
+            "spec": {"selector": {"matchLabels": labels}, "template": pod}});
+        sim.with(|_, inner, _| seed(inner, agents));
+        sleep(MINUTE).await;
+        sim.with(|_, inner, _| {
+            let agent = inner.store.all("", "pods").find(|pod| pod["metadata"]["labels"]["k8s-app"] == "cilium");
+            let key = ObjectKey::pod("kube-system", object::name(agent.expect("an agent")));
+            edit(inner, &key, |pod| {
+                object::set_condition(pod, "Ready", "False", "", "", start_time());
+            });
+        });
+
+        let spec = json!({"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual",
+            "overrides": [{"gate": "network-agent", "reason": "it crashes", "by": "person"}]});
+        let request = Maintenance::new(MAINTENANCE, serde_json::from_value(spec).expect("a spec"));
+        Person::new(sim, "person").create(&request).await;
+        sleep(20 * MINUTE).await;
+        assert_eq!(sim.phase().as_str(), "Succeeded", "{:?}", sim.maintenance());
     });
 }
 
