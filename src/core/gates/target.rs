@@ -147,21 +147,24 @@ fn check_cordon_at_start(input: &GateInput<'_>, check: &mut Check<'_>, node: &No
         };
         (cordon.owner.to_string(), Some(cordon), Evidence::new(&object, field, value, "not cordoned"))
     };
-    match input.trigger {
+    let outlook = cordon.as_ref().and_then(Cordon::outlook);
+    let reason = Reason::TargetCordonedByOther;
+    let problem = match input.trigger {
         Trigger::Unattended => {
             let advice = cordon.as_ref().map_or_default(|cordon| format!(": {}", cordon.remedy.advice(name)));
-            let mut problem =
-                Problem::block(Reason::TargetCordonedByOther, format!("node {name} is {state}{advice}"), evidence);
-            if let Some(outlook) = cordon.as_ref().and_then(Cordon::outlook) {
-                problem = problem.with_outlook(outlook);
-            }
-            check.push(problem);
+            Problem::block(reason, format!("node {name} is {state}{advice}"), evidence)
         }
+        // Its owner removes this cordon.
+        Trigger::Manual if outlook.is_some() => Problem::warn(reason, format!("node {name} is {state}"), evidence),
         Trigger::Manual => {
             let message = format!("node {name} is {state}; a manual run continues and leaves this cordon in place");
-            check.warn(Reason::TargetCordonedByOther, message, evidence);
+            Problem::warn(reason, message, evidence)
         }
-    }
+    };
+    check.push(match outlook {
+        Some(outlook) => problem.with_outlook(outlook),
+        None => problem,
+    });
 }
 
 fn check_cordon_owned(input: &GateInput<'_>, check: &mut Check<'_>, node: &Node) {

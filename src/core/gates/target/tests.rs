@@ -60,5 +60,9 @@ fn a_cordon_needs_no_user_only_if_its_own_run_is_at_work() {
         let finding = case.evaluate(&GATE);
         assert_eq!(finding.reason, crate::api::Reason::TargetCordonedByOther, "{phase}");
         assert_eq!(finding.standing().needs_fix(), needs_user, "{phase} {manager}");
+
+        case.trigger = crate::api::Trigger::Manual;
+        let warning = case.evaluate(&GATE);
+        assert_eq!(warning.message.contains("leaves this cordon in place"), needs_user, "{phase} {manager}");
     }
 }
