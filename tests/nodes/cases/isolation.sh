@@ -2,6 +2,7 @@
 assert_equal "$(in_hub ip route show default)" ""
 assert_equal "$(in_hub ip -json link | jq -r 'map(select(.flags | index("UP")).ifname) | sort | join(" ")')" "bridge0 lo ${NODES[*]}"
 assert_equal "$(host_sysctls)" "$HOST_SYSCTLS"
+assert_equal "$(host_bpf_programs)" "$HOST_PROGRAMS"
 
 if has_cgroup_v2; then root_cgroup=/sys/fs/cgroup; else root_cgroup=/sys/fs/cgroup/memory; fi
 for node in "${NODES[@]}"; do
@@ -10,6 +11,7 @@ for node in "${NODES[@]}"; do
   assert_equal "$((0x$bounding_set & (1 << 16 | 1 << 22 | 1 << 25)))" 0
   on "$node" cmp /bin/systemctl "$STATE/node/systemctl"
   on "$node" mountpoint -q /proc/sys/kernel/panic
+  on "$node" mountpoint -q /proc/sys/kernel/unprivileged_bpf_disabled
   assert_equal "$(on "$node" stat -c %i "$root_cgroup")" "$(stat -c %i "$(memory_cgroup "$node")")"
 done
 

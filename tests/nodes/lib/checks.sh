@@ -125,7 +125,22 @@ before_reboot() { on "$1" tee /run/node/before-reboot <<<"$2" >/dev/null; }
 break_command() { printf %s "sed -i 's/^    - $1\$/&\\n    - --no-such-flag/' /etc/kubernetes/manifests/$1.yaml"; }
 repair() { on "$1" sed -i /--no-such-flag/d "/etc/kubernetes/manifests/$2.yaml"; }
 
-host_sysctls() { grep -r . /proc/sys/{kernel/{panic,panic_on_oops,keys},vm/{overcommit_memory,panic_on_oom},net/ipv4/ip_forward}; }
+# The settings that a kubelet, k3s or Cilium would write.
+host_sysctls() {
+  grep -r . /proc/sys/kernel/{panic,panic_on_oops,keys,timer_migration,unprivileged_bpf_disabled} \
+    /proc/sys/vm/{overcommit_memory,panic_on_oom} /proc/sys/net/{core,ipv4/ip_forward,ipv4/conf/all/rp_filter}
+}
+
+# The BPF programs on the host's links, and on the cgroups that the nodes' own are in.
+host_bpf_programs() {
+  local cgroup
+  /usr/sbin/bpftool net show
+  for cgroup in $(findmnt --noheadings --types cgroup2 --output TARGET); do
+    /usr/sbin/bpftool cgroup show "$cgroup$(sed -n 's/^0:://p' /proc/self/cgroup | sed "s|/$LEAF\$||")" effective
+  done
+  # A link names its device by an index, which says nothing about the namespace. These kinds can act on the whole machine.
+  /usr/sbin/bpftool --json link show | jq -c '.[] | select(.type | tostring | IN("tcx", "11") | not)'
+}
 
 print_diagnostics() {
   tail -n 20 "$STATE/hub.log"

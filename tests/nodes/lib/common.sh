@@ -35,7 +35,7 @@ wait_until() {
   done
 }
 
-is_k3s() { grep -qsx k3s "$STATE/distribution"; }
+is_k3s() { grep -qsxE 'k3s|cilium' "$STATE/distribution"; }
 
 address_of() { echo "$NETWORK.${1#worker}"; }
 pod_network_of() { echo "10.244.${1#worker}.0/24"; }

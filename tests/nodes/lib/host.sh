@@ -2,9 +2,9 @@
 
 # A file or program, and the Debian package that has it.
 declare -rA HOST_PACKAGES=(
-  [busybox]=busybox-static [conntrack]=conntrack [containerd]=containerd [curl]=curl [haproxy]=haproxy [ip]=iproute2
-  [iptables]=iptables [jq]=jq [nsenter]=util-linux [openssl]=openssl [pgrep]=procps [python3]=python3 [runc]=runc
-  [strip]=binutils [tini]=tini [/usr/lib/cni/ptp]=containernetworking-plugins
+  [bpftool]=bpftool [busybox]=busybox-static [conntrack]=conntrack [containerd]=containerd [curl]=curl [haproxy]=haproxy
+  [ip]=iproute2 [iptables]=iptables [jq]=jq [nsenter]=util-linux [openssl]=openssl [pgrep]=procps [python3]=python3
+  [runc]=runc [strip]=binutils [tini]=tini [/usr/lib/cni/ptp]=containernetworking-plugins
 )
 
 missing_packages() {

@@ -67,14 +67,20 @@ prepare_k3s_values() {
 
 # judge_k3s_night PREFIX
 judge_k3s_night() {
-  local node name stateless
+  local node
   judge_night "$1" "${K3S_APPS[@]}"
-  stateless=$(for name in surged pair; do down_seconds "$name" "$NIGHT_START" "$NIGHT_END"; done | jq -s max)
-  limited_figure "$1.stateless.down_seconds" "$stateless" s 0
+  judge_stateless "$1"
   figure "$1.night_seconds" $((NIGHT_END - NIGHT_START)) s
   limited_figure "$1.confirm_seconds" "$(for node in "${NODES[@]}"; do confirm_seconds "$node"; done | jq -s max)" s 75
   limited_figure "$1.reported.error_seconds" "$(reported_app_error "${NODES[@]}")" s 10
   wait_until 180 notified "no action needed.*rebooted and verified"
+}
+
+# judge_stateless PREFIX
+judge_stateless() {
+  local name seconds
+  seconds=$(for name in surged pair; do down_seconds "$name" "$NIGHT_START" "$NIGHT_END"; done | jq -s max)
+  limited_figure "$1.stateless.down_seconds" "$seconds" s 0
 }
 
 # confirm_seconds NODE: from the last time in its run that a node, a pod or an autoscaler began to work, to the run's end.

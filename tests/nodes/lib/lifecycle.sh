@@ -17,13 +17,14 @@ cluster_down() {
   fi
   [[ -e $STATE/cgroups ]] || return 0
   for node in "${NODES[@]}"; do remove_cgroups "$node"; done
-  rm -rf --one-file-system "${STATE:?}"/{bin,cnpg,k3s,longhorn,hub.pid,vm/{root,*.img},worker?/lib}
+  rm -rf --one-file-system "${STATE:?}"/{bin,cilium,cnpg,k3s,longhorn,hub.pid,vm/{root,*.img},worker?/{lib,local-bin}}
 }
 
-# cluster_up NODE_COUNT SERVER_COUNT kubeadm|k3s
+# cluster_up NODE_COUNT SERVER_COUNT kubeadm|k3s|cilium: the last is k3s with Cilium.
 cluster_up() {
   local -i started
   [[ $3 != k3s ]] || check_k3s
+  [[ $3 != cilium ]] || { check_k3s && check_cilium; }
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || check_longhorn
   [[ -z ${MAINT_TEST_CNPG:-} ]] || check_cnpg
   cluster_down
@@ -35,6 +36,7 @@ cluster_up() {
   echo "${SERVERS[*]}" >"$STATE/servers"
   echo "$3" >"$STATE/distribution"
   copy_programs
+  [[ $3 != cilium ]] || copy_cilium
   [[ -z ${MAINT_TEST_LONGHORN:-} ]] || copy_longhorn
   [[ -z ${MAINT_TEST_CNPG:-} ]] || copy_cnpg
   started=$SECONDS

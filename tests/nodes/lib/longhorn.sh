@@ -29,7 +29,9 @@ load_longhorn_images() {
   load_image nodes.test/sidecar:1 '{"Entrypoint": ["standin"]}' "${files[@]}" "usr/bin/standin=$STATE/longhorn/standin"
   for program in cat cp curl diff du ls mkdir mount nsenter stat sync tini; do files+=("usr/bin/$program=/usr/bin/$program"); done
   for program in "${LONGHORN_PROGRAMS[@]}"; do files+=("usr/local/bin/$program=$STATE/longhorn/$program"); done
-  for program in grpc_health_probe instance-manager nc tgtadm; do files+=("usr/local/bin/$program=$HERE/longhorn/bin/$program"); done
+  for program in grpc_health_probe instance-manager{,-liveness-probe} nc tgtadm; do
+    files+=("usr/local/bin/$program=$HERE/longhorn/bin/$program")
+  done
   mkdir -p "$STATE"/image/root/{tmp,var/log,var/run}
   load_image nodes.test/longhorn:1 '{"Entrypoint": ["tini", "--"], "Env": ["PATH=/usr/local/bin:/usr/bin:/bin"]}' "${files[@]}"
   for image in $(longhorn_manifest | grep -oE 'nodes.test/[^" ]+' | sort -u); do
@@ -52,6 +54,8 @@ install_longhorn() {
     /^  default-setting.yaml: / { print "    " settings }
     /^ *- deploy-driver$/ { sub(/deploy-driver/, "--kubelet-root-dir=/var/lib/kubelet"); print }' |
     kubectl apply --server-side -f - >/dev/null
+  # Earlier releases have no policies, and this one alone would shut out every other caller.
+  if lh get networkpolicy longhorn-manager &>/dev/null; then kubectl apply -f "$HERE/manifests/longhorn-attacher.yaml" >/dev/null; fi
   log "waiting for Longhorn"
   wait_until 600 lh rollout status daemonset/longhorn-csi-plugin --timeout=10s
 }
