@@ -10,5 +10,5 @@ patches:
       name: maint
       namespace: maint
     patch: |
-      - {op: test, path: /rules/5/verbs, value: [impersonate]}
-      - {op: remove, path: /rules/5}
+      - {op: test, path: /rules/6/verbs, value: [impersonate]}
+      - {op: remove, path: /rules/6}
