@@ -20,6 +20,8 @@ macro_rules! gate_table {
             Host = "host", host, None;
             /// The other nodes are Ready.
             NodesReady = "nodes-ready", nodes_ready, None;
+            /// The network plugin's agents are Ready.
+            NetworkAgent = "network-agent", network_agent, None;
             /// kured can reboot the node, and only does so when maint allows it.
             Kured = "kured", kured, FromExemptions;
             /// Enough ready DNS endpoints.
@@ -42,8 +44,6 @@ macro_rules! gate_table {
             Replacements = "replacements", replacements, None;
             /// CloudNativePG clusters are healthy, and any primary on the node can move.
             Databases = "databases", databases, None;
-            /// The network plugin's agents are Ready.
-            NetworkAgent = "network-agent", network_agent, None;
             /// No node upgrade or chart installation is in progress.
             Upgrades = "upgrades", upgrades, None;
             /// Flux has applied its objects.

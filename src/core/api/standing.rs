@@ -56,10 +56,11 @@ impl Standing {
 
     /// A sort key that puts the cause to name first. Equal ones keep the order of the gates.
     ///
-    /// A user's stop and an unavailable node lead, because they can explain the rest. Otherwise the most lasting problem
-    /// does. The mode is the last of those, because an approval does not help against the others.
+    /// A user's stop, an unavailable node and a failing network agent lead, because they can explain the rest. Otherwise
+    /// the most lasting problem does. The mode is the last of those, because an approval does not help against the others.
     pub fn precedence(self) -> impl Ord + use<> {
-        let explains_others = (self.is_chosen() && !self.is_mode()) || self.reason == Some(Reason::TooManyUnavailable);
+        let is_node_failing = matches!(self.reason, Some(Reason::TooManyUnavailable | Reason::NetworkAgentNotReady));
+        let explains_others = (self.is_chosen() && !self.is_mode()) || is_node_failing;
         let blocks = self.status >= Status::Unknown;
         (!blocks, self.is_about_windows(), !explains_others, Reverse(self.heals), self.is_mode(), Reverse(self.status))
     }
@@ -114,6 +115,18 @@ mod tests {
             status: Status::Block,
             reason: Some(reason),
             is_of_window_gate,
+        }
+    }
+
+    #[test]
+    fn a_failing_network_agent_is_named_before_the_pods_that_need_it() {
+        let agent = blocking(Reason::NetworkAgentNotReady).precedence();
+        assert!(agent < blocking(Reason::LonghornVolumeDegraded).healing(SelfResolving::No).precedence());
+
+        // A run in flight lists its findings in the order of the gates.
+        let position = |id| crate::gates::GATES.iter().position(|gate| gate.id == id).expect("a gate");
+        for dependent in [GateId::Kured, GateId::CorednsReplicas, GateId::LonghornVolumes, GateId::Workloads] {
+            assert!(position(GateId::NetworkAgent) < position(dependent), "{dependent}");
         }
     }
 
