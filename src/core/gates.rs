@@ -25,7 +25,7 @@ mod kubelet_reachability;
 mod kured;
 mod longhorn_system;
 mod longhorn_volumes;
-mod network_agent;
+pub mod network_agent;
 mod nodes_ready;
 mod replacements;
 mod static_pods;

@@ -126,6 +126,13 @@ fn uses_node_cidrs<'a>(
     Some(own.any(|config| config.ipam.as_deref() == Some("kubernetes")))
 }
 
+/// Whether the target lacks a Ready agent, so that no pod with a network of its own can start there.
+pub fn is_failing_on_target(input: &GateInput<'_>) -> bool {
+    let nodes = Vec::from_iter(input.facts.nodes.valid());
+    let pods = Vec::from_iter(input.facts.network_agent_pods.valid());
+    AgentChecker::new(input, &nodes, &pods).check_all().iter().any(|problem| problem.node == input.target)
+}
+
 /// The nodes whose finding at the start may differ from the rest: those that are not Ready, have a problem, or whose
 /// address is in an agent's environment.
 fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
@@ -134,9 +141,9 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let pods: Vec<_> = facts.network_agent_pods.valid().collect();
     let checker = AgentChecker::new(input, &all, &pods);
     let mut problems = checker.taints();
+    problems.extend(checker.check_all());
     let mut values = BTreeSet::new();
-    for (plugin, daemon_set) in facts.daemon_sets.valid().filter_map(|set| Some((plugin_of(set)?, set))) {
-        problems.extend(checker.check_daemon_set(&mut Check::new(GateId::NetworkAgent, input), plugin, daemon_set));
+    for daemon_set in facts.daemon_sets.valid().filter(|set| plugin_of(set).is_some()) {
         values.extend(
             daemon_set.containers.iter().flat_map(|container| &container.env).filter_map(|(_, value)| value.as_ref()),
         );

@@ -9,7 +9,7 @@ break_agent worker1
 as_user "maint reboot worker1 --yes --detach"
 wait_until 600 agent_has_crashed worker1
 wait_until 120 is_back worker1
-wait_until 120 run_has worker1 'any(.findings[]?; .reason == "NetworkAgentNotReady")'
+wait_until 120 run_has worker1 '.findings[0].reason == "NetworkAgentNotReady"'
 assert_equal "$(cordoned_nodes)" node/worker1
 agent=$(agent_on worker1)
 { as_user "maint show worker1" || true; } | grep -F "${agent#pod/}"
@@ -27,6 +27,7 @@ before=$(boot_id worker1)
 as_user "maint reboot worker1 --action pod --override network-agent=crashing --yes --detach"
 wait_until 420 has_rebooted worker1 "$before"
 wait_for_phase worker1 Succeeded
+run_has worker1 '.canary.reason == "Passed" and .skippedChecks == null'
 wait_until 120 k3s_apps_work
 
 NIGHT_START=$started NIGHT_END=$((EPOCHSECONDS - 2))

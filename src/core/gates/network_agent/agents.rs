@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Subject};
-use crate::facts::network::{Plugin, is_cilium};
+use crate::facts::network::{Plugin, is_cilium, plugin_of};
 use crate::facts::working::readiness_changed;
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
 use crate::gates::support::baseline::was_failing;
@@ -49,6 +49,18 @@ impl<'a> AgentChecker<'a> {
         }
         let checked = checked.into_iter().map(|node| (node.metadata.name.as_str(), node)).collect();
         Self { input, checked, pods, target }
+    }
+
+    /// The per-node problems of all agent DaemonSets.
+    pub(super) fn check_all(&self) -> Vec<NodeProblem<'a>> {
+        let mut unused = Check::new(GateId::NetworkAgent, self.input);
+        let mut problems = Vec::new();
+        for daemon_set in self.input.facts.daemon_sets.valid() {
+            if let Some(plugin) = plugin_of(daemon_set) {
+                problems.extend(self.check_daemon_set(&mut unused, plugin, daemon_set));
+            }
+        }
+        problems
     }
 
     /// Checks one agent DaemonSet. Adds DaemonSet problems to the check and returns per-node problems.

@@ -228,6 +228,11 @@ fn node_with_a_failing_network_agent_can_be_rebooted() {
         Person::new(sim, "person").create(&request).await;
         sleep(20 * MINUTE).await;
         assert_eq!(sim.phase().as_str(), "Succeeded", "{:?}", sim.maintenance());
+
+        // The reboot is the repair, so its result must be checked.
+        let status = sim.maintenance().and_then(|run| run.status).expect("a status");
+        assert_eq!(status.skipped_checks, []);
+        assert_eq!(status.canary.expect("a canary").reason, maint_core::api::Reason::Passed);
     });
 }
 

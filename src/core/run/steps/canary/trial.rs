@@ -4,6 +4,8 @@
 //! gate `network-agent`. `status.canary` has the latest failure, without a boot ID. If a protocol has no answer at all, the
 //! canary also runs on the node's peers, and the run goes without that protocol only if they get none either.
 //!
+//! If the reboot is to repair the node's network agent, only the peers are tried, and the canary still runs after the reboot.
+//!
 //! A canary that cannot run is skipped, because a cluster can be healthy although it cannot give this pod its image.
 
 use std::ops::ControlFlow::Continue;
@@ -14,7 +16,7 @@ use crate::api::{Evidence, GateId, Moment, Reason, SelfResolving, Subject, Time,
 use crate::facts::{CanaryPod, Cause, Metadata, Node};
 use crate::gates::canary::records::CanaryRecords;
 use crate::gates::canary::{Ended, Protocols, describe_fault, describe_pod, passes, peers, unanswered};
-use crate::gates::{Check, Problem};
+use crate::gates::{Check, Problem, network_agent};
 use crate::mutant;
 use crate::run::actions::failure::START_SECONDS;
 use crate::run::effect::{Effect, PodRole, Preflight};
@@ -88,6 +90,12 @@ fn is_pausing(run: &Run<'_>) -> bool {
 
 /// Starts the pods of the current trial, and stores its result. Returns whether the node may be cordoned.
 fn advance(run: &mut Run<'_>, node: &Node) -> bool {
+    if is_overridden(run) && run.with_gate_input(Moment::Start, network_agent::is_failing_on_target) {
+        let Some(denied) = denied_protocols(run, node, None) else { return false };
+        skip_denied(run, &denied);
+        return true;
+    }
+
     let result = match (try_on(run, node), failure(run)) {
         (Trial::Running, _) => return false,
         (Trial::Counted(result), _) => result,
@@ -102,12 +110,12 @@ fn advance(run: &mut Run<'_>, node: &Node) -> bool {
         }
     };
 
-    let Some(denied) = denied_protocols(run, node, &result) else { return false };
+    let Some(denied) = denied_protocols(run, node, Some(&result)) else { return false };
     if passes(&result, &denied, run.input.settings.canary.max_lost) {
         if failure(run).is_some() {
             store(run, Reason::Passed, format!("the canary before the cordon no longer fails: {result}"), Some(result));
         }
-    } else if run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GATE.as_str()) {
+    } else if is_overridden(run) {
         run.warn(format!("before the cordon, {}", describe_fault(run.node_name(), &result)));
     } else {
         store(run, Reason::CanaryFailed, describe_fault(run.node_name(), &result), Some(result));
@@ -117,14 +125,18 @@ fn advance(run: &mut Run<'_>, node: &Node) -> bool {
     true
 }
 
-/// The protocols that have no answer on the node or on its peers. `None` until that is known.
-fn denied_protocols(run: &mut Run<'_>, node: &Node, own: &CanaryResult) -> Option<Protocols> {
-    if unanswered(&[own]).is_empty() {
+fn is_overridden(run: &Run<'_>) -> bool {
+    run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GATE.as_str())
+}
+
+/// The protocols that have no answer on the node, if it has a result, or on its peers. `None` until that is known.
+fn denied_protocols(run: &mut Run<'_>, node: &Node, own: Option<&CanaryResult>) -> Option<Protocols> {
+    if own.is_some_and(|own| unanswered(&[own]).is_empty()) {
         return Some(Protocols::new());
     }
 
     let (facts, settings) = (run.input.facts, run.input.settings);
-    let (mut results, mut is_running) = (vec![own.clone()], false);
+    let (mut results, mut is_running) = (Vec::from_iter(own.cloned()), false);
     for peer in peers(node, facts, |peer| !peer.is_ignored(settings)) {
         match try_on(run, peer) {
             Trial::Running => is_running = true,
@@ -138,8 +150,12 @@ fn denied_protocols(run: &mut Run<'_>, node: &Node, own: &CanaryResult) -> Optio
         return None;
     }
 
+    if results.is_empty() {
+        return Some(Protocols::new());
+    }
+
     let silent = unanswered(&results.iter().collect::<Vec<_>>());
-    if results.len() > 1 {
+    if own.is_none() || results.len() > 1 {
         return Some(silent);
     }
     // Without a peer's result, only the service's earlier canaries tell a fault from a policy.
