@@ -282,7 +282,7 @@ fn explain_failure(response: &Response) -> String {
     format!("{meaning} ({})", response.summary())
 }
 
-/// Classifies a missing response. The path is at fault if the API server is ready. Otherwise the API server is.
+/// Classifies a missing response. The path is at fault if a ready API server keeps the request waiting.
 fn without_response(result: &ProbeResult, server: &Readiness) -> Classification {
     let what = match result {
         // Callers handle responses, so this arm is only a fallback.
@@ -298,6 +298,10 @@ fn without_response(result: &ProbeResult, server: &Readiness) -> Classification 
         ProbeResult::NotSent { detail } => return unknown(format!("not probed: {}", one_line(detail))),
     };
     match server {
+        // An API server reports a failed path in a response, so this says nothing about the path.
+        Readiness::Ready if matches!(result, ProbeResult::NoConnection { .. }) => {
+            unknown(format!("the connection to this API server failed, although it is ready: {what}"))
+        }
         Readiness::Ready => (PathVerdict::Broken, format!("{what}, although the API server is ready")),
         Readiness::NotReady { failing } if failing.is_empty() => {
             (PathVerdict::ServerDown, format!("{what}, and the API server is not ready"))

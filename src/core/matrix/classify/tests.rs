@@ -179,7 +179,7 @@ fn fresh_dials() -> usize {
     ])
 }
 
-/// A missing response is the path's fault only if the API server is ready.
+/// A missing response is the path's fault only if a ready API server keeps the request waiting.
 fn without_response_cases() -> usize {
     use PathVerdict::{Broken, ServerDown, Unknown};
     let late = ProbeResult::TimedOut { seconds: 12 };
@@ -207,7 +207,7 @@ fn without_response_cases() -> usize {
             ),
             ("late, server down", classify(&late, &down), ServerDown, "does not respond: connection refused"),
             ("late, server not known", classify(&late, &unsure), Unknown, "unknown (HTTP 403)"),
-            ("refused, server ready", classify(&refused, &ready()), Broken, "Connection refused"),
+            ("refused, server ready", classify(&refused, &ready()), Unknown, "it is ready: Connection refused"),
             ("refused, server down", classify(&refused, &down), ServerDown, "does not respond"),
             ("certificate", classify(&tls, &ready()), ServerDown, "the API server's certificate: certificate expired"),
             ("never sent", classify(&skipped, &ready()), Unknown, "not probed: still in flight"),
