@@ -12,6 +12,8 @@ pub(super) struct LimitedEgress<'a> {
     /// The API server's own port. A policy sees a connection after the Service has translated it.
     port: Option<i64>,
     access: NodeAccess,
+    /// A replica that is not Ready may have another fault.
+    are_replicas_ready: bool,
 }
 
 impl<'a> LimitedEgress<'a> {
@@ -23,15 +25,18 @@ impl<'a> LimitedEgress<'a> {
         let slice = facts.endpoint_slices.valid().find(|slice| slice.lists_api_servers());
         let port = slice.and_then(|slice| slice.ports.first().copied());
 
+        let replicas = Vec::from_iter(facts.own_pods.valid().filter(|pod| pod.is_live()));
+        let are_replicas_ready = replicas.iter().all(|pod| pod.is_ready());
+
         let mut found = None;
-        for pod in facts.own_pods.valid().filter(|pod| pod.is_live()) {
+        for pod in replicas {
             let policies = Vec::from_iter(facts.network_policies.valid().filter(|policy| policy.limits_egress_of(pod)));
             // Policies only add to each other, and without any, a pod has full access.
             let access = policies.iter().map(|policy| policy.access_to(port)).max()?;
             if access == NodeAccess::All {
                 return None;
             }
-            found = Some(Self { policies, port, access });
+            found = Some(Self { policies, port, access, are_replicas_ready });
         }
         found
     }
@@ -55,10 +60,14 @@ impl<'a> LimitedEgress<'a> {
                  default Cilium matches no node by its address"
             ));
         }
-        problem.next = NextStep::required(
-            "Admit it with the chart's networkPolicy.enabled and networkPolicy.egress",
-            command!("maint explain network-policies-and-default-deny"),
-        );
-        problem.detail(format!("{limited}, and no NetworkPolicy admits {server}"))
+
+        let cause = format!("{limited}, and no NetworkPolicy admits {server}");
+        let values = "the chart's networkPolicy.enabled and networkPolicy.egress";
+        if !self.are_replicas_ready {
+            return problem.detail(format!("{cause}; admit it with {values}"));
+        }
+        let guide = command!("maint explain network-policies-and-default-deny");
+        problem.next = NextStep::required(format!("Admit it with {values}"), guide);
+        problem.detail(cause)
     }
 }

@@ -43,6 +43,15 @@ fn rules_that_miss_the_api_server_are_named() {
 }
 
 #[test]
+fn replicas_that_are_not_ready_are_checked_first() {
+    let mut cluster = cut_off(&json!(null));
+    cluster.pods[0]["status"]["conditions"] = json!([{"type": "Ready", "status": "False"}]);
+    assert!(cause(&cluster).contains("no NetworkPolicy admits the API server (port 6443); admit it with"));
+    let next = cluster.assess().find(ProblemKind::NoLeader).expect("no leader").next.to_string();
+    assert!(next.contains("Check the replicas"), "{next}");
+}
+
+#[test]
 fn a_rule_with_addresses_is_only_a_possible_cause() {
     let cluster = cut_off(&json!([{"to": [{"ipBlock": {"cidr": "10.0.0.0/8"}}]}]));
     assert!(cause(&cluster).contains("only a rule with addresses can admit the API server"));
