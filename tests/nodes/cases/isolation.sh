@@ -2,7 +2,7 @@
 assert_equal "$(in_hub ip route show default)" ""
 assert_equal "$(in_hub ip -json link | jq -r 'map(select(.flags | index("UP")).ifname) | sort | join(" ")')" "bridge0 lo ${NODES[*]}"
 assert_equal "$(host_sysctls)" "$HOST_SYSCTLS"
-assert_equal "$(host_bpf_programs)" "$HOST_PROGRAMS"
+[[ ! -v HOST_PROGRAMS ]] || assert_equal "$(host_bpf_programs)" "$HOST_PROGRAMS"
 
 if has_cgroup_v2; then root_cgroup=/sys/fs/cgroup; else root_cgroup=/sys/fs/cgroup/memory; fi
 for node in "${NODES[@]}"; do

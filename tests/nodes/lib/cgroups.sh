@@ -7,12 +7,12 @@ readonly LEAF=maint-nodes-processes
 
 has_cgroup_v2() { [[ -e /sys/fs/cgroup/cgroup.controllers ]]; }
 
-# The caller's cgroup of version 2, as it was before the first cluster.
+# own_cgroup [MOUNT]: the caller's cgroup of version 2, as it was before the first cluster.
 own_cgroup() {
   local own
   own=$(sed -n 's/^0:://p' /proc/self/cgroup)
   own=${own%/"$LEAF"}
-  echo "/sys/fs/cgroup${own%/}"
+  echo "${1:-/sys/fs/cgroup}${own%/}"
 }
 
 check_cgroups() {
