@@ -59,7 +59,7 @@ impl Standing {
     /// A user's stop, an unavailable node and a failing network agent lead, because they can explain the rest. Otherwise
     /// the most lasting problem does. The mode is the last of those, because an approval does not help against the others.
     pub fn precedence(self) -> impl Ord + use<> {
-        let is_node_failing = matches!(self.reason, Some(Reason::TooManyUnavailable | Reason::NetworkAgentNotReady));
+        let is_node_failing = matches!(self.reason, Some(Reason::TooManyUnavailable | Reason::TargetNotReady | Reason::NetworkAgentNotReady));
         let explains_others = (self.is_chosen() && !self.is_mode()) || is_node_failing;
         let blocks = self.status >= Status::Unknown;
         (!blocks, self.is_about_windows(), !explains_others, Reverse(self.heals), self.is_mode(), Reverse(self.status))
@@ -122,6 +122,8 @@ mod tests {
     fn a_failing_network_agent_is_named_before_the_pods_that_need_it() {
         let agent = blocking(Reason::NetworkAgentNotReady).precedence();
         assert!(agent < blocking(Reason::LonghornVolumeDegraded).healing(SelfResolving::No).precedence());
+        // The pods of a node that is down are not Ready either. Equal causes keep the order of the gates.
+        assert!(blocking(Reason::TargetNotReady).precedence() <= agent);
 
         // A run in flight lists its findings in the order of the gates.
         let position = |id| crate::gates::GATES.iter().position(|gate| gate.id == id).expect("a gate");

@@ -6,7 +6,7 @@
 //!   Cilium's IPAM mode `kubernetes`, or if configured, the pod CIDRs of each CiliumNode match its Node. Agents that reach the API server only through the
 //!   target's address cause a warning.
 //! - Handover: the same readiness checks, for the other nodes.
-//! - Verify: the target's agent has been Ready for 30s since the node returned, and the taint is gone. If the target is
+//! - Verify: the target's agent has been Ready for 30s since the node returned, and the taint is gone, even after an override. If the target is
 //!   a control-plane node, a failing agent on another node warns. It blocks at settle.
 //! - Settle: as at the start, but a failure that already existed then only warns.
 //!
@@ -81,10 +81,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut note = "";
     if let (Some(pods), Some(nodes)) = (pods, nodes) {
         let checker = AgentChecker::new(input, &nodes, &pods);
-        let mut problems = Vec::new();
-        for (plugin, daemon_set) in &agents {
-            problems.extend(checker.check_daemon_set(&mut check, *plugin, daemon_set));
-        }
+        let mut problems = checker.check_all(&mut check);
         problems.extend(checker.taints());
         if input.settings.network_agent.pod_cidrs_must_agree && input.moment != Moment::Verify {
             let because = "[network_agent] pod_cidrs_must_agree is set";
@@ -126,11 +123,16 @@ fn uses_node_cidrs<'a>(
     Some(own.any(|config| config.ipam.as_deref() == Some("kubernetes")))
 }
 
-/// Whether the target lacks a Ready agent, so that no pod with a network of its own can start there.
+/// Whether the target is known to lack a Ready agent. With most plugins, only pods with the node's network then start there.
 pub fn is_failing_on_target(input: &GateInput<'_>) -> bool {
+    if !input.facts.network_agent_pods.is_complete() {
+        return false;
+    }
+
     let nodes = Vec::from_iter(input.facts.nodes.valid());
     let pods = Vec::from_iter(input.facts.network_agent_pods.valid());
-    AgentChecker::new(input, &nodes, &pods).check_all().iter().any(|problem| problem.node == input.target)
+    let problems = AgentChecker::new(input, &nodes, &pods).check_all(&mut Check::new(GateId::NetworkAgent, input));
+    problems.iter().any(|problem| problem.node == input.target)
 }
 
 /// The nodes whose finding at the start may differ from the rest: those that are not Ready, have a problem, or whose
@@ -141,7 +143,7 @@ fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let pods: Vec<_> = facts.network_agent_pods.valid().collect();
     let checker = AgentChecker::new(input, &all, &pods);
     let mut problems = checker.taints();
-    problems.extend(checker.check_all());
+    problems.extend(checker.check_all(&mut Check::new(GateId::NetworkAgent, input)));
     let mut values = BTreeSet::new();
     for daemon_set in facts.daemon_sets.valid().filter(|set| plugin_of(set).is_some()) {
         values.extend(

@@ -298,7 +298,7 @@ fn without_response(result: &ProbeResult, server: &Readiness) -> Classification 
         ProbeResult::NotSent { detail } => return unknown(format!("not probed: {}", one_line(detail))),
     };
     match server {
-        // An API server reports a failed path in a response, so this says nothing about the path.
+        // The fault may be between maint and the API server, so no remedy for the path is known to help.
         Readiness::Ready if matches!(result, ProbeResult::NoConnection { .. }) => {
             unknown(format!("the connection to this API server failed, although it is ready: {what}"))
         }

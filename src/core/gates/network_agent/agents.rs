@@ -51,20 +51,19 @@ impl<'a> AgentChecker<'a> {
         Self { input, checked, pods, target }
     }
 
-    /// The per-node problems of all agent DaemonSets.
-    pub(super) fn check_all(&self) -> Vec<NodeProblem<'a>> {
-        let mut unused = Check::new(GateId::NetworkAgent, self.input);
+    /// Checks all agent DaemonSets, like [`Self::check_daemon_set`].
+    pub(super) fn check_all(&self, check: &mut Check<'_>) -> Vec<NodeProblem<'a>> {
         let mut problems = Vec::new();
         for daemon_set in self.input.facts.daemon_sets.valid() {
             if let Some(plugin) = plugin_of(daemon_set) {
-                problems.extend(self.check_daemon_set(&mut unused, plugin, daemon_set));
+                problems.extend(self.check_daemon_set(check, plugin, daemon_set));
             }
         }
         problems
     }
 
     /// Checks one agent DaemonSet. Adds DaemonSet problems to the check and returns per-node problems.
-    pub(super) fn check_daemon_set(
+    fn check_daemon_set(
         &self,
         check: &mut Check<'_>,
         plugin: Plugin,
@@ -252,9 +251,12 @@ impl<'a> AgentChecker<'a> {
         // The cordon does not help another node. A run that leaves its node cordoned does not settle.
         let settles = self.input.moment == Moment::Verify && self.input.run.is_some_and(|run| !run.was_unschedulable);
         for NodeProblem { node, problem } in problems {
+            // A user overrides the target's agent in order to repair it. Pods that moved there would have no network.
+            let can_be_old = after && !(self.input.moment == Moment::Verify && node == self.input.target);
+            let is_old = can_be_old && problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
             check.push(if tolerated && self.is_other_worker(node) {
                 problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
-            } else if after && problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one)) {
+            } else if is_old {
                 problem.excused("already the case before the run")
             } else if settles && node != self.input.target {
                 problem.excused("no other run starts until it recovers")

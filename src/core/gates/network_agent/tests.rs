@@ -75,6 +75,19 @@ fn not_ready(world: &mut World, node: &str) {
 }
 
 #[test]
+fn a_reboot_that_does_not_repair_the_overridden_agent_is_not_verified() {
+    let mut world = cilium();
+    not_ready(&mut world, "worker2");
+    let baseline = world.case().evaluate(&GATE);
+
+    let mut case = world.case();
+    at(&mut case, Verify);
+    case.run.as_mut().expect("a run").baseline = vec![baseline];
+    let finding = case.evaluate(&GATE);
+    assert_eq!((finding.status, finding.reason), (Block, Reason::NetworkAgentNotReady));
+}
+
+#[test]
 fn preexisting_failure_only_warns() {
     for moment in [Verify, Settle] {
         let unhealthy = || {

@@ -90,7 +90,12 @@ impl Run<'_> {
         let may = matches!(moment, Moment::Start | Moment::Cordoned | Moment::Handover)
             && finding.gate.can_override(finding.reason);
         mutant!(OverridesAll => let may = true);
-        may && self.input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
+        may && self.overrides(finding.gate)
+    }
+
+    /// Whether the request has an override of this gate.
+    pub fn overrides(&self, gate: GateId) -> bool {
+        self.input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == gate.as_str())
     }
 
     /// Adds the overridden findings to the baseline for verify and settle. They keep their original status, because a

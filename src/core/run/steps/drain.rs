@@ -182,7 +182,7 @@ fn confirmed_dead_end(run: &mut Run<'_>, found: &[DeadEnd]) -> Option<String> {
     let (input, now) = (run.input, run.input.now);
     let first = found.iter().find(|pod| {
         crate::gates::spec_of(pod.gate).is_some_and(|gate| gate.policy(input.settings) == Policy::Require)
-            && !input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == pod.gate.as_str())
+            && !run.overrides(pod.gate)
     });
     let drain = run.status.drain.as_mut()?;
     let since = drain.impossible_since.as_ref().and_then(Time::instant).unwrap_or(now);

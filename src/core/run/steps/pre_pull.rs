@@ -53,8 +53,7 @@ struct Assessment {
 
 /// An override of the gate also skips the pulls, so that a user need not wait for one that hangs.
 fn is_enabled(run: &Run<'_>) -> bool {
-    let mut overrides = run.input.maintenance.spec.overrides.iter();
-    run.input.settings.pre_pulls() && !overrides.any(|overridden| overridden.gate == GateId::Workloads.as_str())
+    run.input.settings.pre_pulls() && !run.overrides(GateId::Workloads)
 }
 
 fn stored(status: &MaintenanceStatus) -> &[PullStatus] {

@@ -90,7 +90,7 @@ fn is_pausing(run: &Run<'_>) -> bool {
 
 /// Starts the pods of the current trial, and stores its result. Returns whether the node may be cordoned.
 fn advance(run: &mut Run<'_>, node: &Node) -> bool {
-    if is_overridden(run) && run.with_gate_input(Moment::Start, network_agent::is_failing_on_target) {
+    if run.overrides(GATE) && run.with_gate_input(Moment::Start, network_agent::is_failing_on_target) {
         let Some(denied) = denied_protocols(run, node, None) else { return false };
         skip_denied(run, &denied);
         return true;
@@ -115,7 +115,7 @@ fn advance(run: &mut Run<'_>, node: &Node) -> bool {
         if failure(run).is_some() {
             store(run, Reason::Passed, format!("the canary before the cordon no longer fails: {result}"), Some(result));
         }
-    } else if is_overridden(run) {
+    } else if run.overrides(GATE) {
         run.warn(format!("before the cordon, {}", describe_fault(run.node_name(), &result)));
     } else {
         store(run, Reason::CanaryFailed, describe_fault(run.node_name(), &result), Some(result));
@@ -125,9 +125,6 @@ fn advance(run: &mut Run<'_>, node: &Node) -> bool {
     true
 }
 
-fn is_overridden(run: &Run<'_>) -> bool {
-    run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GATE.as_str())
-}
 
 /// The protocols that have no answer on the node, if it has a result, or on its peers. `None` until that is known.
 fn denied_protocols(run: &mut Run<'_>, node: &Node, own: Option<&CanaryResult>) -> Option<Protocols> {
@@ -155,10 +152,10 @@ fn denied_protocols(run: &mut Run<'_>, node: &Node, own: Option<&CanaryResult>) 
     }
 
     let silent = unanswered(&results.iter().collect::<Vec<_>>());
-    if own.is_none() || results.len() > 1 {
+    if own.is_some() && results.len() > 1 {
         return Some(silent);
     }
-    // Without a peer's result, only the service's earlier canaries tell a fault from a policy.
+    // Without both, only the service's earlier canaries tell a fault from a policy. The peers' DNS may be on the node.
     Some(&silent - &CanaryRecords::stored(facts, settings).answered())
 }
 

@@ -35,8 +35,7 @@ pub fn recheck(run: &Run<'_>, next: &mut Vec<Eviction>) -> Recheck {
     let facts = run.input.facts;
     let managers: Vec<_> = facts.target_pods.valid().filter(|pod| gates::is_instance_manager(pod)).collect();
     let is_manager = |eviction: &Eviction| managers.iter().any(|pod| pod.metadata.uid == eviction.uid);
-    let overridden =
-        run.input.maintenance.spec.overrides.iter().any(|entry| entry.gate == GateId::LonghornVolumes.as_str());
+    let overridden = run.overrides(GateId::LonghornVolumes);
     let Some(gate) = gate(run.input.settings) else { return Recheck::Proceed };
     if overridden || !next.iter().any(is_manager) {
         return Recheck::Proceed;
