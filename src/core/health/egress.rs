@@ -1,8 +1,7 @@
 //! NetworkPolicies that explain why no replica renews the Lease. A replica that loses the API server stays Ready.
 
 use super::{HealthEntry, MAX_NAMES};
-use crate::api::NextStep;
-use crate::command;
+use crate::code;
 use crate::facts::{Facts, NetworkPolicy, NodeAccess};
 use crate::text::list;
 
@@ -12,37 +11,32 @@ pub(super) struct LimitedEgress<'a> {
     /// The API server's own port. A policy sees a connection after the Service has translated it.
     port: Option<i64>,
     access: NodeAccess,
-    /// A replica that is not Ready may have another fault.
-    are_replicas_ready: bool,
 }
 
 impl<'a> LimitedEgress<'a> {
     /// Finds nothing if one replica has access, or if a policy is unreadable, since that one may give it.
     pub(super) fn find(facts: &'a Facts) -> Option<Self> {
-        if !facts.network_policies.is_complete() {
+        if !facts.network_policies.is_complete() || !facts.own_pods.is_complete() {
             return None;
         }
         let slice = facts.endpoint_slices.valid().find(|slice| slice.lists_api_servers());
         let port = slice.and_then(|slice| slice.ports.first().copied());
 
-        let replicas = Vec::from_iter(facts.own_pods.valid().filter(|pod| pod.is_live()));
-        let are_replicas_ready = replicas.iter().all(|pod| pod.is_ready());
-
         let mut found = None;
-        for pod in replicas {
+        for pod in facts.own_pods.valid().filter(|pod| pod.is_live()) {
             let policies = Vec::from_iter(facts.network_policies.valid().filter(|policy| policy.limits_egress_of(pod)));
             // Policies only add to each other, and without any, a pod has full access.
             let access = policies.iter().map(|policy| policy.access_to(port)).max()?;
             if access == NodeAccess::All {
                 return None;
             }
-            found = Some(Self { policies, port, access, are_replicas_ready });
+            found = Some(Self { policies, port, access });
         }
         found
     }
 
-    /// Adds this cause to the problem. It says what the policies contain, since not every network plugin enforces them.
-    pub(super) fn explain(&self, mut problem: HealthEntry) -> HealthEntry {
+    /// Adds this possible cause to the problem. It says what the policies contain, since not every network plugin enforces them.
+    pub(super) fn explain(&self, problem: HealthEntry) -> HealthEntry {
         let names: Vec<String> = self
             .policies
             .iter()
@@ -61,13 +55,10 @@ impl<'a> LimitedEgress<'a> {
             ));
         }
 
-        let cause = format!("{limited}, and no NetworkPolicy admits {server}");
-        let values = "the chart's networkPolicy.enabled and networkPolicy.egress";
-        if !self.are_replicas_ready {
-            return problem.detail(format!("{cause}; admit it with {values}"));
-        }
-        let guide = command!("maint explain network-policies-and-default-deny");
-        problem.next = NextStep::required(format!("Admit it with {values}"), guide);
-        problem.detail(cause)
+        problem.detail(format!(
+            "{limited}, and no NetworkPolicy admits {server}; unless a policy of the network plugin's own kind does, set \
+             the chart's networkPolicy.enabled and networkPolicy.egress, as {} shows",
+            code!("maint explain network-policies-and-default-deny")
+        ))
     }
 }

@@ -37,19 +37,13 @@ fn rules_that_miss_the_api_server_are_named() {
         let cluster = cut_off(&egress);
         let expected = "the replicas' egress is limited by NetworkPolicy maint/deny, maint/allow, and no NetworkPolicy \
                         admits the API server (port 6443)";
-        assert_eq!(cause(&cluster), expected, "{egress}");
-        assert!(cluster.assess().problems[0].next.to_string().contains("networkPolicy.egress"));
+        let cause = cause(&cluster);
+        assert!(cause.starts_with(expected) && cause.contains("networkPolicy.egress"), "{egress}: {cause}");
+        // A policy that maint does not read may admit it, and the replicas may have another fault.
+        assert!(cluster.assess().problems[0].next.to_string().contains("Check the replicas"));
     }
 }
 
-#[test]
-fn replicas_that_are_not_ready_are_checked_first() {
-    let mut cluster = cut_off(&json!(null));
-    cluster.pods[0]["status"]["conditions"] = json!([{"type": "Ready", "status": "False"}]);
-    assert!(cause(&cluster).contains("no NetworkPolicy admits the API server (port 6443); admit it with"));
-    let next = cluster.assess().find(ProblemKind::NoLeader).expect("no leader").next.to_string();
-    assert!(next.contains("Check the replicas"), "{next}");
-}
 
 #[test]
 fn a_rule_with_addresses_is_only_a_possible_cause() {
@@ -92,6 +86,6 @@ fn policies_are_blamed_only_if_they_limit_a_replica_that_should_lead() {
 fn without_the_port_only_a_policy_that_admits_no_port_is_blamed() {
     for (egress, is_blamed) in [(json!(null), true), (json!([{"ports": [{"port": 443}]}]), false)] {
         let cluster = Cluster { edit: |_| {}, ..cut_off(&egress) };
-        assert_eq!(cause(&cluster).ends_with("admits the API server"), is_blamed);
+        assert_eq!(cause(&cluster).contains("admits the API server;"), is_blamed);
     }
 }
