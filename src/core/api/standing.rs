@@ -59,7 +59,10 @@ impl Standing {
     /// A user's stop, an unavailable node and a failing network agent lead, because they can explain the rest. Otherwise
     /// the most lasting problem does. The mode is the last of those, because an approval does not help against the others.
     pub fn precedence(self) -> impl Ord + use<> {
-        let is_node_failing = matches!(self.reason, Some(Reason::TooManyUnavailable | Reason::TargetNotReady | Reason::NetworkAgentNotReady));
+        let is_node_failing = matches!(
+            self.reason,
+            Some(Reason::TooManyUnavailable | Reason::TargetNotReady | Reason::NetworkAgentNotReady)
+        );
         let explains_others = (self.is_chosen() && !self.is_mode()) || is_node_failing;
         let blocks = self.status >= Status::Unknown;
         (!blocks, self.is_about_windows(), !explains_others, Reverse(self.heals), self.is_mode(), Reverse(self.status))

@@ -1,8 +1,8 @@
 //! NetworkPolicies that explain why no replica renews the Lease. A replica that loses the API server stays Ready.
 
 use super::{HealthEntry, MAX_NAMES};
-use crate::code;
 use crate::facts::{Facts, NetworkPolicy, NodeAccess};
+use crate::text::command::Command;
 use crate::text::list;
 
 /// Policies that limit the egress of the replicas, and are not known to admit the API server.
@@ -58,7 +58,7 @@ impl<'a> LimitedEgress<'a> {
         problem.detail(format!(
             "{limited}, and no NetworkPolicy admits {server}; unless a policy of the network plugin's own kind does, set \
              the chart's networkPolicy.enabled and networkPolicy.egress, as {} shows",
-            code!("maint explain network-policies-and-default-deny")
+            Command::explain("platforms/network-policies-and-default-deny").code()
         ))
     }
 }

@@ -39,6 +39,11 @@ pub(crate) fn describe_request(requested_by: &str, reason: &str) -> String {
 }
 
 impl MaintenanceSpec {
+    /// Whether the request has an override of this gate.
+    pub fn overrides_gate(&self, gate: crate::api::GateId) -> bool {
+        self.overrides.iter().any(|overridden| overridden.gate == gate.as_str())
+    }
+
     /// The cause of an unattended request. `None` for a manual run and for kured's request.
     pub fn own_cause(&self) -> Option<RequestCause> {
         if self.trigger == Trigger::Manual {

@@ -63,12 +63,7 @@ impl<'a> AgentChecker<'a> {
     }
 
     /// Checks one agent DaemonSet. Adds DaemonSet problems to the check and returns per-node problems.
-    fn check_daemon_set(
-        &self,
-        check: &mut Check<'_>,
-        plugin: Plugin,
-        daemon_set: &DaemonSet,
-    ) -> Vec<NodeProblem<'a>> {
+    fn check_daemon_set(&self, check: &mut Check<'_>, plugin: Plugin, daemon_set: &DaemonSet) -> Vec<NodeProblem<'a>> {
         let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
         for pod in self.pods.iter().filter(|pod| is_agent_of(daemon_set, pod)) {
             if let Some(node) = pod.node_name.as_deref() {
@@ -253,7 +248,8 @@ impl<'a> AgentChecker<'a> {
         for NodeProblem { node, problem } in problems {
             // A user overrides the target's agent in order to repair it. Pods that moved there would have no network.
             let can_be_old = after && !(self.input.moment == Moment::Verify && node == self.input.target);
-            let is_old = can_be_old && problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
+            let is_old =
+                can_be_old && problem.evidence.iter().any(|one| was_failing(self.input, GateId::NetworkAgent, one));
             check.push(if tolerated && self.is_other_worker(node) {
                 problem.excused(&format!("tolerated while fewer than {limit} workers are failing (max_unavailable)"))
             } else if is_old {

@@ -44,7 +44,6 @@ fn rules_that_miss_the_api_server_are_named() {
     }
 }
 
-
 #[test]
 fn a_rule_with_addresses_is_only_a_possible_cause() {
     let cluster = cut_off(&json!([{"to": [{"ipBlock": {"cidr": "10.0.0.0/8"}}]}]));

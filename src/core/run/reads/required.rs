@@ -110,6 +110,10 @@ pub fn required_facts(maintenance: &Maintenance, settings: &Settings, awaits: Op
         // Nodes with primaries go last, and the cordon starts their switchovers.
         sources.extend(DATABASE_READS);
     }
+    if phase == Phase::Cordoning && maintenance.spec.overrides_gate(GateId::NetworkAgent) {
+        // The canary is not tried on a node whose agent fails.
+        sources.insert(SourceId::NetworkAgentPods);
+    }
     if retry::is_retry_due(maintenance, settings) {
         sources.extend(overlap_sources());
     }

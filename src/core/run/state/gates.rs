@@ -95,7 +95,7 @@ impl Run<'_> {
 
     /// Whether the request has an override of this gate.
     pub fn overrides(&self, gate: GateId) -> bool {
-        self.input.maintenance.spec.overrides.iter().any(|overridden| overridden.gate == gate.as_str())
+        self.input.maintenance.spec.overrides_gate(gate)
     }
 
     /// Adds the overridden findings to the baseline for verify and settle. They keep their original status, because a

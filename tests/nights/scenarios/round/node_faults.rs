@@ -5,8 +5,8 @@ use super::*;
 use crate::cluster::HostFault;
 use crate::scenarios::inject::canary::denial;
 
-/// Cuts the power with the default deadline of the post-check, and runs the script from the power-on.
-fn after_power_cut(objects: Vec<Value>, fault: Option<HostFault>, script: impl AsyncFnOnce(&Simulation)) {
+/// Runs the script on a verified cluster with the canary, and with the default deadline of the post-check.
+pub(super) fn with_canary(objects: Vec<Value>, limit: Duration, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
     let shape = Shape { requested: Vec::new(), strict: false, volumes: vec![3], instances: 0, ..Shape::tight() };
     let (plan, mut settings) = (Plan { seed: 1, ..Plan::default() }, shape.settings());
     (settings.canary.enabled, settings.image) = (true, Some("sim.invalid/maint:1".to_owned()));
@@ -20,25 +20,35 @@ fn after_power_cut(objects: Vec<Value>, fault: Option<HostFault>, script: impl A
             }
         });
         setup.world = Box::new(|inner, now| shape.world(inner, plan.seed, now));
-        (setup.timing.warm_up, setup.timing.limit) = (WARM_UP, 15 * MINUTE);
+        (setup.timing.warm_up, setup.timing.limit) = (WARM_UP, limit);
 
         let sim = Simulation::new(Transport::Typed, setup, &plan);
         let work = async {
             wait_until_verified(&sim).await;
-            sim.with(|_, inner, now| fault.map(|fault| inner.store.seed(fault.object("n2"), now)));
-            inject::round::power_cycle(&sim, MINUTE / 3).await;
             script(&sim).await;
-
-            sim.with(|_, inner, _| fault.map(|fault| inner.store.remove(&fault.key("n2"))));
-            sleep(MINUTE).await;
-            wait_until_verified(&sim).await;
-            sleep(POLL_INTERVAL).await;
         };
         Box::pin(sim.run(work, |history| RoundEnd::of(&sim, &shape, history))).await
     });
 
     let told = &round.history.notifications;
     assert!(round.finished && round.violations.is_empty(), "{:?}\n{told:#?}", round.violations);
+    round
+}
+
+/// Cuts the power, and runs the script from the power-on.
+fn after_power_cut(objects: Vec<Value>, fault: Option<HostFault>, script: impl AsyncFnOnce(&Simulation)) {
+    let round = with_canary(objects, 15 * MINUTE, async |sim| {
+        sim.with(|_, inner, now| fault.map(|fault| inner.store.seed(fault.object("n2"), now)));
+        inject::round::power_cycle(sim, MINUTE / 3).await;
+        script(sim).await;
+
+        sim.with(|_, inner, _| fault.map(|fault| inner.store.remove(&fault.key("n2"))));
+        sleep(MINUTE).await;
+        wait_until_verified(sim).await;
+        sleep(POLL_INTERVAL).await;
+    });
+
+    let told = &round.history.notifications;
     assert!(told.last().is_some_and(|(_, text)| text.starts_with("post-check passed")), "{told:#?}");
 }
 

@@ -204,7 +204,7 @@ fn failed_post_check_blocks_runs() {
 /// No pod that needs the network plugin starts on the node until it has rebooted.
 #[test]
 fn node_with_a_failing_network_agent_can_be_rebooted() {
-    run_script(Transport::Typed, async |sim| {
+    super::node_faults::with_canary(Vec::new(), 30 * MINUTE, async |sim| {
         let labels = json!({"k8s-app": "cilium"});
         let pod = json!({"metadata": {"labels": labels},
             "spec": {"hostNetwork": true, "nodeSelector": {"kubernetes.io/hostname": "n1"},

@@ -125,7 +125,6 @@ fn advance(run: &mut Run<'_>, node: &Node) -> bool {
     true
 }
 
-
 /// The protocols that have no answer on the node, if it has a result, or on its peers. `None` until that is known.
 fn denied_protocols(run: &mut Run<'_>, node: &Node, own: Option<&CanaryResult>) -> Option<Protocols> {
     if own.is_some_and(|own| unanswered(&[own]).is_empty()) {
