@@ -104,7 +104,7 @@ async fn each_fault_has_its_verdict() {
             PathVerdict::Unknown,
             "node not found on this API server",
         ),
-        ("refused, server ready", |_| refused(), PathVerdict::Broken, "although the API server is ready"),
+        ("refused, server ready", |_| refused(), PathVerdict::Unknown, "failed, although it is ready"),
         (
             "unhealthy kubelet",
             |request| {
